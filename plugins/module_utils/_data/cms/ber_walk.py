@@ -2,12 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A walk over the BER (X.690) of messages, which may be large: nothing is copied, rewritten or kept.
+"""Walk the BER encoding (X.690) of a possibly large message without copying, rewriting or storing any of it.
 
-Mail programs write messages with indefinite lengths and octet strings in pieces. ``_keys/ber.py`` rewrites as DER what
-is small; here there are only places, and the pieces of the content are views of the message. The work is in proportion
-to the message, whatever its lengths claim, and the depth is bounded. So is the number of elements (``Bounded``): one
-without a length is walked for its end, again for each that it lies in, and may hold millions of empty ones.
+Mail programs write messages with indefinite lengths and with octet strings that are split into pieces. ``_keys/ber.py``
+converts small structures to DER. This module only returns byte offsets, and content pieces that are views of the
+message.
+
+The work is linear in the size of the message, whatever its length fields claim, and the nesting depth is limited. So is
+the number of elements visited (``Bounded``): an element of indefinite length is scanned to find its end, is scanned
+again for each element that encloses it, and may contain millions of empty elements.
+
+The loops here are tuned to a tight CPU limit (test_millions_of_empty_pieces_are_no_work). That is why they use plain
+tuples and repeat some code inline. Add no call or other work per element.
 """
 
 from __future__ import annotations
@@ -27,12 +33,12 @@ Element = tuple[int, int, int, int]
 CONSTRUCTED = 0x20
 OCTETS = 0x04
 _DEEPEST = 32
-#: OpenSSL reads octet strings in pieces of pieces no deeper.
+#: OpenSSL does not read octet strings whose pieces are nested more deeply.
 _DEEPEST_PIECES = 5
-#: Pieces are 1,000 bytes and more where programs make them.
+#: Real programs write pieces of at least 1,000 bytes.
 _MOST_PIECES = 1_000_000
 
-#: Steps over elements in one message. The largest that is read, streamed in pieces of 1,000 bytes, takes a sixth.
+#: The limit for element visits per message. The largest supported message, in pieces of 1,000 bytes, needs a sixth.
 _MOST_STEPS = 5_000_000
 #: The scan for an end-of-contents marker charges its steps to the budget in batches of this size.
 _SPENT_AT_ONCE = 1024
@@ -42,9 +48,9 @@ _LEFT: ContextVar[list[int] | None] = ContextVar("elements_left", default=None)
 
 
 class Bounded:
-    """Within it, a message, or a mail with all messages in it, is walked no further than any needs.
+    """A context that limits how many BER elements are visited in a CMS message, or in all messages of one email.
 
-    What goes further raises DataTooLarge. Of several the outermost counts.
+    Exceeding the limit raises DataTooLarge. Nested contexts share the budget of the outermost one.
     """
 
     _token: Any = None
@@ -59,6 +65,7 @@ class Bounded:
 
 
 def _spend(steps: int) -> None:
+    """Subtract visited elements from the current budget, and raise DataTooLarge if the budget is exceeded."""
     steps_left = _LEFT.get()
     if steps_left is not None:
         steps_left[0] -= steps
@@ -67,10 +74,11 @@ def _spend(steps: int) -> None:
 
 
 def read_element(data: Buffer, offset: int, limit: int) -> Element:
-    """The element at a place: its tag, where its content begins and ends, and what is behind it.
+    """Return the tag, content start, content end and end of the BER element at ``offset``.
 
     Raises:
-        DataDamaged: it is cut off, or no BER.
+        DataDamaged: The element extends beyond the offset ``limit``, or is not valid BER.
+        DataTooLarge: Too many elements have been visited (``Bounded``).
     """
     # This is ``_spend`` for one step, without the cost of a call.
     steps_left = _LEFT.get()
@@ -93,10 +101,10 @@ def read_element(data: Buffer, offset: int, limit: int) -> Element:
 
 
 def walk_children(data: Buffer, start: int, stop: int) -> Iterator[Element]:
-    """The elements in a content, in their order.
+    """Yield the consecutive BER elements between the offsets ``start`` and ``stop``.
 
     Raises:
-        DataDamaged: as ``read_element``.
+        DataDamaged: An element is truncated, or is not valid BER.
     """
     offset = start
     while offset < stop:
@@ -106,11 +114,13 @@ def walk_children(data: Buffer, start: int, stop: int) -> Iterator[Element]:
 
 
 def read_octets(data: Buffer, octet_string: Element) -> list[Buffer]:
-    """The pieces of an octet string (whatever its tag), as views when ``data`` is one.
+    """Return the pieces of a primitive or constructed octet string, which may have an implicit tag.
+
+    If ``data`` is a memoryview, so are the pieces.
 
     Raises:
-        DataDamaged: it is not made of octet strings.
-        DataTooLarge: it has more pieces than any program makes.
+        DataDamaged: A piece is not an octet string.
+        DataTooLarge: There are more pieces than any real program writes.
     """
     tag, start, stop, _end = octet_string
     if not tag & CONSTRUCTED:
@@ -121,6 +131,7 @@ def read_octets(data: Buffer, octet_string: Element) -> list[Buffer]:
 
 
 def _gather(data: Buffer, start: int, stop: int, pieces: list[Buffer], depth: int) -> None:
+    """Append the content of each primitive octet string between two offsets to ``pieces``, including nested ones."""
     offset = start
     while offset < stop:
         tag, piece_start, piece_stop, offset = read_element(data, offset, stop)
@@ -137,7 +148,12 @@ def _gather(data: Buffer, start: int, stop: int, pieces: list[Buffer], depth: in
 
 
 def read_header(data: Buffer, offset: int, limit: int, content_limit: int | None = None) -> tuple[int, int, int | None]:
-    """Tag, place of the content, and its end (None: at an end mark), which lies in the data, or before ``most``."""
+    """Return the tag, content start and content end of a BER element. The end is None if the length is indefinite.
+
+    Args:
+        limit: The offset that the element must not extend beyond.
+        content_limit: A separate limit for the content, if ``data`` holds only a part of the message.
+    """
     if limit < offset + 2:
         raise DataDamaged("the message is truncated")
     tag = data[offset]
@@ -165,7 +181,7 @@ def read_header(data: Buffer, offset: int, limit: int, content_limit: int | None
 
 
 def _find_end_mark(data: Buffer, offset: int, limit: int) -> int:
-    """Where the end mark is of the element without a length whose content begins at the place."""
+    """Return the offset of the end-of-contents marker of the indefinite-length content that starts at ``offset``."""
     depth = 1
     steps = 0
     while True:

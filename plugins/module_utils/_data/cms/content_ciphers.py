@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The ciphers of encrypted content, by their object identifiers, from whichever library of this host has them.
+"""The content encryption algorithms of CMS, implemented by whichever library on this host provides them.
 
-Everything that does not decrypt raises DataNotOpened, always with the same words: a padding, a tag and a key that are
-wrong are not told apart.
+Every decryption failure raises DataNotOpened with the same message, so that a wrong padding, a wrong authentication tag
+and a wrong key cannot be distinguished.
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-#: In these words always; see above.
+#: The only message for a failed decryption; see the module's docstring.
 NOT_OPENED = "the content cannot be decrypted: it was altered, or is encrypted with a key other than the recipient's"
 _AES = "2.16.840.1.101.3.4.1."
-#: Object identifier: kind, bytes of the key (0: any), and what of the parameters is read.
+#: By OID, the cipher's name and its key size in bytes (0 if it is variable).
 _KINDS: dict[bytes, tuple[str, int]] = {
     der.oid(f"{_AES}2"): ("aes-cbc", 16),
     der.oid(f"{_AES}22"): ("aes-cbc", 24),
@@ -57,20 +57,20 @@ _KINDS: dict[bytes, tuple[str, int]] = {
 _AUTHENTICATED = ("aes-gcm", "aes-ccm", "chacha20-poly1305")
 #: Block sizes in bytes. The other CBC ciphers have blocks of 8 bytes.
 _BLOCK = {"aes-cbc": 16, "camellia": 16}
-#: RFC 2268 section 6: how RC2's parameters say the effective bits.
+#: By RC2 parameter version, the effective key length in bits (RFC 2268 section 6).
 _RC2_BITS = {160: 40, 120: 64, 58: 128}
 
 
 @dataclass(frozen=True)
 class ContentCipher:
-    """How content is encrypted.
+    """A content encryption algorithm with its parameters.
 
     Attributes:
-        kind: one word.
-        key_size: bytes; 0 when the cipher leaves it open.
-        start: nonce or initialisation vector.
-        bits: effective bits of RC2.
-        tag_size: bytes of the tag of an authenticated cipher, as the message says.
+        kind: The cipher's name, such as ``aes-cbc``.
+        key_size: The key size in bytes; 0 if it is variable.
+        start: The nonce or initialization vector.
+        bits: The effective key length of RC2.
+        tag_size: The size of the authentication tag in bytes, as the message states it.
     """
 
     kind: str
@@ -81,15 +81,16 @@ class ContentCipher:
 
     @property
     def authenticated(self) -> bool:
+        """Whether this is an AEAD cipher."""
         return self.kind in _AUTHENTICATED
 
 
 def read(oid: bytes, parameters: der.Element | None) -> ContentCipher:
-    """The cipher of an AlgorithmIdentifier.
+    """Return the content cipher that the OID and parameters of an AlgorithmIdentifier describe.
 
     Raises:
-        DataUnsupported: it is not known.
-        DataDamaged: its parameters do not have their form.
+        DataUnsupported: The cipher is not supported.
+        DataDamaged: The parameters are missing or malformed.
     """
     if oid not in _KINDS:
         raise DataUnsupported(f"the content is encrypted with an unsupported cipher ({_read_dotted(oid)})")
@@ -120,18 +121,16 @@ def read(oid: bytes, parameters: der.Element | None) -> ContentCipher:
 
 
 def decrypt(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer], tag: bytes = b"", aad: bytes = b"") -> bytes:
-    """The content.
+    """Decrypt the concatenated ciphertext pieces, check the padding or authentication tag, and return the plaintext.
 
     Args:
-        cipher: which.
-        key: of the cipher's size.
-        pieces: the ciphertext, in pieces (bytes or memoryviews).
-        tag: of an authenticated cipher.
-        bound: additional authenticated data.
+        key: The content encryption key, of the size that the cipher requires.
+        tag: The authentication tag of an AEAD cipher.
+        aad: The additional authenticated data of an AEAD cipher.
 
     Raises:
-        DataNotOpened: the key is wrong, or something was altered.
-        DataUnsupported: this host's libraries do not have the cipher.
+        DataNotOpened: The key is wrong, or the message was altered.
+        DataUnsupported: The libraries on this host do not provide the cipher.
     """
     try:
         if cipher.kind == "aes-gcm":
@@ -149,7 +148,7 @@ def decrypt(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer], tag: by
 
 
 class _Stream:
-    """Content that is decrypted piece by piece: nothing of it counts before ``finish``."""
+    """An incremental CBC or AES-GCM decryption. Its output must not be trusted until ``finish`` has succeeded."""
 
     def __init__(self, cipher: ContentCipher, key: bytes, tag: bytes, aad: bytes) -> None:
         self._tag = tag
@@ -168,7 +167,7 @@ class _Stream:
             self._decryptor = Cipher(_find_algorithm(cipher.kind, key), modes.CBC(cipher.start)).decryptor()
 
     def update(self, piece: bytes) -> bytes:
-        """What the next piece gives."""
+        """Decrypt the next piece of ciphertext, and return the plaintext that is available so far."""
         if not self._kept:
             return bytes(self._decryptor.update(piece))
 
@@ -184,10 +183,10 @@ class _Stream:
         return bytes(self._decryptor.update(ciphertext[:cut]))
 
     def finish(self) -> bytes:
-        """The end of the content.
+        """Check the padding or authentication tag, and return the rest of the plaintext.
 
         Raises:
-            DataNotOpened: the key is wrong, or something was altered.
+            DataNotOpened: The key is wrong, or the message was altered.
         """
         try:
             if self._block:
@@ -198,10 +197,12 @@ class _Stream:
 
 
 def open_stream(cipher: ContentCipher, key: bytes, tag: bytes, aad: bytes) -> _Stream:
-    """As ``decrypt``, for content that does not fit into memory. Without a tag it is at the end of the content.
+    """Start the incremental decryption of content that is too large for memory.
+
+    If ``tag`` is empty, the authentication tag of an AEAD cipher is expected at the end of the ciphertext.
 
     Raises:
-        DataTooLarge: the cipher cannot be done piece by piece.
+        DataTooLarge: The cipher is not supported for incremental decryption.
     """
     if cipher.kind not in ("aes-cbc", "aes-gcm", "3des", "camellia"):
         raise DataTooLarge(f"the file is too large to be decrypted with {cipher.kind}: use openssl cms -decrypt")
@@ -209,12 +210,13 @@ def open_stream(cipher: ContentCipher, key: bytes, tag: bytes, aad: bytes) -> _S
 
 
 def decrypt_cbc(cipher_name: str, key: bytes, iv: bytes, ciphertext: bytes) -> bytes:
-    """What a row of whole blocks decrypts to, padding included."""
+    """Decrypt whole blocks in CBC mode, without checking or removing any padding."""
     return _decrypt_blocks(ContentCipher(cipher_name, len(key), iv), key, [ciphertext])
 
 
 def _decrypt_gcm(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer], tag: bytes, aad: bytes) -> bytes:
-    # Short tags can be forged by trying; RFC 5084 allows 12 to 16 bytes.
+    """Decrypt AES-GCM ciphertext, and return the plaintext only if the authentication tag verifies."""
+    # A short tag could be forged by brute force. RFC 5084 allows 12 to 16 bytes.
     if not 12 <= len(tag) <= 16 or len(tag) != cipher.tag_size:
         raise ValueError("tag")
 
@@ -229,7 +231,8 @@ def _decrypt_gcm(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer], ta
 
 
 def _aead(cipher: ContentCipher, key: bytes, ciphertext: bytes, tag: bytes, aad: bytes) -> bytes:
-    # Not at the top: hardly any message is encrypted so.
+    """Decrypt and authenticate AES-CCM or ChaCha20-Poly1305 ciphertext."""
+    # Imported lazily, because hardly any message uses these ciphers.
     from cryptography.hazmat.primitives.ciphers.aead import AESCCM, ChaCha20Poly1305
 
     if len(tag) != cipher.tag_size or len(tag) < 8:
@@ -239,6 +242,7 @@ def _aead(cipher: ContentCipher, key: bytes, ciphertext: bytes, tag: bytes, aad:
 
 
 def _decrypt_blocks(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer]) -> bytes:
+    """Decrypt the concatenated ciphertext pieces in CBC mode, and return the plaintext with its padding."""
     if cipher.kind in ("rc2", "des"):
         return _decrypt_old_blocks(cipher, key, b"".join(pieces))
 
@@ -249,6 +253,7 @@ def _decrypt_blocks(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer])
 
 
 def _find_algorithm(cipher_name: str, key: bytes) -> Any:
+    """Return the cryptography library's AES, 3DES or Camellia algorithm object for a key."""
     if cipher_name == "aes-cbc":
         return algorithms.AES(key)
     loaders = {"3des": old_ciphers.load_triple_des, "camellia": old_ciphers.load_camellia}
@@ -256,6 +261,7 @@ def _find_algorithm(cipher_name: str, key: bytes) -> Any:
 
 
 def _decrypt_old_blocks(cipher: ContentCipher, key: bytes, ciphertext: bytes) -> bytes:
+    """Decrypt single DES or RC2 in CBC mode with the optional library PyCryptodome, and keep the padding."""
     try:
         from Cryptodome.Cipher import ARC2, DES
     except ImportError as error:
@@ -273,10 +279,10 @@ def _decrypt_old_blocks(cipher: ContentCipher, key: bytes, ciphertext: bytes) ->
 
 
 def _remove_padding(padded: bytes, block_size: int) -> bytes:
-    """Without the padding of RFC 5652 section 6.3.
+    """Check and remove PKCS#7 padding (RFC 5652 section 6.3).
 
     Raises:
-        ValueError: it is none.
+        ValueError: The padding is invalid.
     """
     size = 0
     if padded and len(padded) % block_size == 0:
@@ -287,4 +293,5 @@ def _remove_padding(padded: bytes, block_size: int) -> bytes:
 
 
 def _read_dotted(oid: bytes) -> str:
+    """Return a DER-encoded OID in dotted notation."""
     return der.read_dotted(der.read(oid))

@@ -2,17 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What opens content keys: one interface, whoever holds the private key.
+"""One interface for decrypting content encryption keys, wherever the private key is stored.
 
-Sources (S/MIME, CMS, EFS, ...) take encrypted content keys out of files and never see where a private key lives: in
-memory, having come from a file or out of a recovery, or on a token.
+The readers of S/MIME, CMS, EFS and other formats extract encrypted content keys from files. They never learn whether a
+private key is in memory, after being loaded from a file or recovered, or on a token.
 
-- ``Decryptor.serves`` says whether a recipient is this key's: by issuer and serial number, key identifier or
-  thumbprint of the key's certificates. A key whose certificates are not known may be tried.
-- ``Decryptor.open`` never says that an RSA encrypted key was malformed: it gives a random content key instead
-  (RFC 3218 section 2.3.2), so that a wrong key and a wrong padding end in the same place and whoever reads reports
-  is given no oracle. A library that does so itself (implicit rejection of OpenSSL 3.2) and one that does not come to
-  the same.
+- A ``Decryptor`` matches a recipient by the issuer and serial number, key identifier or thumbprint of its certificates.
+  A key whose certificates are unknown may be tried.
+- A ``Decryptor`` never reports that an RSA-encrypted key was malformed. It returns a random content key instead
+  (RFC 3218 section 2.3.2), so that a wrong key and a wrong padding fail in the same way, and reports cannot serve as a
+  padding oracle. The outcome is the same if the library does this itself (implicit rejection in OpenSSL 3.2).
 """
 
 from __future__ import annotations
@@ -49,12 +48,13 @@ _SUBJECT_KEY_IDENTIFIER = "2.5.29.14"
 
 @dataclass(frozen=True)
 class RecipientId:
-    """How a message names the key that opens it; what it does not say is empty.
+    """The identifiers by which a message names a recipient's certificate. Those that it does not use are empty.
 
     Attributes:
-        issuer, serial: DER of the certificate's issuer, and its serial number as the bytes of its INTEGER.
-        key_identifier: subject key identifier.
-        thumbprint: SHA-1 of the certificate (EFS).
+        issuer: The certificate's issuer name in DER.
+        serial: The certificate's serial number, as the content bytes of its INTEGER.
+        key_identifier: The subject key identifier.
+        thumbprint: The SHA-1 digest of the certificate, which EFS uses.
     """
 
     issuer: bytes = b""
@@ -65,14 +65,16 @@ class RecipientId:
 
 @dataclass(frozen=True)
 class EncryptedKey:
-    """A content key as it is encrypted to one recipient.
+    """A content encryption key, encrypted to one recipient.
 
     Attributes:
-        recipient: whom to.
+        recipient: The recipient identifier.
         scheme: RSA_PKCS1, RSA_OAEP or ECDH.
-        encrypted: the encrypted (RSA) or wrapped (ECDH) key.
-        hash_name, mask_hash_name, label: of RSA-OAEP; names as in ``hashlib``.
-        agreed: of ECDH, what else goes into it.
+        encrypted: The encrypted (RSA) or wrapped (ECDH) key.
+        hash_name: The hash algorithm of RSA-OAEP, named as in ``hashlib``.
+        mask_hash_name: The hash algorithm of RSA-OAEP's mask generation function.
+        label: The label of RSA-OAEP.
+        agreed: The parameters of ECDH.
     """
 
     recipient: RecipientId
@@ -85,25 +87,26 @@ class EncryptedKey:
 
 
 class Decryptor:
-    """One private key, and whom messages to it may name.
+    """A private key that decrypts content keys, with the identifiers by which messages may name it.
 
     Attributes:
-        name: how reports call the key: its reference, or the key ID of a recovered one.
-        key_id: lower-case hex SHA-256 of its SubjectPublicKeyInfo.
-        certificates: its certificates in DER.
-        private_key: an object like cryptography's, with ``decrypt`` (RSA) or ``exchange``.
-        on_token: whether a token does the work. Such a key is used by the process that has logged in, and by no other.
+        name: The key's name in reports: its key reference, or the key ID of a recovered key.
+        key_id: The SHA-256 digest of the SubjectPublicKeyInfo, in lower-case hexadecimal.
+        certificates: The key's certificates in DER.
+        private_key: An object like those of the cryptography library, with ``decrypt`` (RSA) or ``exchange``.
+        on_token: Whether the key is on a token. Only the process that has logged in can use such a key.
     """
 
     def __init__(self, name: str, private_key: Any, certificates: Iterable[bytes] = ()) -> None:
-        """
+        """Collect the recipient identifiers of a private key and its certificates.
+
         Args:
-            name: how reports call the key.
-            private_key: cryptography's object, or one of ``_tokens.card``.
-            certificates: DER; the messages may name any of them.
+            name: The key's name in reports.
+            private_key: A key object of the cryptography library or of ``_tokens.card``.
+            certificates: The key's certificates in DER. A message may name any of them.
 
         Raises:
-            OptionError: a certificate cannot be read, or is another key's.
+            OptionError: A certificate cannot be parsed, or belongs to another key.
         """
         self.name = name
         self.private_key = private_key
@@ -124,6 +127,7 @@ class Decryptor:
         return f"Decryptor({self.name!r}, {self.key_id[:16]}...)"
 
     def _add(self, certificate: bytes, spki: bytes) -> None:
+        """Check that a certificate belongs to this key, and record its issuer, serial number and key identifier."""
         try:
             issuer, serial, certified_spki, key_identifier = _read_parts(certificate)
             if certified_spki != spki:  # it may be another encoding of the same key
@@ -138,7 +142,10 @@ class Decryptor:
             self._identifiers.add(key_identifier)
 
     def serves(self, encrypted_key: EncryptedKey) -> bool | None:
-        """Whether this key is the recipient; None when nothing tells, and it may be tried."""
+        """Return whether this key is the recipient of an encrypted content key.
+
+        None means that it may be, and can be tried: it is not named, but none of its certificates is known.
+        """
         needs_rsa = encrypted_key.scheme != ECDH
         if self._is_rsa != needs_rsa:
             return False
@@ -153,7 +160,7 @@ class Decryptor:
         return None
 
     def fits(self, encrypted_key: EncryptedKey) -> bool:
-        """Whether type and size of the key are those of the recipient's."""
+        """Return whether this key has the right type and, for RSA, the right size to decrypt a content key."""
         needs_rsa = encrypted_key.scheme != ECDH
         if self._is_rsa != needs_rsa:
             return False
@@ -163,28 +170,27 @@ class Decryptor:
         return len(encrypted_key.encrypted) == modulus_size
 
     def has_serial(self, serial: bytes) -> bool:
-        """Whether one of the key's certificates has this serial number, whoever issued it."""
+        """Return whether one of the key's certificates has this serial number, regardless of its issuer."""
         return any(own_serial == serial for _issuer, own_serial in self._names)
 
     def open(self, encrypted_key: EncryptedKey, size: int) -> bytes:
-        """The content key, or a random one where the encrypted key is not what it should be.
+        """Return the decrypted content key, or a random key if the decryption fails, to avoid a padding oracle.
 
         Args:
-            encrypted: as it stands in the message.
-            size: bytes that the content key must have; 0 when the cipher leaves that open.
+            size: The required size of the content key in bytes; 0 if it is variable.
 
         Raises:
-            DataUnsupported: the scheme needs what the library or the token does not have.
-            TokenError: the token fails.
+            DataUnsupported: The library or the token does not support the scheme or its parameters.
+            TokenError: The token failed.
         """
         content_key, _was_decrypted = self.try_open(encrypted_key, size)
         return content_key
 
     def try_open(self, encrypted_key: EncryptedKey, size: int) -> tuple[bytes, bool]:
-        """As ``open``, and whether the key is what was encrypted, as far as the library tells, and no random one.
+        """Return the decrypted content key and True, or a random key and False if the decryption visibly fails.
 
-        For choosing between several keys that seem to open the same message, and for nothing else: whoever reported it
-        would be the oracle that the random key prevents.
+        A library with implicit rejection may hide a failure. Use the flag only to choose between several keys that seem
+        to decrypt the same message: reporting it would create the padding oracle that the random key prevents.
         """
         is_key_agreement = encrypted_key.scheme == ECDH
         try:
@@ -202,7 +208,10 @@ class Decryptor:
 
     @cached_property
     def _has_pkcs1(self) -> bool:
-        """A refusal looks like bad padding, so this tries a message of its own, which gives nobody an oracle."""
+        """Whether this host permits RSA PKCS#1 v1.5 decryption.
+
+        A refusal cannot be distinguished from bad padding. Testing a message of our own avoids a padding oracle.
+        """
         try:
             sample = self.private_key.public_key().encrypt(b"sample", padding.PKCS1v15())
             self.private_key.decrypt(sample, padding.PKCS1v15())
@@ -211,6 +220,7 @@ class Decryptor:
         return True
 
     def _decrypt(self, encrypted_key: EncryptedKey) -> bytes:
+        """Decrypt a content key with RSA PKCS#1 v1.5 or RSA-OAEP. Return empty bytes if the padding is invalid."""
         if encrypted_key.scheme == RSA_PKCS1 and not self.on_token and not self._has_pkcs1:
             raise DataUnsupported(f"{NO_PKCS1}; decrypt on a host that is not in FIPS mode")
 
@@ -224,6 +234,7 @@ class Decryptor:
             return b""
 
     def _agree(self, encrypted_key: EncryptedKey) -> bytes:
+        """Unwrap a content key with a key derived by ECDH. Return empty bytes if it does not unwrap."""
         if encrypted_key.agreed is None:
             raise AssertionError("an ECDH recipient has no parameters")
         try:
@@ -237,15 +248,17 @@ def _hash_sha1(data: bytes) -> bytes:
 
 
 def _hash(name: str) -> Any:
+    """Return the cryptography library's hash algorithm object for a ``hashlib`` name."""
     return getattr(hashes, name.upper())()
 
 
 def _encode_public_key(public_key: Any) -> bytes:
+    """Return a public key as a DER SubjectPublicKeyInfo."""
     return bytes(public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo))
 
 
 def _read_parts(certificate: bytes) -> tuple[bytes, bytes, bytes, bytes]:
-    """DER of the issuer, bytes of the serial number, DER of the public key, and the key identifier (or nothing)."""
+    """Return a certificate's issuer (DER), serial number, public key (DER) and subject key identifier (or b"")."""
     parts = certificate_parts.read(certificate, tolerant=True)
     if parts.kind != certificate_parts.CERTIFICATE:
         raise FormatError("not a certificate")

@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An encrypted message taken apart, and which of several keys opens it.
+"""A parsed CMS enveloped message, and the search for the private key that decrypts it.
 
-What names a key may be wrong: nobody vouches for a certificate of a record, two issuers may bear one name, and keys
-without certificates are only tried. So no key is the last word while there are others; tries are bounded.
+A match by recipient identifier may be wrong: the certificates in an archive record are not verified, two issuers may
+have the same name, and keys without certificates can only be tried. So the failure of one key is not final while other
+keys remain. The number of tries is limited.
 """
 
 from __future__ import annotations
@@ -42,15 +43,16 @@ ContentParser = Callable[[bytes, bytes], Any]
 
 @dataclass(frozen=True)
 class Envelope:
-    """An encrypted message.
+    """A parsed EnvelopedData or AuthEnvelopedData message.
 
     Attributes:
-        keys: the content key for every recipient that a key could serve.
-        passed_over: what the other recipients are.
-        content_type: DER of the object identifier of what is inside.
-        cipher: of the content.
-        pieces: the ciphertext.
-        tag, bound: of an authenticated one: its tag and what else it protects.
+        keys: The encrypted content key of each supported recipient.
+        passed_over: A description of each unsupported recipient.
+        content_type: The DER-encoded OID of the encrypted content's type.
+        cipher: The content encryption algorithm.
+        pieces: The ciphertext.
+        tag: The authentication tag of an AEAD cipher.
+        bound: The additional authenticated data of an AEAD cipher.
     """
 
     keys: tuple[EncryptedKey, ...]
@@ -64,7 +66,14 @@ class Envelope:
 
 @dataclass(frozen=True)
 class Opened:
-    """A decrypted message: its content, what type that is, whose key opened it, and what ``read_as`` made of it."""
+    """A decrypted message.
+
+    Attributes:
+        content: The plaintext.
+        content_type: The DER-encoded OID of the plaintext's type.
+        by: The private key that decrypted the message.
+        made: The result of the caller's ``ContentParser``, if there was one.
+    """
 
     content: bytes = field(repr=False)
     content_type: bytes
@@ -80,11 +89,15 @@ class _Plausibility(NamedTuple):
 
 
 class Attempt:
-    """Decrypts a message with key after key, and keeps what is likeliest its content.
+    """A search that decrypts a message with one key after another, and keeps the most plausible plaintext.
 
-    Without authentication, one of 256 wrong keys gives noise that ends like a padding. So a key counts for more when
-    it really came out of the message (``Decryptor.tried``), and then when the padding is longer, as that of noise is
-    hardly ever. Only the best is kept: a message may be large, and written so that very many keys open it.
+    Without authentication, one in 256 wrong keys yields random bytes with a valid padding. So a result ranks higher if
+    its content key was really decrypted and is not a random substitute, and then if its padding is longer, which hardly
+    ever happens by chance. Only the best result is kept: a message may be large, and crafted so that very many keys
+    decrypt it.
+
+    Attributes:
+        is_sure: Whether the best result is certain enough to try no further group of keys.
     """
 
     def __init__(self, envelope: Envelope, parse_content: ContentParser | None) -> None:
@@ -97,7 +110,11 @@ class Attempt:
         self.is_sure = False
 
     def all(self, candidates: Sequence[Candidate], named: bool) -> None:
-        """Try these; not further than needed."""
+        """Decrypt the message with each candidate key in turn, until a result is conclusive.
+
+        Args:
+            named: Whether the message names these keys as its recipients.
+        """
         cipher = self._envelope.cipher
         failure: KeyopsError | None = None
         for encrypted_key, key in candidates[: self._count_tries()]:
@@ -117,9 +134,9 @@ class Attempt:
         self.is_sure = self._best is not None and (cipher.authenticated or self._rank.key_was_decrypted)
 
     def guess(self, candidates: Sequence[Candidate]) -> None:
-        """Try keys whose certificates the message does not name, the likeliest first.
+        """Try private keys whose certificates the message does not name, those with a matching serial number first.
 
-        Only a key that really comes out of the message counts: whatever else happens says that it is for others.
+        Only a content key that is really decrypted counts. Any other outcome means that the message is for other keys.
         """
         compatible = [(encrypted_key, key) for encrypted_key, key in candidates if key.fits(encrypted_key)]
         compatible.sort(key=_has_other_serial)
@@ -137,10 +154,17 @@ class Attempt:
                 return
 
     def _count_tries(self) -> int:
+        """Return how many keys of one group may be tried, which depends on the size of the ciphertext."""
         affordable = _MOST_BYTES_TRIED // (self._size + 1)
         return max(_FEWEST_TRIES, min(MOST_TRIES, affordable))
 
     def _try(self, encrypted_key: EncryptedKey, key: Decryptor, guessed: bool = False) -> None:
+        """Decrypt the message with one private key, and keep the plaintext if it is the most plausible so far.
+
+        Args:
+            guessed: Whether the message names other certificates than the key's. The content is then left alone unless
+                the content key can be decrypted.
+        """
         envelope = self._envelope
         content_key, key_was_decrypted = key.try_open(encrypted_key, envelope.cipher.key_size)
         if guessed and not key_was_decrypted:
@@ -157,10 +181,10 @@ class Attempt:
             self._rank = plausibility
 
     def result(self) -> Opened:
-        """The content.
+        """Return the most plausible plaintext, or raise the error that explains why there is none.
 
         Raises:
-            NoKeyForData, DataNotOpened, DataUnsupported, TokenError: see ``messages.decrypt``.
+            NoKeyForData, DataNotOpened, DataUnsupported, TokenError: See ``messages.decrypt``.
         """
         # If the token with the right key has failed, the doubtful result of another key must not hide that.
         token_failed = isinstance(self._failure, TokenError)
@@ -178,7 +202,7 @@ def _has_other_serial(candidate: Candidate) -> bool:
 
 
 def explain_recipients(encrypted_keys: Sequence[EncryptedKey], unsupported_recipients: Sequence[str]) -> NoKeyForData:
-    """The error of a message that is for others."""
+    """Return the error for a message that is encrypted to none of the available keys, listing its recipients."""
     if not encrypted_keys:
         others = ", ".join(sorted(set(unsupported_recipients))) or "nobody"
         return NoKeyForData(f"it is encrypted to {others}, not to a public key")
@@ -191,6 +215,7 @@ def explain_recipients(encrypted_keys: Sequence[EncryptedKey], unsupported_recip
 
 
 def _name_recipient(recipient: RecipientId) -> str:
+    """Return a recipient's serial number or key identifier as text for an error message."""
     if recipient.serial:
         serial = recipient.serial.hex().lstrip("0") or "0"
         return f"serial number {serial}"

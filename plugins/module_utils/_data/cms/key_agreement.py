@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Content keys that reach their recipient by key agreement: ECDH, a key derivation function, a key wrap.
+"""Unwrap the content key of a key agreement recipient: ECDH, then a key derivation function, then a key wrap.
 
-RFC 5753 (curves of NIST; with and without cofactor, which is 1 for them), RFC 8418 (X25519, X448). The wraps are those
-of RFC 3394 (AES) and RFC 3217 (3DES).
+RFC 5753 covers the NIST curves, with and without the cofactor, which is 1 for them. RFC 8418 covers X25519 and X448.
+The key wraps are those of RFC 3394 (AES) and RFC 3217 (3DES).
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-#: Key agreement schemes: hash and key derivation function.
+#: By the OID of a key agreement scheme, its hash algorithm and key derivation function.
 SCHEMES = {
     # Standard and cofactor ECDH with SHA-1
     der.oid("1.3.133.16.840.63.0.2"): ("sha1", "x963"),
@@ -51,7 +51,7 @@ SCHEMES = {
     der.oid("1.2.840.113549.1.9.16.3.20"): ("sha384", "hkdf"),
     der.oid("1.2.840.113549.1.9.16.3.21"): ("sha512", "hkdf"),
 }
-#: Key wraps: size of their key, and whether they are of AES.
+#: By the OID of a key wrap algorithm, its key size in bytes and whether it uses AES rather than 3DES.
 WRAPS = {
     der.oid("2.16.840.1.101.3.4.1.5"): (16, True),
     der.oid("2.16.840.1.101.3.4.1.25"): (24, True),
@@ -64,14 +64,14 @@ _TRIPLE_DES_WRAP_IV = bytes.fromhex("4adda22c79e82105")
 
 @dataclass(frozen=True)
 class Agreed:
-    """What a key agreement needs beside the private key.
+    """The inputs of a key agreement, other than the recipient's private key.
 
     Attributes:
-        point: the sender's ephemeral public key: an encoded point, or the bytes of an X25519 or X448 key.
-        scheme: DER of the object identifier of the scheme, one of SCHEMES.
-        wrap: DER of the AlgorithmIdentifier of the key wrap, as it stands in the message.
-        wrap_name: DER of its object identifier, one of WRAPS.
-        user_material: ukm, or None.
+        point: The sender's ephemeral public key: an encoded point, or the bytes of an X25519 or X448 key.
+        scheme: The DER-encoded OID of the scheme; one of SCHEMES.
+        wrap: The DER-encoded AlgorithmIdentifier of the key wrap, as the message has it.
+        wrap_name: The DER-encoded OID of the key wrap; one of WRAPS.
+        user_material: The user keying material (ukm), if any.
     """
 
     point: bytes = field(repr=False)
@@ -82,11 +82,11 @@ class Agreed:
 
 
 def unwrap(private_key: Any, parameters: Agreed, wrapped_key: bytes) -> bytes:
-    """The content key.
+    """Derive the key-encryption key by ECDH, and return the unwrapped content key.
 
     Raises:
-        ValueError: the point is not on the key's curve, or the wrapped key does not unwrap.
-        DataUnsupported: the key's type agrees on nothing here.
+        ValueError: The sender's point is not on the key's curve, or the content key does not unwrap.
+        DataUnsupported: Key agreement is not supported for this type of private key.
     """
     key_size, is_aes = WRAPS[parameters.wrap_name]
     secret = _agree_on_secret(private_key, parameters.point)
@@ -99,9 +99,10 @@ def unwrap(private_key: Any, parameters: Agreed, wrapped_key: bytes) -> bytes:
 
 
 def _agree_on_secret(private_key: Any, point: bytes) -> bytes:
+    """Return the ECDH, X25519 or X448 shared secret of a private key and the sender's encoded public key."""
     public_key = private_key.public_key()
     if isinstance(public_key, ec.EllipticCurvePublicKey):
-        # Refuses points that are not on the curve, or the answers would tell of the private key.
+        # This rejects points that are not on the curve, whose results would leak information about the private key.
         peer = ec.EllipticCurvePublicKey.from_encoded_point(public_key.curve, point)
         return bytes(private_key.exchange(ec.ECDH(), peer))
 
@@ -115,10 +116,10 @@ def _agree_on_secret(private_key: Any, point: bytes) -> bytes:
 
 
 def _derive_keys(secret: bytes, parameters: Agreed, key_size: int) -> Iterator[bytes]:
-    """The wrapping key; with HKDF and user material the few that programs make of it.
+    """Yield each key-encryption key that the sender may have derived from an ECDH shared secret.
 
-    The material is the salt (RFC 8418 section 2.2). Whether it stands in the shared info as well, as RFC 5753 has it,
-    programs read in two ways, and some know it there only.
+    There is only one, except for HKDF with user keying material. RFC 8418 section 2.2 uses the material as the salt.
+    Programs disagree on whether it also goes into the shared info, as in RFC 5753, and some put it only there.
     """
     hash_name, kdf_name = SCHEMES[parameters.scheme]
     algorithm = getattr(hashes, hash_name.upper())()
@@ -137,7 +138,7 @@ def _derive_keys(secret: bytes, parameters: Agreed, key_size: int) -> Iterator[b
 
 
 def _encode_shared_info(parameters: Agreed, key_size: int, user_material: bytes | None) -> bytes:
-    """ECC-CMS-SharedInfo (RFC 5753 section 7.2)."""
+    """Return the DER encoding of ECC-CMS-SharedInfo, an input of the key derivation (RFC 5753 section 7.2)."""
     fields = [parameters.wrap]
     if user_material is not None:
         fields.append(der.write(0xA0, der.write(der.OCTET_STRING, user_material)))  # entityUInfo
@@ -147,7 +148,7 @@ def _encode_shared_info(parameters: Agreed, key_size: int, user_material: bytes 
 
 
 def _unwrap_3des(wrapping_key: bytes, wrapped_key: bytes) -> bytes:
-    """RFC 3217 section 3.2; programs wrap keys of every size with it."""
+    """Undo the 3DES key wrap (RFC 3217 section 3.2), which programs use for content keys of any size."""
     if len(wrapped_key) % 8 or not 24 < len(wrapped_key) <= 64:
         raise ValueError("not a wrapped 3DES key")
 

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Encrypted files of any size (CMS, PKCS#7), decrypted as they are read: memory does not depend on the size.
+"""Decrypt CMS and PKCS#7 files of any size while reading them, in a constant amount of memory.
 
-- The beginning, with recipients and cipher, is in memory; the content passes through in pieces.
-- What comes out has no name before the end of the message says that it is right: a padding, or a tag.
-- Of several keys that may open it the likeliest are tried, few of them: each costs a pass over the file.
-- The type of what is inside is kept as ``messages.wrap`` does it, with lengths that are not known beforehand.
+- The beginning of the file, with the recipients and the cipher, is held in memory. The content is streamed.
+- The output gets its file name only after the padding or authentication tag at the end of the message was verified.
+- If several keys may decrypt the message, only the few most likely are tried, because each costs a pass over the file.
+- Content that is not plain data is written in a ContentInfo, as by ``messages.wrap``, but with indefinite lengths.
 """
 
 from __future__ import annotations
@@ -50,12 +50,20 @@ _RANDOM_KEY_PENALTY = 2
 
 
 class LargeMessage:
-    """An encrypted message in an open file."""
+    """A CMS enveloped message in an open file.
+
+    Attributes:
+        keys: The encrypted content key of each supported recipient.
+        passed_over: A description of each unsupported recipient.
+        content_type: The DER-encoded OID of the encrypted content's type.
+        cipher: The content encryption algorithm.
+    """
 
     def __init__(self, descriptor: int, size: int) -> None:
-        """
+        """Parse the message up to its encrypted content.
+
         Raises:
-            DataDamaged, DataUnsupported, DataTooLarge, NotEncrypted: as ``messages.decrypt``.
+            DataDamaged, DataUnsupported, DataTooLarge, NotEncrypted: See ``messages.decrypt``.
         """
         self._file = descriptor
         self._size = size
@@ -68,6 +76,7 @@ class LargeMessage:
             raise DataDamaged("the message cannot be read: a required element is missing") from error
 
     def _read(self) -> None:
+        """Parse the message type, the recipients and the cipher, and find the offset of the encrypted content."""
         if self._head[:1] != b"\x30":
             raise DataTooLarge(
                 "a file of this size must be DER, not text: convert it with openssl cms -cmsout -inform PEM -outform "
@@ -95,21 +104,21 @@ class LargeMessage:
         self._content = offset
 
     def _enter(self, offset: int, expected_tag: int) -> int:
-        """Where the content of an element begins, whose end may be far behind."""
+        """Check the tag of the BER element at ``offset``, and return the offset of its content, which may be huge."""
         tag, start, _stop = ber_walk.read_header(self._head, offset, len(self._head), self._size)
         if tag != expected_tag:
             raise DataDamaged("it is not an encrypted message")
         return start
 
     def _take(self, offset: int, expected_tag: int) -> tuple[bytes, int]:
-        """A small element, whole, and the place behind it."""
+        """Check the tag of the small BER element at ``offset``, and return its encoding and the offset after it."""
         tag, _start, _stop, end = ber_walk.read_element(self._head, offset, len(self._head))
         if tag != expected_tag:
             raise DataDamaged("it is not an encrypted message")
         return self._head[offset:end], end
 
     def walk_pieces(self) -> Iterator[bytes]:
-        """The ciphertext; ``self._behind`` is then the place behind it."""
+        """Yield the ciphertext in pieces, and finally record the file offset after it."""
         tag, start, stop = self._read_header(self._content)
         if tag == 0x80 and stop is not None:  # a primitive octet string
             for offset in range(start, stop, _CHUNK):
@@ -121,7 +130,12 @@ class LargeMessage:
             raise DataDamaged("the message has no encrypted content: the content is detached or truncated")
 
     def _walk_strings(self, offset: int, stop: int | None) -> Iterator[bytes]:
-        """The octet strings that a content consists of, read many at once."""
+        """Yield the pieces of a constructed octet string, reading many at once, and record the file offset after it.
+
+        Args:
+            offset: The file offset of the first piece.
+            stop: The file offset after the last piece; None if the length is indefinite.
+        """
         buffer = b""
         buffer_offset = offset  # the file offset of the buffer's first byte
         while stop is None or offset < stop:
@@ -148,7 +162,7 @@ class LargeMessage:
         self._behind = offset
 
     def read_authentication(self) -> tuple[bytes, bytes]:
-        """The tag and what it protects beside the content, which stand behind the content."""
+        """Return the authentication tag and the additional authenticated data, which follow the ciphertext."""
         for _piece in self.walk_pieces():
             pass  # only to find the end of the ciphertext
         trailer = self._pread_up_to(self._behind, _CHUNK)
@@ -164,6 +178,10 @@ class LargeMessage:
         return messages.read_authentication(trailer, fields)
 
     def _read_header(self, offset: int) -> tuple[int, int, int | None]:
+        """Return the tag of the BER element at a file offset, and the file offsets of its content's start and end.
+
+        The end is None if the length is indefinite.
+        """
         buffer = self._pread_up_to(offset, _LONGEST_HEADER)
         tag, start, stop = ber_walk.read_header(buffer, 0, len(buffer), self._size)
         if stop is None:
@@ -171,9 +189,11 @@ class LargeMessage:
         return tag, offset + start, offset + stop
 
     def _pread_up_to(self, offset: int, size: int) -> bytes:
+        """Read ``size`` bytes at a file offset, or fewer at the end of the file."""
         return os.pread(self._file, size, offset)
 
     def _pread(self, offset: int, size: int) -> bytes:
+        """Read exactly ``size`` bytes at a file offset, or raise DataDamaged."""
         content = os.pread(self._file, size, offset)
         if len(content) != size:
             raise DataDamaged("the message is truncated")
@@ -181,16 +201,16 @@ class LargeMessage:
 
     @property
     def is_authenticated(self) -> bool:
-        """Whether the tag stands behind the message, and not at the end of its content."""
+        """Whether the message is AuthEnvelopedData, whose tag is a separate field and not part of the ciphertext."""
         return self._authenticated
 
 
 def decrypt(descriptor: int, size: int, keys: Sequence[Decryptor], output: streamed_output.Nowhere) -> Decryptor:
-    """Write the content of a message to an output; whose key opened it.
+    """Decrypt the CMS message in an open file to ``output``, and return the private key that decrypted it.
 
     Raises:
-        DataError: it is not decrypted, and the output is empty again.
-        TokenError: a token fails.
+        DataError: The message could not be decrypted. The output of each wrong key has been discarded.
+        TokenError: A token failed.
     """
     message = LargeMessage(descriptor, size)
     chosen = _choose_keys(message, keys)
@@ -222,6 +242,7 @@ def _may_be_recipient(key: Decryptor, message: LargeMessage) -> bool:
 
 
 def _write(message: LargeMessage, stream: content_ciphers._Stream, output: streamed_output.Nowhere) -> None:
+    """Write the decrypted content to ``output``, inside a ContentInfo unless it is plain data."""
     needs_content_info = message.content_type != messages.DATA
     if needs_content_info:
         output.write(b"\x30\x80" + message.content_type + b"\xa0\x80")
@@ -233,7 +254,7 @@ def _write(message: LargeMessage, stream: content_ciphers._Stream, output: strea
 
 
 def _choose_keys(message: LargeMessage, keys: Sequence[Decryptor]) -> list[tuple[bytes, Decryptor]]:
-    """The content keys to try, the likeliest first."""
+    """Return the few content keys that are worth trying, the most likely first, each with its private key."""
     candidates: list[envelopes.Candidate] = []
     for encrypted_key in message.keys:
         for key in keys:
@@ -254,6 +275,7 @@ def _choose_keys(message: LargeMessage, keys: Sequence[Decryptor]) -> list[tuple
 
 
 def _rank(encrypted_key: EncryptedKey, key: Decryptor) -> int:
+    """Return a private key's priority for a recipient: 0 if it is named, 1 if that is unknown, and 2 if it is not."""
     is_recipient = key.serves(encrypted_key)
     if is_recipient is None:
         return _WITHOUT_CERTIFICATES

@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""CMS and PKCS#7 messages (RFC 5652, RFC 5083) taken apart and decrypted.
+"""Parse and decrypt CMS and PKCS#7 messages (RFC 5652, RFC 5083).
 
-1. Only what is needed to decrypt is read, with no copy of the content (``ber_walk.py``); DER and BER.
-2. A recipient that no key here could serve is passed over, and named when nothing else is left (``recipients.py``).
-3. A key that opens nothing gives way to the next, and of several that seem to open it the likeliest counts
+1. Only the fields needed for decryption are parsed, from DER or BER. The content is not copied (``ber_walk.py``).
+2. Unsupported recipients are skipped, and are reported if there is no other recipient (``recipients.py``).
+3. If a key fails, the next one is tried. If several seem to decrypt the message, the most plausible result is used
    (``envelopes.py``).
-4. Every failure after a key was found ends in ``DataNotOpened`` (see ``decryptor.py``).
-5. Content of an authenticated cipher is handed out when its tag is right, and not before.
+4. Once a key has been found, every failure raises ``DataNotOpened`` (see ``decryptor.py``).
+5. The plaintext of an AEAD cipher is returned only after its authentication tag was verified.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ _TAG_SIZE = 16
 #: A parsed ContentInfo: the DER-encoded OID of its content type, and its content if it has any.
 Info = tuple[bytes, Optional[ber_walk.Element]]
 _PEM_BEGIN = re.compile(rb"-----BEGIN ([A-Z0-9 #]{1,40})-----")
-#: Byte-order marks and blanks.
+#: The bytes of byte-order marks and white space, which may precede a text.
 _BEFORE = b"\xef\xbb\xbf\xfe\xff \t\r\n"
 
 
@@ -70,28 +70,29 @@ def decrypt(
     parse_content: envelopes.ContentParser | None = None,
     content_info: Info | None = None,
 ) -> Opened:
-    """The content of a message in DER or BER.
+    """Decrypt a DER or BER CMS message with one of these private keys.
 
     Args:
-        message: bytes, or a view of them.
-        keys: to decrypt with.
-        read_as: makes something of the content and its type; raises DataNotOpened when it is noise, as a wrong key may
-            give: then another key is tried.
-        info: what ``read_content_info`` found, when it was looked at before.
+        parse_content: Called with the plaintext and its content type. If it raises DataNotOpened, because it got the
+            random bytes that a wrong key may yield, the next key is tried.
+        content_info: The result of ``read_content_info``, if the caller already has it.
 
     Raises:
-        NotEncrypted, NoKeyForData, DataNotOpened, DataDamaged, DataUnsupported, DataTooLarge: see there.
-        TokenError: a token fails.
+        NotEncrypted: The message is of a type that is not encrypted.
+        NoKeyForData: None of the keys is a recipient.
+        DataNotOpened: The key is wrong, or the message was altered.
+        DataDamaged, DataUnsupported, DataTooLarge: The message is malformed, is unsupported, or exceeds a limit.
+        TokenError: A token failed.
     """
     envelope = read(message, content_info)
     return open_envelope(envelope, keys, parse_content)
 
 
 def remove_armor(data: bytes) -> memoryview:
-    """A message out of PEM or bare base64, or as it is.
+    """Decode a CMS message from PEM or bare base64. Other data is returned unchanged.
 
     Raises:
-        DataDamaged: it is none of these.
+        DataDamaged: The PEM block or the base64 is malformed.
     """
     beginning = data[:4096]
     if looks_like_pem(beginning):
@@ -103,17 +104,17 @@ def remove_armor(data: bytes) -> memoryview:
 
 
 def looks_like_pem(data: bytes) -> bool:
-    """Whether a file's first bytes are those of a PEM block."""
+    """Return whether a file's first bytes are the beginning of a PEM block."""
     return _trim_text(data).startswith(b"-----BEGIN")
 
 
 def looks_like_base64(data: bytes) -> bool:
-    """Whether a file's first bytes are base64 of a message, which begins with ``M``."""
+    """Return whether a file's first bytes are the base64 of an ASN.1 SEQUENCE, which begins with ``M``."""
     return re.fullmatch(rb"M[A-Za-z0-9+/=\s]+", _trim_text(data)) is not None
 
 
 def read_beginning(data: bytes) -> bytes:
-    """The first bytes of a file without its PEM or base64, if it has that."""
+    """Return the first decoded bytes of a PEM or base64 file, for detecting its type. Other data is returned as is."""
     text = _trim_text(data[:4096])
     begin_line = _PEM_BEGIN.match(text)
     if begin_line is not None:
@@ -130,9 +131,9 @@ def read_beginning(data: bytes) -> bytes:
 
 
 def _trim_text(data: bytes) -> bytes:
-    """A text without what Windows adds: a byte-order mark, and the NULs of UTF-16.
+    """Remove leading white space from a text, and what Windows adds: a byte-order mark and the NUL bytes of UTF-16.
 
-    A message may be too large for pem.plain, which looks at every line.
+    A message may be too large for ``pem.plain``, which examines every line.
     """
     if b"\0" in data[:8]:
         data = data.replace(b"\0", b"")
@@ -140,22 +141,25 @@ def _trim_text(data: bytes) -> bytes:
 
 
 def wrap(content: bytes, content_type: bytes) -> bytes:
-    """The content as a file: bytes as they are, and a ContentInfo around every other type, so that tools read it."""
+    """Wrap CMS content in a ContentInfo, so that other tools can read it. Plain data is returned unchanged."""
     if content_type == DATA:
         return content
     return der.write(der.SEQUENCE, content_type, der.write(0xA0, content))
 
 
 def is_plain(content_type: bytes) -> bool:
-    """Whether a message of this type is known, and its content is not encrypted."""
+    """Return whether a DER-encoded OID is a known CMS content type that is not encrypted."""
     return content_type in _OTHERS and content_type not in _UNREADABLE
 
 
 def read(message: Buffer, content_info: Info | None = None) -> Envelope:
-    """An encrypted message taken apart; ``info`` as in ``decrypt``.
+    """Parse an EnvelopedData or AuthEnvelopedData message without decrypting it.
+
+    Args:
+        content_info: The result of ``read_content_info``, if the caller already has it.
 
     Raises:
-        NotEncrypted, DataDamaged, DataUnsupported, DataTooLarge: as ``decrypt``.
+        NotEncrypted, DataDamaged, DataUnsupported, DataTooLarge: See ``decrypt``.
     """
     with ber_walk.Bounded():
         if content_info is None:
@@ -164,6 +168,7 @@ def read(message: Buffer, content_info: Info | None = None) -> Envelope:
 
 
 def _read(message: Buffer, content_info: Info) -> Envelope:
+    """Parse the enveloped data in a ContentInfo, and translate parser exceptions to DataDamaged."""
     message_type, content = content_info
     require_enveloped(message_type)
     if content is None:
@@ -178,7 +183,7 @@ def _read(message: Buffer, content_info: Info) -> Envelope:
 
 
 def require_enveloped(content_type: bytes) -> None:
-    """Raise NotEncrypted or DataUnsupported for a type of message that is not encrypted to recipients."""
+    """Raise NotEncrypted or DataUnsupported unless a CMS content type is EnvelopedData or AuthEnvelopedData."""
     if content_type in _OTHERS and content_type not in _UNREADABLE:
         raise NotEncrypted(f"there is nothing to decrypt: it is {_OTHERS[content_type]}")
     if content_type in _UNREADABLE:
@@ -190,13 +195,13 @@ def require_enveloped(content_type: bytes) -> None:
 def open_envelope(
     envelope: Envelope, keys: Sequence[Decryptor], parse_content: envelopes.ContentParser | None = None
 ) -> Opened:
-    """Decrypt it with the key of one of its recipients; first those that it names, then those that may be tried.
+    """Decrypt a parsed CMS message, first with the keys that it names, then with keys that have no certificates.
 
-    When no certificate fits, the other keys are tried as well: a certificate may have been renewed for the same key, or
-    the message writes the issuer's name in another type of string.
+    If it names no key, the remaining keys are tried as well: a certificate may have been renewed for the same key, or
+    the message may encode the issuer's name with another string type.
 
     Raises:
-        NoKeyForData, DataNotOpened, DataUnsupported, TokenError: as ``decrypt``.
+        NoKeyForData, DataNotOpened, DataUnsupported, TokenError: See ``decrypt``.
     """
     named: list[envelopes.Candidate] = []
     without_certificates: list[envelopes.Candidate] = []
@@ -224,7 +229,7 @@ def open_envelope(
 
 
 def _find_pem_body(data: bytes) -> bytes:
-    """The base64 of the first block, without the headers that it may have."""
+    """Return the base64 text of the PEM block at the beginning of the data, without any PEM headers."""
     begin_line = _PEM_BEGIN.match(data)
     end = -1
     if begin_line is not None:
@@ -244,10 +249,10 @@ def _decode_base64(text: bytes) -> bytes:
 
 
 def read_content_info(message: Buffer) -> Info:
-    """The type of a message (DER of an object identifier), and where its content is.
+    """Return the content type of a CMS message as a DER-encoded OID, and the position of its content, if any.
 
     Raises:
-        DataDamaged: it is no message.
+        DataDamaged: The data is not a CMS message.
     """
     tag, start, stop, _end = ber_walk.read_element(message, 0, len(message))
     if tag != der.SEQUENCE:
@@ -266,6 +271,7 @@ def read_content_info(message: Buffer) -> Info:
 
 
 def _read_envelope(data: Buffer, content: ber_walk.Element, is_auth_enveloped: bool) -> Envelope:
+    """Parse the fields of EnvelopedData (RFC 5652 section 6.1) or AuthEnvelopedData (RFC 5083 section 2.1)."""
     tag, start, stop, _end = content
     fields = list(recipients.walk_with_starts(data, start, stop))
     if tag != der.SEQUENCE or not fields or fields[0].tag != der.INTEGER:
@@ -294,7 +300,10 @@ def _read_envelope(data: Buffer, content: ber_walk.Element, is_auth_enveloped: b
 
 
 def _split_tag(pieces: Sequence[Buffer]) -> tuple[Sequence[Buffer], bytes]:
-    """The ciphertext, and the tag in its last 16 bytes, whatever size the parameters name."""
+    """Return the ciphertext pieces without their last 16 bytes, and these bytes as the authentication tag.
+
+    The tag size in the cipher's parameters is ignored.
+    """
     remaining = list(pieces)
     tag = b""
     while remaining and len(tag) < _TAG_SIZE:
@@ -312,6 +321,7 @@ def _split_tag(pieces: Sequence[Buffer]) -> tuple[Sequence[Buffer], bytes]:
 def _read_encrypted_content(
     data: Buffer, encrypted_content_info: recipients.Field
 ) -> tuple[bytes, content_ciphers.ContentCipher, Sequence[Buffer]]:
+    """Return the content type, the cipher and the ciphertext pieces of an EncryptedContentInfo."""
     _tag, start, stop, _end = encrypted_content_info.element
     fields = list(recipients.walk_with_starts(data, start, stop))
     if len(fields) < 2 or fields[0].tag != der.OID or fields[1].tag != der.SEQUENCE:
@@ -334,7 +344,11 @@ def read_content_cipher(algorithm_identifier: der.Element) -> content_ciphers.Co
 
 
 def read_authentication(data: Buffer, trailing_fields: Sequence[tuple[int, int, int, int, int]]) -> tuple[bytes, bytes]:
-    """The tag, and the attributes that it protects, as they are protected (RFC 5083 section 2.2)."""
+    """Return the authentication tag and the additional authenticated data of AuthEnvelopedData (RFC 5083 section 2.2).
+
+    Args:
+        trailing_fields: The fields after the encrypted content, as tuples in the order of ``recipients.Field``.
+    """
     fields = [recipients.Field(*field) for field in trailing_fields[:2]]  # the optional authAttrs, and the mac
 
     aad = b""

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What is inside of a signed or compressed message (RFC 5652 section 5.1, RFC 3274), where mails may be encrypted."""
+"""Extract the content of signed or compressed CMS messages (RFC 5652 section 5.1, RFC 3274), which may be encrypted."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Da
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 _UNWRAPPED: ContextVar[bool] = ContextVar("signatures_unwrapped", default=False)
-#: Mail servers take no larger mails.
+#: The limit for decompressed content, in bytes. Mail servers accept no larger emails.
 _MOST = 128 << 20
 
 
 @contextmanager
 def unwrapped(enabled: bool) -> Iterator[None]:
-    """Within it, opaque signatures in what was decrypted give way to what was signed, when that is wanted."""
+    """Set, for this context, whether opaque S/MIME signatures in decrypted email are replaced by the signed content."""
     token = _UNWRAPPED.set(enabled)
     try:
         yield
@@ -32,19 +32,17 @@ def unwrapped(enabled: bool) -> Iterator[None]:
 
 
 def are_unwrapped() -> bool:
-    """Whether they do."""
+    """Return whether opaque S/MIME signatures in decrypted email are to be replaced by the signed content."""
     return _UNWRAPPED.get()
 
 
 def content_of(message: Buffer, message_type: bytes) -> bytes | None:
-    """The content, as a message again where it is one; None when it is elsewhere.
+    """Return the content of a SignedData or CompressedData message, or None if it is detached or cannot be found.
 
-    Args:
-        message: a message.
-        kind: its type, signed or compressed.
+    Content that is itself a CMS structure is returned in a ContentInfo.
 
     Raises:
-        DataDamaged, DataTooLarge: what is compressed cannot be read.
+        DataDamaged, DataTooLarge: The compressed content is malformed or too large.
     """
     encapsulated = _read_content(message)
     if encapsulated is None:
@@ -70,7 +68,7 @@ def find_fields(message: Buffer) -> tuple[int, int]:
 
 
 def _read_content(message: Buffer) -> tuple[bytes, bytes] | None:
-    """The type of the content, and the content: those of the last SEQUENCE in either message."""
+    """Return the content type and content in a message's EncapsulatedContentInfo, or None if there is no content."""
     start, stop = find_fields(message)
     try:
         # In both SignedData and CompressedData, the EncapsulatedContentInfo is the last field with the tag SEQUENCE.
@@ -90,6 +88,7 @@ def _read_content(message: Buffer) -> tuple[bytes, bytes] | None:
 
 
 def _decompress(compressed: bytes) -> bytes:
+    """Decompress a complete zlib stream, and raise DataTooLarge if the result exceeds the size limit."""
     decompressor = zlib.decompressobj()
     try:
         content = decompressor.decompress(compressed, _MOST)

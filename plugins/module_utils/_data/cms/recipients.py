@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The recipients of a CMS message (RFC 5652 section 6.2, RFC 4055, RFC 5753, RFC 8418), and the small parts of one.
+"""Parse the recipients of a CMS message (RFC 5652 section 6.2, RFC 4055, RFC 5753, RFC 8418) and its other small parts.
 
-A recipient that no key here could serve (a password, a key-encryption key, a static key agreement) is passed over, and
-named. Everything but the content of a message is small, and is read as DER whatever it was written in.
+An unsupported recipient (a password, a key-encryption key, a static key agreement) is skipped, and described for error
+messages. Everything in a message except its content is small, and is converted to DER if it was written in BER.
 """
 
 from __future__ import annotations
@@ -41,11 +41,11 @@ _HASHES = {
 _KEY_TRANSPORT = der.SEQUENCE
 _KEY_AGREEMENT = 0xA1
 _KINDS_OF_RECIPIENTS = {0xA2: "a key-encryption key", 0xA3: "a password", 0xA4: "another kind of recipient"}
-#: No mail goes to more; each costs a walk.
+#: No real email has more recipients, and each one must be parsed.
 _MOST_RECIPIENTS = 5_000
-#: Of a message and of a recipient; they have six at most.
+#: The limit for the fields of a message or of a recipient. Valid ones have at most seven.
 _MOST_PARTS = 17
-#: Everything in a message but its content and the recipients of a key agreement, which are in one block.
+#: The size limit for any part of a message, except its content and a KeyAgreeRecipientInfo.
 _LARGEST_PART = 64 * 1024
 #: The size limit for a KeyAgreeRecipientInfo, which may hold all recipients.
 _LARGEST_AGREEMENT = 4 * 1024 * 1024
@@ -67,7 +67,7 @@ class Field(NamedTuple):
 
 
 def show(oid: bytes) -> str:
-    """An object identifier as people write it."""
+    """Return a DER-encoded OID in dotted notation for an error message, or a placeholder if it is malformed."""
     try:
         return der.read_dotted(der.read(oid))
     except FormatError:
@@ -75,25 +75,25 @@ def show(oid: bytes) -> str:
 
 
 def read_small(data: Buffer, start: int, end: int, max_size: int = _LARGEST_PART) -> der.Element:
-    """A part of the message that is not its content, as DER."""
+    """Parse the BER or DER element between two offsets of a message, or raise DataTooLarge if it is not small."""
     if end - start > max_size:
         raise DataTooLarge("a part of the message is too large")
     return as_der(bytes(data[start:end]))
 
 
 def as_der(encoded: bytes) -> der.Element:
-    """A small part, read as DER whatever it was written in."""
+    """Parse a small ASN.1 element, converting it from BER to DER if necessary."""
     try:
         return der.read(encoded)
     except FormatError:
-        # Not at the top: nearly all programs write these parts as DER.
+        # Imported lazily, because nearly all programs write these parts in DER.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber
 
         return der.read(ber.to_der(encoded))
 
 
 def walk_with_starts(data: Buffer, start: int, stop: int) -> Iterator[Field]:
-    """Children with the place at which each begins: tag, begin of content, end of content, behind, begin."""
+    """Yield the fields of a CMS structure between two offsets, and raise DataDamaged if there are implausibly many."""
     offset = start
     count = 0
     while offset < stop:
@@ -106,15 +106,15 @@ def walk_with_starts(data: Buffer, start: int, stop: int) -> Iterator[Field]:
 
 
 def read(data: Buffer, recipient_infos: ber_walk.Element) -> tuple[list[EncryptedKey], list[str]]:
-    """The content key for every recipient that a key could serve, and what the others are.
+    """Return the encrypted content key of each supported recipient of a message, and a description of each other one.
 
     Args:
-        data: the message.
-        infos: the element with the recipients (``walk_with_starts``).
+        data: The message.
+        recipient_infos: The position of the message's RecipientInfos.
 
     Raises:
-        DataDamaged, FormatError: a recipient does not have its form.
-        DataTooLarge: there are more than any message has.
+        DataDamaged, FormatError: A recipient is malformed.
+        DataTooLarge: There are more recipients than any real message has.
     """
     encrypted_keys: list[EncryptedKey] = []
     unsupported: list[str] = []
@@ -138,6 +138,7 @@ def read(data: Buffer, recipient_infos: ber_walk.Element) -> tuple[list[Encrypte
 
 
 def _read_transport(data: Buffer, start: int, stop: int) -> EncryptedKey:
+    """Parse the KeyTransRecipientInfo whose fields are between two offsets (RFC 5652 section 6.2.1)."""
     if stop - start > _LARGEST_PART:
         raise DataTooLarge("a part of the message is too large")
     version, identifier, algorithm, encrypted_key = walk_with_starts(data, start, stop)
@@ -159,15 +160,18 @@ def _read_transport(data: Buffer, start: int, stop: int) -> EncryptedKey:
 
 @functools.lru_cache(maxsize=256)  # all emails of one owner name the same few recipients
 def _recipient_of(encoded: bytes) -> RecipientId:
+    """Parse an encoded RecipientIdentifier, and cache the result."""
     return _read_recipient(as_der(encoded))
 
 
 @functools.lru_cache(maxsize=64)
 def _fields_of(encoded: bytes) -> tuple[der.Element, ...]:
+    """Return the OID and the parameters of an encoded AlgorithmIdentifier, and cache the result."""
     return tuple(as_der(encoded).children())
 
 
 def _read_recipient(identifier: der.Element) -> RecipientId:
+    """Parse a RecipientIdentifier, which is an issuer and serial number or a subject key identifier."""
     if identifier.tag == der.SEQUENCE:
         issuer, serial = identifier.children()
         return RecipientId(issuer=issuer.whole, serial=serial.expect(der.INTEGER).body)
@@ -175,7 +179,11 @@ def _read_recipient(identifier: der.Element) -> RecipientId:
 
 
 def _read_oaep(parameters: list[der.Element]) -> tuple[str, str, bytes]:
-    """Hash, hash of the mask, and label (RFC 4055 section 4.1; all of them have defaults)."""
+    """Return the hash name, MGF1 hash name and label of RSA-OAEP, or their defaults (RFC 4055 section 4.1).
+
+    Args:
+        parameters: The fields of the AlgorithmIdentifier after its OID.
+    """
     by_tag: dict[int, der.Element] = {}
     if parameters and parameters[0].tag == der.SEQUENCE:
         for parameter in parameters[0].children():
@@ -204,10 +212,10 @@ def _read_oaep(parameters: list[der.Element]) -> tuple[str, str, bytes]:
 
 
 def read_hash(algorithm_identifier: der.Element) -> str:
-    """The name of a hash function, as ``hashlib`` has it.
+    """Return the ``hashlib`` name of the hash algorithm in an AlgorithmIdentifier.
 
     Raises:
-        DataUnsupported: it is not known here.
+        DataUnsupported: The algorithm is not supported.
     """
     oid = algorithm_identifier.children()[0].whole
     if oid not in _HASHES:
@@ -216,7 +224,7 @@ def read_hash(algorithm_identifier: der.Element) -> str:
 
 
 def _read_agreement(recipient_info: der.Element) -> list[EncryptedKey]:
-    """One content key per recipient of a KeyAgreeRecipientInfo (RFC 5652 section 6.2.2, RFC 5753)."""
+    """Return each recipient's wrapped content key in a KeyAgreeRecipientInfo (RFC 5652 section 6.2.2, RFC 5753)."""
     fields = recipient_info.children()[1:]  # after the version
     originator = fields[0].children()[0]
     del fields[0]
@@ -237,7 +245,11 @@ def _read_agreement(recipient_info: der.Element) -> list[EncryptedKey]:
 
 @functools.lru_cache(maxsize=64)
 def _read_scheme(encoded_algorithm: bytes) -> tuple[bytes, bytes, bytes]:
-    """Scheme, key wrap, and the name of that."""
+    """Return the scheme's OID, and the key wrap's AlgorithmIdentifier and OID, of an encoded key agreement algorithm.
+
+    Raises:
+        DataUnsupported: The scheme or the key wrap is not supported.
+    """
     fields = as_der(encoded_algorithm).children()
     scheme_oid = fields[0].whole
     if scheme_oid not in key_agreement.SCHEMES or len(fields) < 2:
@@ -251,6 +263,7 @@ def _read_scheme(encoded_algorithm: bytes) -> tuple[bytes, bytes, bytes]:
 
 
 def _read_agreed_recipient(entry: der.Element, parameters: key_agreement.Agreed) -> EncryptedKey:
+    """Parse a RecipientEncryptedKey, which is one recipient's entry in a KeyAgreeRecipientInfo."""
     identifier, encrypted_key = entry.children()
     if identifier.tag == 0xA0:  # rKeyId
         key_identifier = identifier.children()[0].expect(der.OCTET_STRING).body

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Who signed a message (RFC 5652 section 5), as far as the message itself shows it.
+"""Describe the signers of a CMS SignedData message (RFC 5652 section 5), using only the message itself.
 
-The signature is verified with the certificate that the message carries, and this against no authority. What is said of
-a signer is a text for people: it always says when the signature does not fit, or could not be checked.
+Each signature is verified with the certificate in the message, but that certificate is not validated against any CA.
+The description is a text for people. It always states if the signature does not verify or could not be checked.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ _NOT_CHECKED = "the signature was not checked"
 
 
 def name_signers(message: Buffer, content: bytes) -> list[str]:
-    """The signers of a message with this content, as people read them."""
+    """Return the subject of each signer of a SignedData message, with a note unless it validly signed ``content``."""
     try:
         start, stop = opaque_content.find_fields(message)
         fields = list(recipients.walk_with_starts(message, start, stop))
@@ -56,6 +56,7 @@ def name_signers(message: Buffer, content: bytes) -> list[str]:
 
 
 def _walk_with_starts(message: Buffer, field: recipients.Field) -> Iterator[bytes]:
+    """Yield the complete encoding of each member of an ASN.1 SET in a message."""
     offset = field.content_start
     for _tag, _start, _stop, end in ber_walk.walk_children(message, field.content_start, field.content_stop):
         yield bytes(message[offset:end])
@@ -63,6 +64,7 @@ def _walk_with_starts(message: Buffer, field: recipients.Field) -> Iterator[byte
 
 
 def _name_signer(signer_info: der.Element, certificates: list[bytes], content: bytes) -> str:
+    """Return the subject of a SignerInfo's certificate, with a note if the signature is invalid or was not checked."""
     fields = signer_info.children()
     for encoded in certificates:
         try:
@@ -81,6 +83,7 @@ def _name_signer(signer_info: der.Element, certificates: list[bytes], content: b
 
 
 def _is_named(signer_id: der.Element, certificate: x509.Certificate) -> bool:
+    """Return whether a SignerIdentifier names this certificate, by issuer and serial number or by key identifier."""
     if signer_id.tag == der.SEQUENCE:
         issuer, serial = signer_id.children()
         return bool(serial.integer() == certificate.serial_number and issuer.whole == certificate.issuer.public_bytes())
@@ -93,7 +96,7 @@ def _is_named(signer_id: der.Element, certificate: x509.Certificate) -> bool:
 
 
 def _find_problem(signer_fields: list[der.Element], public_key: Any, content: bytes) -> str:
-    """What is wrong with a signature; empty when it fits."""
+    """Verify the signature in the fields of a SignerInfo. Return the reason if it is not verified, and "" if it is."""
     hash_name = recipients.read_hash(signer_fields[2])
     remaining_fields = signer_fields[3:]
     signed_bytes = content
@@ -134,7 +137,7 @@ def _read_message_digest(signed_attributes: der.Element) -> bytes:
 
 
 def _read_salt_size(parameters: der.Element) -> int:
-    """Of RSASSA-PSS (RFC 4055 section 3.1): 20 unless it says otherwise."""
+    """Return the salt length in RSASSA-PSS parameters, which is 20 by default (RFC 4055 section 3.1)."""
     sizes = [field.children()[0].integer() for field in parameters.children() if field.tag == 0xA2]
     if not sizes:
         return 20

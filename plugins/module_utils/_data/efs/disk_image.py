@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which NTFS volumes an image has: it is one itself, or a raw disk with some among its partitions.
+"""Find the NTFS volumes in an image, which is either a single volume or a raw disk with partitions.
 
-An image in a format of its own is refused, with the command that makes a raw one of it. Partitions that are encrypted
-as a whole, or that cannot be looked at, are named like the volumes, each with its reason; those with other file systems
-are passed over.
+An image in a container format, such as VHD, is rejected with the command that converts it to a raw image. A partition
+that is fully encrypted or cannot be inspected is listed like a volume, with the reason. Partitions with other file
+systems are skipped.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 _QEMU = "qemu-img convert -O raw {image} {raw} (Debian: qemu-utils)"
 _EWF = "ewfexport -u -f raw -t {image} {image} (Debian: ewf-tools)"
 _CLONE = "ntfsclone --restore-image --output {raw} {image} (Debian: ntfs-3g)"
-#: Images that are no raw ones: what stands at which place, what it is called, and what makes a raw one of it.
+#: Image formats that are not raw: the offset of their magic bytes, these bytes, a description, and the converter.
 _FORMATS = (
     (0, b"EVF\x09\x0d\x0a\xff\x00", "an EnCase image (E01)", _EWF),
     (0, b"EVF2\x0d\x0a\x81\x00", "an EnCase image (Ex01)", _EWF),
@@ -42,12 +42,12 @@ _FORMATS = (
     (64, b"\x7f\x10\xda\xbe", "a VDI", _QEMU),
     (0, b"\0ntfsclone-image", "an ntfsclone image", _CLONE),
 )
-#: Volumes that are encrypted as a whole.
+#: Fully encrypted volumes: the offset of their magic bytes, these bytes, and a description with advice.
 _ENCRYPTED = (
     (3, b"-FVE-FS-", "a BitLocker volume: unlock it first (cryptsetup bitlkOpen --readonly, dislocker)"),
     (0, b"LUKS\xba\xbe", "a LUKS volume: unlock it first (cryptsetup open --readonly)"),
 )
-#: What must be read of an image to recognise it.
+#: How many of an image's first bytes are needed to recognize it.
 LONGEST_BEGIN = partition_table.LONGEST_BEGIN
 _EXT4_MAGIC = b"\x53\xef"
 _EXT4_MAGIC_OFFSET = 0x438
@@ -55,12 +55,13 @@ _EXT4_MAGIC_OFFSET = 0x438
 
 @dataclass(frozen=True)
 class Found:
-    """An NTFS volume, or a partition that may be one.
+    """An NTFS volume in an image, or a partition that may be one.
 
     Attributes:
-        name: ``partition-<number>``; empty when the image is the volume.
-        start, size: where it is, in bytes.
-        problem: why it cannot be read.
+        name: ``partition-<number>``, or empty if the whole image is the volume.
+        start: The byte offset in the image.
+        size: The size in bytes.
+        problem: The reason why the volume cannot be read, if there is one.
     """
 
     name: str
@@ -70,7 +71,7 @@ class Found:
 
 
 def is_image(first_bytes: bytes) -> bool:
-    """Whether a file or device that begins so claims to be a volume of Windows, or an image of a disk."""
+    """Return whether a file or device starts like an NTFS volume, an encrypted volume or a known disk image."""
     return (
         is_ntfs(first_bytes)
         or any(first_bytes.startswith(magic, offset) for offset, magic, _description, _command in _FORMATS)
@@ -80,20 +81,19 @@ def is_image(first_bytes: bytes) -> bool:
 
 
 def is_ntfs(boot_sector: bytes) -> bool:
-    """Whether a volume that begins so claims to be one of NTFS."""
+    """Return whether a boot sector has the NTFS signature."""
     return boot_sector[3:11] == b"NTFS    "
 
 
 def find_volumes(descriptor: int, path: str) -> list[Found]:
-    """The volumes of an open image or device.
+    """Return the NTFS volumes of an open image or block device, and the unreadable partitions that may be NTFS.
 
     Args:
-        descriptor: of it.
-        path: its name, for what is to be typed.
+        path: The image's path, for the commands that error messages suggest.
 
     Raises:
-        DataUnsupported: it is no raw image, or encrypted as a whole; with the command that helps.
-        FormatError: there is no NTFS volume, or the partition table is damaged.
+        DataUnsupported: The image is not raw, or is fully encrypted. The message names a command that helps.
+        FormatError: There is no NTFS volume, or the partition table is damaged.
     """
     size = _size_of(descriptor)
     read = functools.partial(_read, descriptor, size)
@@ -120,9 +120,10 @@ def find_volumes(descriptor: int, path: str) -> list[Found]:
 
 
 def require_no_windows(descriptor: int, path: str) -> None:
-    """Raise DataUnsupported for a file among others that may hold EFS files: an image that is no source of its own.
+    """Raise DataUnsupported if a file in a source directory is a disk or volume image that may contain EFS files.
 
-    Every file may be asked about; other disks and damaged ones are ordinary files.
+    Such an image must be given as a separate source. Any file may be passed: images of other disks, and damaged images,
+    count as ordinary files.
     """
     if not is_image(os.pread(descriptor, LONGEST_BEGIN, 0)):
         return
@@ -139,7 +140,7 @@ def _has_backup_boot_sector(read: partition_table.Read, volume_end: int) -> bool
 
 
 def _look_at(read: partition_table.Read, disk_size: int, partition: Partition) -> Found | None:
-    """The partition as a volume, or as what stays encrypted; None: it has another file system."""
+    """Return a partition as an NTFS volume, or with the reason why it is unreadable; None for another file system."""
     name = f"partition-{partition.number}"
     start = partition.start
     size = max(0, min(partition.size, disk_size - start))
@@ -167,9 +168,10 @@ def _look_at(read: partition_table.Read, disk_size: int, partition: Partition) -
 
 
 def _refuse_format(first_bytes: bytes, path: str) -> None:
+    """Raise DataUnsupported, with a conversion command, if an image is in a container format such as VHD or E01."""
     for offset, magic, description, command in _FORMATS:
         if first_bytes.startswith(magic, offset):
-            # Behind the whole name: it must not be that of another file, least of all the image's own.
+            # The suffix is added to the whole name, so that the output is not another file, least of all the image.
             advice = command.format(image=shlex.quote(path), raw=shlex.quote(f"{path}.raw"))
             raise DataUnsupported(
                 f"it is {description}, not a raw image; convert it and use the result as the source: {advice}"
@@ -177,13 +179,14 @@ def _refuse_format(first_bytes: bytes, path: str) -> None:
 
 
 def _refuse_encrypted(first_bytes: bytes) -> None:
+    """Raise DataUnsupported if a volume is encrypted with BitLocker or LUKS."""
     for offset, magic, advice in _ENCRYPTED:
         if first_bytes.startswith(magic, offset):
             raise DataUnsupported(f"it is {advice} and use the result as the source")
 
 
 def _size_of(descriptor: int) -> int:
-    """Of a file or a block device, in bytes."""
+    """Return the size in bytes of an open regular file or block device, and raise FormatError for anything else."""
     status = os.fstat(descriptor)
     if not (stat.S_ISREG(status.st_mode) or stat.S_ISBLK(status.st_mode)):
         raise FormatError("it is neither a file nor a block device")
@@ -191,7 +194,7 @@ def _size_of(descriptor: int) -> int:
 
 
 def _read(descriptor: int, disk_size: int, offset: int, size: int) -> bytes:
-    """Bytes of the image, as far as it has them."""
+    """Read up to ``size`` bytes at an offset of the image. Return empty bytes if the offset is outside the image."""
     if not 0 <= offset < disk_size:
         return b""
     try:

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""EFS's encryption of a file's content.
+"""Decrypt the content of an EFS file.
 
-Every sector of 512 bytes is encrypted for itself, by cipher block chaining from a start that its place in the file
-gives. So many sectors are decrypted at once, chained from one to the next, and then the first block of each is put
-right: which byte for byte, column by column, is the quickest that Python can do.
+EFS encrypts each sector of 512 bytes separately in CBC mode, with an initialization vector (IV) that depends on the
+sector's offset in the file. For speed, many sectors are decrypted as one CBC chain, and the first block of each is then
+corrected. The correction handles one byte position of all sectors at a time, which is the fastest way in Python.
 
-DESX is DES between two whitenings, run backwards: EFS calls decryption what everybody calls encryption.
+DESX is DES between two key whitenings. EFS runs it backwards: its decryption is what is usually called encryption.
 """
 
 from __future__ import annotations
@@ -28,18 +28,17 @@ except ImportError as error:
     note_missing_library(error)
 
 SECTOR = 512
-#: What a sector's place is added to, one number for each eight bytes of a block.
+#: A sector's IV consists of these 64-bit numbers, each increased by the sector's offset, in little-endian order.
 _AES_START = (0x5816657BE9161312, 0x1989ADBE44918961)
 _DES_START = (0x169119629891AD13,)
 
 
 def decrypt(file_key: FileKey, ciphertext: bytes, file_offset: int) -> bytearray:
-    """The content of whole sectors.
+    """Decrypt whole sectors of an EFS file with its file encryption key.
 
     Args:
-        file_key: of the file.
-        data: encrypted, a multiple of 512 bytes.
-        place: where in the file it begins, a multiple of 512, below 2^62.
+        ciphertext: A multiple of 512 bytes.
+        file_offset: The offset of the first sector in the file; a multiple of 512, below 2^62.
     """
     if file_key.cipher == "AES-256":
         decryptor = Cipher(algorithms.AES(file_key.key), modes.CBC(bytes(16))).decryptor()
@@ -55,7 +54,10 @@ def decrypt(file_key: FileKey, ciphertext: bytes, file_offset: int) -> bytearray
 
 
 def _begin_sectors_anew(chained: bytes, ciphertext: bytes, file_offset: int, iv_bases: tuple[int, ...]) -> bytearray:
-    """The content, from what comes of it when all of the data is one chain that begins with zeros."""
+    """Return the plaintext of EFS sectors that were decrypted as one CBC chain with an IV of zeros.
+
+    The first block of each sector was XORed with the preceding ciphertext block. Undo that, and apply the sector's IV.
+    """
     plaintext = bytearray(chained)
     block_size = 8 * len(iv_bases)
     for word_index, iv_base in enumerate(iv_bases):
@@ -76,6 +78,7 @@ def _begin_sectors_anew(chained: bytes, ciphertext: bytes, file_offset: int, iv_
 
 
 def _decrypt_desx(key: bytes, ciphertext: bytes) -> bytes:
+    """Decrypt EFS's variant of DESX in CBC mode, with an IV of zeros."""
     des_key, outer_whitening, inner_whitening = _expand(key)
     block_count = len(ciphertext) // 8
     # 3DES with three equal keys is single DES. The blocks are chained below.
@@ -89,13 +92,13 @@ def _decrypt_desx(key: bytes, ciphertext: bytes) -> bytes:
 
 
 def _mix(left: bytes | bytearray, right: bytes) -> bytes:
-    """The exclusive or of two that are equally long."""
+    """Return the XOR of two byte strings of equal length."""
     result = int.from_bytes(left, "little") ^ int.from_bytes(right, "little")
     return result.to_bytes(len(left), "little")
 
 
 def _expand(key: bytes) -> tuple[bytes, bytes, bytes]:
-    """The DES key and the outer and inner whitening that a DESX key stands for."""
+    """Derive the DES key and the outer and inner whitening keys from the DESX key of an EFS file."""
     digest = hashlib.md5(key + b"Dan Simon  \0", usedforsecurity=False).digest()
     first, second, third, fourth = struct.unpack("<4I", digest)
     des_key = struct.pack("<II", first ^ second, third ^ fourth)

@@ -2,14 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""EFS files, decrypted to where they go.
+"""Write decrypted EFS files to their destination.
 
-- What was never written (holes, and the end beyond the initialized size) becomes a hole, which reads as zeros, as with
-  Windows; decrypted it would be noise. A file of a crafted volume can claim any size, and takes no room.
-- The output has the size that the volume says, mode 0600 and the time of the original before it gets its name.
-- An existing file is right when an earlier run made it from the image as it is now (``efs_outputs``). Otherwise the
-  file is decrypted again and compared: what was made here from another state of the image is replaced, and anything
-  else stays and is an error.
+- Ranges that were never written (holes, and everything beyond the initialized size) become holes, which read as zeros,
+  as on Windows. Decrypting them would yield random bytes. So a file on a crafted volume can claim any size without
+  using disk space.
+- An output has the size that the volume records, mode 0600 and the original's modification time before it gets its
+  name.
+- An existing output is accepted if an earlier run created it from the image in its current state (``efs_outputs``).
+  Otherwise the file is decrypted again and compared. If they differ, an output that an earlier run created from another
+  state of the image is replaced; any other file is kept, and is an error.
 """
 
 from __future__ import annotations
@@ -33,14 +35,14 @@ _CHUNK = 1 << 20
 
 
 class Writer:
-    """Writes files of one volume; each process that does has its own."""
+    """A writer for the decrypted files of one volume. Each worker process has its own."""
 
     def __init__(self, volume: Volume, journal: Made, check_mode: bool) -> None:
-        """
+        """Prepare to write the files of a volume.
+
         Args:
-            volume: where the files are.
-            made: what earlier runs made.
-            check_mode: nothing gets a name.
+            journal: The record of the outputs of earlier runs, to which new outputs are added.
+            check_mode: Whether to only predict changes; no output gets a name.
         """
         self._volume = volume
         self._made = journal
@@ -51,11 +53,14 @@ class Writer:
         self._folder_cleanup = self._cleanup.enter_context(contextlib.ExitStack())
 
     def close(self) -> None:
-        """Close the folders."""
+        """Close the open output directory."""
         self._cleanup.close()
 
     def write(self, file: EncryptedFile, path: str, file_key: FileKey | None) -> bool:
-        """Whether the file was written: False when it exists. Without a key, it is written as it is."""
+        """Decrypt an EFS file to ``path``, and return False if an identical output already exists.
+
+        Without ``file_key``, the content is copied unchanged.
+        """
         existing = streamed_output.read_state_at(path)
         is_replaceable = False
         if existing is not None:
@@ -82,7 +87,12 @@ class Writer:
     def _finish(
         self, draft: Draft, existing: streamed_output.FileState | None, is_replaceable: bool, file: EncryptedFile
     ) -> bool:
-        """Give the output its name, unless a file with the same content has it."""
+        """Give a decrypted temporary file its final name. Return False if an identical file already has that name.
+
+        Args:
+            existing: The state of the file that has the final name, if there is one.
+            is_replaceable: Whether that file is the unmodified output of an earlier run.
+        """
         path = draft.file.path
         if existing is not None:
             if _may_be(existing, file) and _is_same(draft, path):
@@ -106,7 +116,7 @@ class Writer:
         return True
 
     def _folder_of(self, path: str) -> int:
-        """A descriptor of the file's folder, which is made; it is kept for the next file."""
+        """Create and open the parent directory of an output, and return its descriptor, which is kept for reuse."""
         parent = os.path.dirname(path)
         if self._folder is not None:
             open_path, descriptor = self._folder
@@ -122,7 +132,7 @@ class Writer:
         return descriptor
 
     def _check_reach(self, file: EncryptedFile) -> None:
-        """Raise DataDamaged when not all of the content is in the image: it was cut off, or crafted."""
+        """Raise DataDamaged if a part of a file's content is outside the image, which is then truncated or crafted."""
         self._volume.mapped(file.data)  # raises FormatError if the data runs are larger than the image
         for volume_offset, length in self._volume.extents(file.data):
             if volume_offset is not None and volume_offset + length > self._volume.available:
@@ -131,6 +141,7 @@ class Writer:
                 )
 
     def _write_content(self, data: Attribute, file_key: FileKey | None, descriptor: int) -> None:
+        """Write the content of an NTFS data attribute to an open file, keeping holes. With a key, decrypt it."""
         if data.value:
             _write(descriptor, data.value, 0)
 
@@ -154,17 +165,18 @@ class Writer:
 
 
 def _may_be(existing: streamed_output.FileState, file: EncryptedFile) -> bool:
-    """Whether an output with this state may be what comes of the file."""
-    # Not every file system keeps parts of a second.
+    """Return whether an existing output has the size and the modification time of an EFS file."""
+    # Only whole seconds are compared, because not every file system stores fractions.
     return existing["size"] == file.data.size and int(existing["mtime"]) // 10**9 == file.modified // 10**9
 
 
 def _explain_other_file(path: str) -> FileError:
+    """Return the error for an output path at which an unrelated file exists."""
     return FileError(f"{path}: a different file with this name exists; choose another directory, or move the file away")
 
 
 def _is_same(draft: Draft, path: str) -> bool:
-    """Whether a file has the content of a draft, which has the same size."""
+    """Return whether the file at ``path`` has the same content as an unnamed temporary file of the same size."""
     # The temporary file is open only for writing and has no name, so it is reopened through its descriptor.
     new_file = os.open(f"/proc/self/fd/{draft.descriptor}", os.O_RDONLY | os.O_CLOEXEC)
     try:
@@ -178,6 +190,7 @@ def _is_same(draft: Draft, path: str) -> bool:
 
 
 def _write(descriptor: int, content: bytes | bytearray, offset: int) -> None:
+    """Write all of the content at an offset of an open file."""
     remaining = memoryview(content)
     while remaining:
         written = os.pwrite(descriptor, remaining, offset)

@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The EFS files of an NTFS volume: which there are, which of them are wanted, and what they are called on this side.
+"""List the EFS files of an NTFS volume, select the requested ones, and choose the paths of their outputs.
 
-Every stream of an encrypted file is a file here, called ``name:stream`` as Windows does it. A stream that is not
-encrypted, beside others that are, is one too.
+Each data stream of an encrypted file counts as a file, named ``name:stream`` as on Windows. This includes an
+unencrypted stream of a file whose other streams are encrypted.
 
-Names come from a volume that anybody may have made. A part of a path that would lead out of the folder, or that this
-host's file systems do not take, is replaced by ``record-<number>``, and so is nothing else.
+File names come from a volume that an attacker may have crafted. A path component is replaced by ``record-<number>`` if,
+and only if, it would lead out of the destination, is reserved for the collection's own files, or is invalid on this
+host's file systems.
 """
 
 from __future__ import annotations
@@ -37,7 +38,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 
 _NAME = "$EFS"
-#: What the attribute's name begins with on the disk; its last letter may be where a block ends (``find_encrypted``).
+#: The bytes to search for in the master file table. The name's last letter is left out, because it may be at the end
+#: of a 512-byte block, where NTFS stores an update sequence number instead.
 _TRACE = _NAME[:3].encode("utf-16-le")
 #: The limits for a path component and for a whole path, in bytes.
 _LONGEST_PART = 255
@@ -48,7 +50,8 @@ _LONGEST_NAME = 200
 #: An image is considered crafted if the holes in all its files exceed this base plus this multiple of its size.
 _MOST_HOLES = 1 << 34
 _HOLES_EACH = 16
-#: How often all files together may have the image's bytes: a few damaged ones that claim all of it hide no other.
+#: All files together may claim this multiple of the image's size, so that a few damaged files that each claim the whole
+#: image do not block the others.
 _MAPPED_EACH = 4
 _DRIVE = re.compile(r"[A-Za-z]:")
 _PARTITION = re.compile(r"partition-[0-9]+")
@@ -58,15 +61,15 @@ _OURS = ".keyops-"
 
 @dataclass(frozen=True)
 class EncryptedFile:
-    """An encrypted file, or a further stream of it.
+    """One data stream of an EFS file: its main content, or an alternate stream.
 
     Attributes:
-        number: of its record in the volume's table.
-        path: the first of its names, from the root of the volume on.
-        others: its other names (hard links).
-        data: its content.
-        modified: nanoseconds since 1970.
-        holders: who can open it.
+        number: The number of the file's record in the master file table.
+        path: The components of the file's first path in sorted order, from the root of the volume.
+        others: The file's other paths (hard links).
+        data: The data attribute of this stream.
+        modified: The modification time in nanoseconds since 1970.
+        holders: The users and data recovery agents who can decrypt the file.
     """
 
     number: int
@@ -78,18 +81,18 @@ class EncryptedFile:
 
     @property
     def name(self) -> str:
-        """As reports name it."""
+        """The file's path as reports show it."""
         return "/".join(self.path)
 
     @property
     def is_encrypted(self) -> bool:
-        """Whether this stream is: a file may have others."""
+        """Whether this stream is encrypted. An EFS file may also have unencrypted streams."""
         return bool(self.data.flags & ENCRYPTED)
 
 
 @dataclass(frozen=True)
 class Unreadable:
-    """An encrypted file, or a stream of it, that cannot be read."""
+    """An EFS file, or one of its data streams, that cannot be read."""
 
     number: int
     path: tuple[str, ...]
@@ -97,12 +100,12 @@ class Unreadable:
 
     @property
     def name(self) -> str:
-        """As reports name it."""
+        """The file's path as reports show it, or its record number if the path is unknown."""
         return "/".join(self.path) or f"record-{self.number}"
 
 
 def find(volume: Volume) -> Iterator[list[EncryptedFile | Unreadable]]:
-    """The encrypted files of the volume with their streams, in the order of its table."""
+    """Yield the data streams of each EFS file of a volume, in the order of the master file table."""
     for record_number in volume.find_encrypted(_TRACE):
         streams = read(volume, record_number)
         if streams:
@@ -110,7 +113,7 @@ def find(volume: Volume) -> Iterator[list[EncryptedFile | Unreadable]]:
 
 
 def read(volume: Volume, record_number: int) -> list[EncryptedFile | Unreadable]:
-    """The streams of an encrypted file, its content first; none when the record is something else."""
+    """Return the data streams of the EFS file in an MFT record, the main one first; none for any other record."""
     first_path: tuple[str, ...] = ()
     try:
         entry = volume.entry(record_number)
@@ -143,6 +146,7 @@ def read(volume: Volume, record_number: int) -> list[EncryptedFile | Unreadable]
 def _read_stream(
     volume: Volume, entry: Entry, paths: list[tuple[str, ...]], holders: tuple[Holder, ...], data: Attribute
 ) -> EncryptedFile | Unreadable:
+    """Describe one data stream of an EFS file, or the reason why the stream cannot be recovered."""
     stream_paths = paths
     if data.name:
         stream_paths = [(*directories, f"{name}:{data.name}") for *directories, name in paths]
@@ -155,6 +159,7 @@ def _read_stream(
 
 
 def _find_problem(volume: Volume, file: EncryptedFile) -> DataError | None:
+    """Return the error that prevents the recovery of an EFS file's data stream, or None if there is none."""
     data = file.data
     if data.size and not file.is_encrypted and not data.name:
         return NotEncrypted("its content is not encrypted, although it has a key: copy it as it is")
@@ -172,14 +177,14 @@ def _find_problem(volume: Volume, file: EncryptedFile) -> DataError | None:
 
 
 class Room:
-    """What the files of an image may take together, whatever its tables say: what is in the image, and few holes."""
+    """The limits for the total stored bytes and holes of all outputs of an image, whatever its tables claim."""
 
     def __init__(self, image_size: int) -> None:
         self._mapped = _MAPPED_EACH * image_size
         self._holes = _MOST_HOLES + _HOLES_EACH * image_size
 
     def problem(self, volume: Volume, file: EncryptedFile) -> str:
-        """Why the next file, which is in this volume, may not be written; empty when it may."""
+        """Charge a file's size to the image's output limits and return "", or return why it may not be written."""
         try:
             volume.mapped(file.data)  # raises FormatError if the data runs are larger than the image
             extents = list(volume.extents(file.data))
@@ -204,18 +209,23 @@ class Room:
 
 
 class Wanted:
-    """The files and folders that were asked for; none: everything. Upper and lower case are the same, as on Windows."""
+    """The requested files and directories, compared without regard to case, as on Windows."""
 
     def __init__(self, names: Sequence[str]) -> None:
-        """
+        """Parse the requested paths.
+
         Args:
-            names: as people write them; on a disk, the partition may stand in front (``partition-2/Users``).
+            names: The paths as the user wrote them; none selects every file. On a disk, a path may start with the
+                partition, as in ``partition-2/Users``.
         """
         self._missing = {name: _split_path(name) for name in names}
         self._all = list(self._missing.values())
 
     def has(self, file: EncryptedFile | Unreadable, partition: str = "") -> bool:
-        """Whether it is wanted; with a file, its further streams are."""
+        """Return whether an EFS file was requested, and mark the requested paths that match it as found.
+
+        A file's path also selects its alternate data streams.
+        """
         if not self._all:
             return True
 
@@ -230,14 +240,14 @@ class Wanted:
         return bool(matches)
 
     def has_partition(self, partition: str) -> bool:
-        """Whether something in this partition may be wanted."""
+        """Return whether a partition may contain requested files, and mark a request for all of it as found."""
         self._missing = {name: path for name, path in self._missing.items() if path != (partition,)}
         if not self._all:
             return True
         return any(path[:1] == (partition,) or not _is_partition(path) for path in self._all)
 
     def missing(self) -> list[str]:
-        """The names that no file had."""
+        """Return the requested paths that have matched nothing so far."""
         return list(self._missing)
 
 
@@ -259,11 +269,12 @@ def _list_selecting_paths(file: EncryptedFile | Unreadable, partition: str) -> l
 
 
 def _is_partition(path: tuple[str, ...]) -> bool:
+    """Return whether the first component of a path has the form ``partition-<number>``."""
     return bool(path) and _PARTITION.fullmatch(path[0]) is not None
 
 
 def _split_path(path: str) -> tuple[str, ...]:
-    """A path as people write it, with slashes or backslashes, with a drive or without."""
+    """Split a path at slashes and backslashes into case-folded components, without any drive letter."""
     components = [component for component in path.replace("\\", "/").split("/") if component]
     if components and _DRIVE.fullmatch(components[0]):
         del components[0]
@@ -271,7 +282,7 @@ def _split_path(path: str) -> tuple[str, ...]:
 
 
 def choose_relative_path(file: EncryptedFile) -> str:
-    """Where it goes below the destination."""
+    """Return the path of an EFS file's output below the destination, with unsafe components replaced."""
     components = []
     for component in file.path:
         if _is_safe(component):
@@ -282,13 +293,14 @@ def choose_relative_path(file: EncryptedFile) -> str:
 
 
 def _is_safe(component: str) -> bool:
+    """Return whether a file name from an untrusted volume is valid, is not reserved, and stays in its directory."""
     if component in ("", ".", "..") or "/" in component or "\0" in component or component.startswith(_OURS):
         return False
     return len(component.encode("utf-8", "surrogatepass")) <= _LONGEST_PART
 
 
 def in_short(names: Sequence[str]) -> str:
-    """Some of the names, as people read them; a crafted volume may have very many long ones."""
+    """Join the first few names, shortened, for a report. A crafted volume may have very many long names."""
     summary = ", ".join(name[:_LONGEST_NAME] for name in names[:_MOST_NAMED])
     if len(names) > _MOST_NAMED:
         summary += f" and {len(names) - _MOST_NAMED} more"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which key opens an EFS file: matched by the thumbprint of a certificate, else tried."""
+"""Find the private key that decrypts an EFS file: by certificate thumbprint, or else by trial."""
 
 from __future__ import annotations
 
@@ -15,13 +15,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_fil
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import FileKey, Holder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError, DataUnsupported, NoKeyForData
 
-#: A crafted volume may name one certificate very often; a token takes its time for each.
+#: A crafted volume may list one certificate very often, and each try is slow on a token.
 _MOST_TRIED = 64
 
 
 @dataclass(frozen=True)
 class Opened:
-    """A file's key, and which key opened it for whom."""
+    """A decrypted file encryption key.
+
+    Attributes:
+        by: The private key that decrypted it.
+        holder: The user or data recovery agent to whom it was encrypted.
+    """
 
     by: Decryptor
     holder: Holder
@@ -29,11 +34,14 @@ class Opened:
 
 
 def open_key(file: EncryptedFile, keys: Sequence[Decryptor]) -> Opened:
-    """The file's key, by a user's key before an agent's, and by one whose certificate it is before one that is tried.
+    """Decrypt the file encryption key of an EFS file with one of these private keys.
+
+    Keys with a matching certificate are tried before keys without certificates. Within each group, the entries of users
+    are tried before those of data recovery agents.
 
     Raises:
-        NoKeyForData: none of the keys is for it; with who can open it.
-        DataNotOpened, DataUnsupported: one is, and what comes out is no key that can be used.
+        NoKeyForData: None of the keys is a recipient. The message lists the recipients.
+        DataNotOpened, DataUnsupported: A key is a recipient, but no usable file encryption key results.
     """
     named = []
     without_certificates = []

@@ -2,11 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The ``$EFS`` attribute of an encrypted file (MS-EFSR 2.2.2.1): who can open it, each with the file's key.
+"""Parse the ``$EFS`` attribute of an encrypted file (MS-EFSR 2.2.2.1), which lists the file's recipients.
 
-The file encryption key (FEK) is in it once per user (DDF) and once per data recovery agent (DRF), encrypted with RSA
-PKCS#1 v1.5 to the certificate whose SHA-1 thumbprint is beside it. What is read comes from a volume that may be
-damaged or crafted; an entry of another kind (an elliptic key, a smart card's derived key) is passed over and counted.
+The attribute holds the file encryption key (FEK) once per user (in the DDF) and once per data recovery agent (in the
+DRF). Each copy is encrypted with RSA PKCS#1 v1.5 to the certificate whose SHA-1 thumbprint is in the same entry.
+
+The input comes from a volume that may be damaged or crafted. An entry of another kind, such as for an elliptic curve
+key or a key derived on a smart card, is skipped.
 """
 
 from __future__ import annotations
@@ -25,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataUnsupported,
 )
 
-#: Windows keeps it below 256 KiB.
+#: Windows limits the attribute to 256 KiB.
 LONGEST = 1 << 18
 USER = "user"
 AGENT = "data recovery agent"
@@ -35,21 +37,21 @@ _MOST_ENTRIES = 1000
 #: The type of the public key information that identifies a certificate by its thumbprint.
 _THUMBPRINT_KIND = 3
 _THUMBPRINT_SIZE = 20
-#: CryptoAPI's number: name, bytes of the key.
+#: By CryptoAPI algorithm ID, the cipher's name and its key size in bytes.
 _CIPHERS = {0x6603: ("3DES", 24), 0x6604: ("DESX", 16), 0x6610: ("AES-256", 32)}
-#: Windows writes none of these (MS-EFSR 2.2.2.1).
+#: Windows uses none of these ciphers for EFS (MS-EFSR 2.2.2.1).
 _OTHER_CIPHERS = {0x6601: "DES", 0x660E: "AES-128", 0x660F: "AES-192"}
 _NEXT = ": import the owner's key (.pfx) into Windows, and decrypt it there with cipher /d"
 
 
 @dataclass(frozen=True)
 class Holder:
-    """Somebody who can open the file.
+    """A user or data recovery agent who can decrypt an EFS file.
 
     Attributes:
         role: ``USER`` or ``AGENT``.
-        name: as Windows wrote it there, for people to read; anybody may have written anything.
-        key: the encrypted file key, with the thumbprint of the certificate.
+        name: The display name that Windows recorded. It is not authenticated.
+        key: The encrypted file encryption key, with the thumbprint of the certificate.
     """
 
     role: str
@@ -62,18 +64,18 @@ class Holder:
 
 @dataclass(frozen=True)
 class FileKey:
-    """An opened file key."""
+    """A decrypted file encryption key, with the name of its cipher."""
 
     cipher: str
     key: bytes = field(repr=False)
 
 
 def read_holders(metadata: bytes) -> list[Holder]:
-    """Who can open the file, users first.
+    """Return the users, and then the data recovery agents, that the ``$EFS`` attribute of a file lists.
 
     Raises:
-        DataDamaged: the attribute cannot be read.
-        DataUnsupported: it has a newer form.
+        DataDamaged: The attribute is malformed.
+        DataUnsupported: The attribute has a newer version.
     """
     (version,) = _unpack("<I", metadata, 8)
     users_offset, agents_offset = _unpack("<II", metadata, 64)
@@ -89,11 +91,11 @@ def read_holders(metadata: bytes) -> list[Holder]:
 
 
 def open_blob(blob: bytes) -> FileKey:
-    """What was encrypted to a holder: length, strength and cipher of the key, and the key (MS-EFSR 2.2.2.1.5).
+    """Parse a decrypted FEK structure: the key's length, entropy and cipher, then the key (MS-EFSR 2.2.2.1.5).
 
     Raises:
-        DataNotOpened: it is no such thing: another key, or altered.
-        DataUnsupported: a cipher that nothing here decrypts.
+        DataNotOpened: The structure is invalid, because the private key was wrong or the entry was altered.
+        DataUnsupported: The cipher is not supported.
     """
     if len(blob) >= 16:  # the size of the fields before the key
         key_size, algorithm_id = struct.unpack_from("<I4xI", blob)
@@ -107,6 +109,7 @@ def open_blob(blob: bytes) -> FileKey:
 
 
 def _list(metadata: bytes, offset: int, role: str) -> list[Holder]:
+    """Parse the list of users (DDF) or data recovery agents (DRF) at an offset of the ``$EFS`` attribute."""
     (count,) = _unpack("<I", metadata, offset)
     if offset < _HEADER or count > _MOST_ENTRIES:
         raise DataDamaged("its EFS metadata is damaged")
@@ -125,6 +128,7 @@ def _list(metadata: bytes, offset: int, role: str) -> list[Holder]:
 
 
 def _read_holder(entry: bytes, role: str) -> Holder | None:
+    """Parse the ``$EFS`` entry of one user or data recovery agent. Return None if it is unsupported or incomplete."""
     key_info_offset, key_size, key_offset = _unpack("<III", entry, 4)
     key_info_type, _data_size, data_offset = _unpack("<III", entry, key_info_offset + 8)
     if key_info_type != _THUMBPRINT_KIND:
@@ -149,7 +153,7 @@ def _read_holder(entry: bytes, role: str) -> Holder | None:
 
 
 def _read_text(encoded: bytes) -> str:
-    """The UTF-16 text up to its end mark, as far as it can be shown."""
+    """Decode up to 256 characters of NUL-terminated UTF-16, replacing unprintable characters by ``?``."""
     text = encoded[:512].decode("utf-16-le", "replace").partition("\0")[0]
     characters = []
     for character in text:
@@ -158,6 +162,7 @@ def _read_text(encoded: bytes) -> str:
 
 
 def _unpack(struct_format: str, data: bytes, offset: int) -> tuple[int, ...]:
+    """Unpack integers at an offset of the ``$EFS`` attribute, and raise DataDamaged if the data is too short."""
     try:
         return struct.unpack_from(struct_format, data, offset)
     except struct.error as error:

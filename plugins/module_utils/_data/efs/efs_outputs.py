@@ -2,13 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which outputs of a volume are ours, and of which state of its image each was made: a file in the state folder.
+"""A journal, in the state directory, of the decrypted files and the state of the image from which each was created.
 
-- The line is written before the output gets its name, so a file that is as a line says was made here, even after
-  ``kill -9``. After a loss of power lines may be missing, or cut off: then the output is decrypted again and compared.
-- Only an output that was made from the image as it is now is taken without a look at its content. A device has no state
-  by which a change would be noticed, so nothing of it is.
-- Only what is as a line says is replaced.
+A file's state is its size, modification time and inode.
+
+- An entry is written before the output gets its name. So a file whose state matches an entry was created here, even
+  after ``kill -9``. After a power loss, entries may be missing or truncated; the file is then decrypted again and
+  compared.
+- An output is accepted without comparing its content only if it was created from the image in its current state. A
+  block device has no state that would reveal a change, so its outputs are always compared.
+- Only a file whose state matches its entry is ever replaced.
 """
 
 from __future__ import annotations
@@ -32,17 +35,17 @@ _JournalEntry = tuple[FileState, Union[FileState, Origin]]
 
 
 class Made:
-    """What earlier runs made of a volume, and what this one does; the processes of a run write to one file."""
+    """The journal of the outputs of earlier runs and of this one. All processes of a run append to the same file."""
 
     def __init__(self, path: str | None = None, image_state: FileState | None = None, check_mode: bool = False) -> None:
-        """
+        """Load the journal, and open it for appending unless in check mode.
+
         Args:
-            path: of the file; None when nothing is known and nothing is kept.
-            image: the image's state now (``volume_image.state_of``).
-            check_mode: nothing is written.
+            path: The journal file. With None, no earlier output is known and nothing is recorded.
+            image_state: The current state of the image (``volume_image.state_of``).
 
         Raises:
-            FileError: the state folder cannot be used.
+            FileError: The state directory cannot be used.
         """
         self._image: FileState = image_state or {}
         self._descriptor = -1
@@ -55,20 +58,20 @@ class Made:
             self._descriptor = _to_append(path)
 
     def close(self) -> None:
-        """Nothing is noted any more."""
+        """Close the journal file. Later outputs are not recorded."""
         if self._descriptor >= 0:
             os.close(self._descriptor)
             self._descriptor = -1
 
     def is_ours(self, path: str, state: FileState) -> bool:
-        """Whether the existing output was made here, and is as it was left."""
+        """Return whether an existing file is an output of an earlier run and has not been modified since."""
         if path not in self._known:
             return False
         recorded_state, _source = self._known[path]
         return recorded_state == state
 
     def read_origin(self, path: str) -> Origin:
-        """What ``note`` recorded about an output; empty unless it is as it was left."""
+        """Return the recorded key IDs and source digest of an output; empty if it is unknown or has been modified."""
         if path not in self._known:
             return {}
         recorded_state, source = self._known[path]
@@ -82,11 +85,11 @@ class Made:
         return {}
 
     def is_right(self, path: str, state: FileState) -> bool:
-        """Whether it was, and from the image as it is now."""
+        """Return whether an existing file is an unmodified output of the disk image in the image's current state."""
         return bool(self._image) and self._known.get(path) == (state, self._image)
 
     def is_of_another(self, path: str) -> bool:
-        """Whether the output exists and was made from another state of the image."""
+        """Return whether an output exists unmodified, but was decrypted from another state of the disk image."""
         if path not in self._known:
             return False
         recorded_state, image_state = self._known[path]
@@ -99,17 +102,17 @@ class Made:
             return False
 
     def of_another(self) -> Iterator[str]:
-        """The existing outputs that were made from another state of the image."""
+        """Iterate over the paths of the existing outputs that were decrypted from another state of the disk image."""
         return filter(self.is_of_another, sorted(self._known))
 
     def note(self, path: str, state: FileState, origin: Origin | None = None) -> None:
-        """An output gets its name now, or was found to be what comes of the image.
+        """Add a decrypted file to the journal, just before it gets its name or after its content was verified.
 
         Args:
-            origin: for a file of a directory, what decrypted it (``kept_plaintext``).
+            origin: For a file from a source directory, the keys that decrypted it (``kept_plaintext``).
 
         Raises:
-            FileError: the disk is full, or fails.
+            FileError: The disk is full or has failed.
         """
         source = origin or self._image
         if self._descriptor < 0 or self._known.get(path) == (state, source):
@@ -126,6 +129,7 @@ class Made:
 
 
 def _to_append(path: str) -> int:
+    """Open the journal file for appending, creating it and its directory with private permissions if necessary."""
     parent, name = os.path.split(path)
     safe_files.make_private_folder(parent)
     with safe_directories.opened(parent, to_write=True) as directory:
@@ -137,7 +141,7 @@ def _to_append(path: str) -> int:
 
 
 def _read(path: str) -> Iterator[tuple[str, _JournalEntry]]:
-    """Outputs with their state and the image's; of several lines the last counts."""
+    """Yield the output path and the recorded states of each valid line of the journal file, if the file exists."""
     try:
         with streamed_output.opened(path) as descriptor, os.fdopen(os.dup(descriptor), "rb") as file:
             for line in file:

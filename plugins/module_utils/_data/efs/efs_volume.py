@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""EFS files of an NTFS volume or of a whole disk, decrypted into a folder.
+"""Decrypt the EFS files of an NTFS volume, or of a whole disk, into a directory.
 
-1. The image is opened for reading, once; nothing writes to it and nothing mounts it. Of a disk, the NTFS volumes among
-   the partitions are taken one after the other (``disk_image``), each into a folder ``partition-<number>``.
-2. A volume's table says which files are encrypted and to whose certificates (``efs_files``).
-3. A file's key is opened first (``efs_keys``), so the reason is clear where none of the keys does it.
-4. Files are decrypted on every core, each whole or not at all (``efs_decryption``). Every stream of them is an item of
-   the outcome, and so is a partition that stays encrypted.
+1. The image is opened once, read-only. It is never written to or mounted. The NTFS volumes of a disk are processed one
+   after the other (``disk_image``), each into a directory ``partition-<number>``.
+2. A volume's master file table shows which files are encrypted, and to which certificates (``efs_files``).
+3. The file encryption key is decrypted first (``efs_keys``), so that the reason is clear if no private key matches.
+4. Files are decrypted on all cores, each completely or not at all (``efs_decryption``). Each data stream is one item of
+   the report, and so is each partition that cannot be read.
 """
 
 from __future__ import annotations
@@ -49,16 +49,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     NotEncrypted,
 )
 
-#: Files that are handed to a process at once.
+#: How many data streams are collected before they are sent to a worker process.
 _BATCH = 4
 _OF_ANOTHER = "the existing file was decrypted from a different state of the image"
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """What came of one file; ``changed`` when it was not there before.
+    """The result of decrypting one data stream.
 
-    ``path`` is where it is now, if anywhere; ``place`` where it would be.
+    Attributes:
+        item: The entry for the report.
+        changed: Whether the output was written, or would be in check mode.
+        path: The path of the output; empty after a failure.
+        place: The path that was chosen for the output, even after a failure.
     """
 
     item: Item
@@ -69,13 +73,13 @@ class Outcome:
 
 @dataclass(frozen=True)
 class _Task:
-    """A file to decrypt.
+    """A data stream that a worker process is to decrypt.
 
     Attributes:
-        number: of its record.
-        index: which stream of it.
-        place: below the destination.
-        problem: why it may not be written; empty when it may.
+        number: The number of the file's record in the master file table.
+        index: The index of the stream among the file's data streams.
+        place: The path of the output, relative to the volume's destination.
+        problem: The reason why the output may not be written; empty if it may.
     """
 
     number: int
@@ -86,7 +90,15 @@ class _Task:
 
 @dataclass(frozen=True)
 class _Image:
-    """What the volumes of an image have in common."""
+    """The settings and the state that all volumes of an image share.
+
+    Attributes:
+        descriptor: The open image.
+        dest: The destination directory.
+        made: The journal of outputs.
+        wanted: The requested files.
+        room: The limits for the total size of the outputs.
+    """
 
     descriptor: int
     dest: str
@@ -104,19 +116,19 @@ def recover(
     notes: str | None = None,
     state: FileState | None = None,
 ) -> Iterator[Outcome]:
-    """Decrypt the EFS files of a volume, or of the volumes of a disk.
+    """Decrypt the EFS files of an NTFS volume or of all volumes of a disk, and yield the result for each.
 
     Args:
-        source: ``src`` is the image or block device, ``dest`` the folder, ``files`` what is wanted (all when empty).
-        keys: what may open them.
-        check_mode: nothing gets a name; keys are opened.
-        notes: the file that says what was made of which state of the image (``efs_outputs``); None: it is not known.
-        state: the image's, now (``state_of``).
+        source: The image or block device (``src``), the destination directory (``dest``), and the requested paths
+            (``files``; all files if it is empty).
+        check_mode: Whether to only predict changes. File encryption keys are still decrypted.
+        notes: The path of the journal of earlier outputs (``efs_outputs``), if there is one.
+        state: The current state of the image (``volume_image.state_of``).
 
     Raises:
-        DataUnsupported: it is no raw image.
-        FormatError: it is no NTFS volume, and no disk with any.
-        FileError: it cannot be read.
+        DataUnsupported: The source is not a raw image.
+        FormatError: The source is neither an NTFS volume nor a disk with one.
+        FileError: The source cannot be read.
     """
     selection = efs_files.Wanted(source.files)
     handled_paths: set[str] = set()
@@ -141,7 +153,7 @@ def recover(
 
 
 def _list_earlier_outputs(journal: efs_outputs.Made, handled_paths: set[str], dest: str) -> Iterator[Outcome]:
-    """What another state of the image gave, and this one does not."""
+    """Yield a failure for each file that was decrypted from another state of the image, and not handled in this run."""
     for path in journal.of_another():
         if path not in handled_paths:
             detail = f"{_OF_ANOTHER} and was not decrypted in this run; move it away, or choose another directory"
@@ -149,7 +161,7 @@ def _list_earlier_outputs(journal: efs_outputs.Made, handled_paths: set[str], de
 
 
 def _recover_volume(image: _Image, found: Found) -> Iterator[Outcome]:
-    """One volume. Of a disk, a volume that cannot be read stands in the way of no other."""
+    """Decrypt the requested EFS files of one volume. An unreadable partition yields a failure instead of raising."""
     is_partition = bool(found.name)
     if is_partition and not image.wanted.has_partition(found.name):
         return
@@ -172,7 +184,7 @@ def _recover_volume(image: _Image, found: Found) -> Iterator[Outcome]:
 
 
 class _Recovery:
-    """The work on the files of one volume, in a process that was forked after everything was opened."""
+    """The decryption of one volume's files. The parent plans it, and workers forked after the setup carry it out."""
 
     def __init__(
         self, image: _Image, volume: ntfs_volume.Volume, partition: str, writer: efs_decryption.Writer
@@ -186,7 +198,7 @@ class _Recovery:
             self._dest = os.path.join(image.dest, partition)
 
     def batches(self) -> Iterator[list[_Task]]:
-        """What is to be done, some files at a time."""
+        """Yield the tasks for the volume's requested EFS files, in small batches for the worker processes."""
         batch: list[_Task] = []
         used_paths: set[str] = set()
         for streams in efs_files.find(self._volume):
@@ -215,7 +227,7 @@ class _Recovery:
         return _Task(file.number, index, relative_path, problem)
 
     def files(self, batch: list[_Task]) -> list[Outcome]:
-        """Decrypt some files."""
+        """Decrypt a batch of data streams, and return the result for each."""
         record_number = -1
         streams = []
         outcomes = []
@@ -229,7 +241,7 @@ class _Recovery:
         return outcomes
 
     def _decrypt_file(self, file: EncryptedFile | Unreadable, task: _Task) -> Outcome:
-        """One file; what stands in the way becomes its reason."""
+        """Decrypt one data stream of an EFS file to its output. An error is returned as a failed result."""
         path = os.path.join(self._dest, task.place)
         name = file.name
         if self._name:
@@ -259,6 +271,7 @@ class _Recovery:
 
 
 def _describe_failure(name: str, error: KeyopsError, warning: str = "") -> Item:
+    """Return the report entry for a file or partition that failed. A FormatError is reported as DataDamaged."""
     error_class = DataDamaged if isinstance(error, FormatError) else type(error)
     detail = str(error)
     if warning:
@@ -267,7 +280,7 @@ def _describe_failure(name: str, error: KeyopsError, warning: str = "") -> Item:
 
 
 def _list_names(file: EncryptedFile) -> str:
-    """What a report adds: the other names of the file."""
+    """Return a sentence for the report that lists a file's other paths (hard links), or "" if it has none."""
     names = ["/".join(path) for path in file.others]
     if not names:
         return ""

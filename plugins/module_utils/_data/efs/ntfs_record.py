@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Records of an NTFS volume's master file table: which attributes a file has, where they lie, how the file is called.
+"""Parse the records of an NTFS master file table (MFT): a file's attributes, their location, and its names.
 
-Bytes in, dataclasses out; nothing here reads a file. Every number is checked against the bytes. The
-layout is that of NTFS 3.0 and 3.1, as ``layout.h`` of ntfs-3g describes it.
+These functions turn bytes into dataclasses and read no files. Every offset and length is checked against the input. The
+layout is that of NTFS 3.0 and 3.1, as described in ``layout.h`` of ntfs-3g.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ ENCRYPTED = 0x4000
 _IN_USE = 1
 _FOLDER = 2
 
-#: The part of a reference that is the number of a record; the rest counts how often it was used.
+#: The bits of a file reference that hold the record number. The others count how often the record has been reused.
 NUMBER = (1 << 48) - 1
 #: On disk, the last two bytes of each block of this size in a record are replaced by an update sequence number.
 _BLOCK = 512
@@ -42,7 +42,7 @@ _MOST_EXTENSIONS = 4096
 #: The namespace of 8.3 file names.
 _DOS_NAME = 2
 
-#: The first attribute is STANDARD_INFORMATION. Its flags, 0x4000 of which is "encrypted", are 0x20 behind its header.
+#: The offset of the first attribute in an NTFS 3.1 record, which is STANDARD_INFORMATION.
 _FIRST = 0x38
 #: That attribute has a header of 0x18 bytes, and the file's flags at offset 0x20 of its value. The flag "encrypted" is
 #: 0x4000, which is bit 0x40 of their second byte.
@@ -54,14 +54,14 @@ _MARKED = bytes(bool(value & 0x40) for value in range(256))
 _LARGEST = 1 << 62
 #: NTFS counts time in ticks of 100 nanoseconds since 1601. This is the start of 1970.
 _UNIX_EPOCH_TICKS = 116_444_736_000_000_000
-#: 2^32 seconds after 1970; what is later is no time but damage, and not every file system has it.
+#: 2^32 seconds, in ticks since 1970. A later time indicates damage, and not every file system can store it.
 _LATEST = 2**32 * 10**7
 _DAMAGED = "a record of the volume is damaged"
 
 
 @dataclass(frozen=True)
 class Run:
-    """Clusters in a row: ``count`` of them from ``start``, or a hole when ``start`` is None."""
+    """A data run: ``count`` consecutive clusters from the cluster ``start``, or a hole if ``start`` is None."""
 
     start: int | None
     count: int
@@ -69,16 +69,16 @@ class Run:
 
 @dataclass(frozen=True)
 class Attribute:
-    """One attribute, put together from its pieces.
+    """A complete NTFS attribute, assembled from its fragments in one or more records.
 
     Attributes:
-        kind: one of the constants above.
-        name: of the stream, empty for the main one.
-        flags: ``ENCRYPTED`` and others.
-        size: bytes of content.
-        initialized: bytes that were ever written; the rest reads as zeros.
-        value: the content, when it is in the record itself.
-        runs: where it is otherwise.
+        kind: The attribute type, such as ``DATA``.
+        name: The stream name; empty for the main stream.
+        flags: ``ENCRYPTED`` and other attribute flags.
+        size: The size of the content in bytes.
+        initialized: How many bytes have ever been written. The rest reads as zeros.
+        value: The content of a resident attribute, which is stored in the record itself; otherwise None.
+        runs: The clusters of a non-resident attribute.
     """
 
     kind: int
@@ -92,7 +92,13 @@ class Attribute:
 
 @dataclass(frozen=True)
 class Entry:
-    """A file or folder: its number in the table, its attributes, and the names that it has (parent, name)."""
+    """A file or directory in the master file table.
+
+    Attributes:
+        number: The number of its base record.
+        folder: Whether it is a directory.
+        names: For each hard link, the record number of the parent directory and the file name.
+    """
 
     number: int
     folder: bool
@@ -100,14 +106,14 @@ class Entry:
     names: tuple[tuple[int, str], ...]
 
     def find(self, attribute_type: int, name: str = "") -> Attribute | None:
-        """The attribute of this kind and name."""
+        """Return the file's first NTFS attribute with this type and name, or None."""
         for attribute in self.attributes:
             if attribute.kind == attribute_type and attribute.name == name:
                 return attribute
         return None
 
     def modified(self) -> int:
-        """When its content was changed last, in nanoseconds since 1970; 0 when it does not say."""
+        """Return the file's modification time in nanoseconds since 1970, or 0 if it is missing or implausible."""
         information = self.find(STANDARD_INFORMATION)
         if information is None or information.value is None or len(information.value) < 16:
             return 0
@@ -120,10 +126,10 @@ class Entry:
 
 
 def restore_blocks(record: bytes) -> bytes:
-    """The record with the last two bytes of each block put back.
+    """Return an MFT record with the last two bytes of each 512-byte block restored from its update sequence array.
 
     Raises:
-        FormatError: it is none, or was not written whole.
+        FormatError: The data is not a valid record, or the record was only partly written.
     """
     if record[:4] != b"FILE":
         raise FormatError(_DAMAGED)
@@ -144,7 +150,7 @@ def restore_blocks(record: bytes) -> bytes:
 
 
 def read_header(record: bytes) -> tuple[bool, bool, int]:
-    """Whether it is in use, whether it is a folder, and the record that it continues (0: none)."""
+    """Return whether an MFT record is in use, whether it is a directory, and which base record it extends (or 0)."""
     if len(record) < _HEADER or record[:4] != b"FILE":
         return False, False, 0
     (flags,) = struct.unpack_from("<H", record, 0x16)
@@ -153,9 +159,10 @@ def read_header(record: bytes) -> tuple[bool, bool, int]:
 
 
 def find_marked(records: bytes, record_size: int) -> Iterator[int]:
-    """Which of the records are marked as encrypted, as numbers among them; whole ones of NTFS 3.1 only.
+    """Yield the index of each of these consecutive MFT records whose file has the flag "encrypted".
 
-    A marked record may be none, and is looked at again: this is the quick way through a table of millions.
+    Only complete records of NTFS 3.1 are considered. This is a fast scan for tables with millions of records; it does
+    not validate them, so the caller must examine each result.
     """
     flags = records[_MARKED_AT::record_size].translate(_MARKED)  # one byte per record
     index = flags.find(1)
@@ -167,7 +174,11 @@ def find_marked(records: bytes, record_size: int) -> Iterator[int]:
 
 @dataclass(frozen=True)
 class Piece:
-    """An attribute as far as one record tells: ``first`` is the number of the cluster with which it goes on."""
+    """The fragment of an attribute that one record holds. The other fields are those of ``Attribute``.
+
+    Attributes:
+        first: The virtual cluster number (VCN) at which this fragment starts within the attribute.
+    """
 
     kind: int
     name: str
@@ -180,10 +191,10 @@ class Piece:
 
 
 def read_pieces(record: bytes) -> list[Piece]:
-    """The attributes in one record; an attribute may have further pieces in others.
+    """Return the attribute fragments in one MFT record. An attribute may have further fragments in other records.
 
     Raises:
-        FormatError: the record is damaged.
+        FormatError: The record is damaged.
     """
     fragments = []
     (offset,) = struct.unpack_from("<H", record, 0x14)
@@ -200,6 +211,7 @@ def read_pieces(record: bytes) -> list[Piece]:
 
 
 def _read_piece(attribute_type: int, encoded: bytes) -> Piece:
+    """Parse one resident or non-resident attribute of an MFT record, including its header."""
     is_non_resident, name_length, name_offset, flags = struct.unpack_from("<BBHH", encoded, 8)
     name = encoded[name_offset : name_offset + 2 * name_length].decode("utf-16-le", "replace")
     if not is_non_resident:
@@ -225,6 +237,11 @@ def _read_piece(attribute_type: int, encoded: bytes) -> Piece:
 
 
 def _read_runs(encoded: bytes) -> Iterator[Run]:
+    """Decode the data runs (ranges of clusters) of a non-resident NTFS attribute.
+
+    Each run has one byte with the sizes of its two fields: the number of clusters, and the distance of its first
+    cluster from that of the previous run. A run without a distance is a hole.
+    """
     offset = 0
     first_cluster = 0
     while offset < len(encoded) and encoded[offset]:
@@ -245,10 +262,10 @@ def _read_runs(encoded: bytes) -> Iterator[Run]:
 
 
 def join(fragments: Iterable[Piece]) -> tuple[Attribute, ...]:
-    """The attributes that the pieces make; in no order.
+    """Assemble the attribute fragments from a file's MFT records into complete attributes, in no particular order.
 
     Raises:
-        FormatError: the first piece of one is missing, or there are more than is possible.
+        FormatError: The first fragment of an attribute is missing.
     """
     groups: dict[tuple[int, str, int], list[Piece]] = {}
     for index, fragment in enumerate(fragments):
@@ -265,6 +282,7 @@ def join(fragments: Iterable[Piece]) -> tuple[Attribute, ...]:
 
 
 def _join_attribute(fragments: list[Piece]) -> Attribute:
+    """Concatenate the data runs of one NTFS attribute's sorted fragments, up to the first gap or overlap."""
     first = fragments[0]
     if first.first:
         raise FormatError(_DAMAGED)
@@ -280,10 +298,10 @@ def _join_attribute(fragments: list[Piece]) -> Attribute:
 
 
 def list_further_records(attribute_list: bytes, base_number: int) -> list[int]:
-    """The further records that the content of an attribute list names, each once.
+    """Return the numbers of the extension records that a file's attribute list refers to, each once.
 
     Raises:
-        FormatError: there are more than is possible.
+        FormatError: There are implausibly many.
     """
     numbers: dict[int, None] = {}  # an ordered set
     offset = 0
@@ -302,7 +320,7 @@ def list_further_records(attribute_list: bytes, base_number: int) -> list[int]:
 
 
 def name_of(value: bytes) -> tuple[int, str] | None:
-    """(record of the folder, name) that a FILE_NAME attribute holds; None for a short name of DOS."""
+    """Return the parent directory's record number and the name in a FILE_NAME attribute; None for a DOS short name."""
     if len(value) < 0x44 or value[0x41] == _DOS_NAME:
         return None
     (parent_reference,) = struct.unpack_from("<Q", value)

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An NTFS volume, as far as finding files in it needs: master file table, attributes, names. It is only ever read.
+"""A read-only NTFS reader, limited to what finding files requires: the master file table (MFT), attributes and names.
 
-The volume may be anybody's and damaged: every walk has an end, no reading goes beyond the image, and a record that does
-not fit is an error of that record alone. What it says of its size is not believed: the work is in proportion to the
-image, no byte of which is in a file twice. What is not needed is not read: no directory index, no journal, no
-compressed data.
+The volume may be damaged or crafted. Every traversal terminates, no read goes beyond the image, and an invalid record
+is an error only for that record. The sizes that the volume claims are not trusted: the work is linear in the size of
+the image, and no file may claim more stored bytes than the image has. Directory indexes, the journal and compressed
+data are not needed, and are not read.
 """
 
 from __future__ import annotations
@@ -33,28 +33,36 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 #: The record number of the root directory.
 _ROOT = 5
 _BOOT = 512
-#: A piece of the table that is searched at once; a multiple of every size of a record.
+#: How many bytes are read or searched at once; a multiple of every record size.
 _CHUNK = 1 << 20
 _LONGEST_LIST = 1 << 20
 _DEEPEST = 256
 #: Limits for crafted volumes: how many extension records may be read to locate the MFT, and then per record of the MFT.
 _MOST_FURTHER = 4096
 _FURTHER_EACH = 32
-#: How often the image's size may be read as lists of attributes: a file is looked at more than once.
+#: All attribute lists that are read may total this multiple of the image's size. A file is read more than once.
 _LISTS = 8
 
 
 class Volume:
-    """A volume in an open file: an image of it or of its disk, or a device."""
+    """An NTFS volume in an open image file or block device, which may hold a whole disk.
+
+    Attributes:
+        available: How many bytes of the volume the image contains.
+        size: The size in bytes according to the boot sector. A truncated image contains less.
+        cluster: The cluster size in bytes.
+    """
 
     def __init__(self, descriptor: int, start: int, size: int) -> None:
-        """
+        """Read the boot sector of an NTFS volume, and locate its master file table.
+
         Args:
-            descriptor: of the file.
-            start, size: where the volume is in it, and how much of it there is.
+            descriptor: The open image or block device.
+            start: The byte offset of the volume in the image.
+            size: How many bytes of the volume the image contains.
 
         Raises:
-            FormatError: it is no NTFS volume.
+            FormatError: The volume is not a valid NTFS volume.
         """
         self._file = descriptor
         self._start = start
@@ -79,7 +87,7 @@ class Volume:
         self._locate_mft(mft_cluster)
 
     def _read_boot(self) -> bytes:
-        """The first sector, or the copy of it that is the last of the partition."""
+        """Return the NTFS boot sector, or else its backup in the last sector of the partition."""
         for offset in (0, self.available - 512, self.available - 4096):
             if 0 <= offset <= self.available - _BOOT:
                 boot_sector = self.at(offset, _BOOT)
@@ -106,7 +114,7 @@ class Volume:
         self._left += _FURTHER_EACH * record_count
 
     def _use_table(self, mft: Attribute) -> None:
-        """Keep where the pieces of the table are: (place in it, place in the image or None, length)."""
+        """Use this data attribute as the master file table, and index its extents for reading records."""
         self._table = mft
         #: For each extent, its offset in the table, its offset in the volume (None for a hole), and its length.
         self._pieces: list[tuple[int, int | None, int]] = []
@@ -118,6 +126,7 @@ class Volume:
         self._places = [start for start, _volume_offset, _length in self._pieces]
 
     def _find_own_data(self, attributes: tuple[Attribute, ...]) -> Attribute:
+        """Return the validated data attribute of the master file table, given the attributes of its first record."""
         data = None
         for attribute in attributes:
             if attribute.kind == DATA and not attribute.name:
@@ -132,10 +141,10 @@ class Volume:
         return data
 
     def mapped(self, attribute: Attribute) -> int:
-        """How many bytes of the image the attribute's pieces are; of what was cut off, none.
+        """Return how many bytes of the image an attribute's data runs cover. Holes and truncated parts do not count.
 
         Raises:
-            FormatError: more than there are: parts of the image are in it several times.
+            FormatError: The total exceeds the size of the image, so the runs overlap.
         """
         total = 0
         for run in attribute.runs:
@@ -149,10 +158,10 @@ class Volume:
     # --- Content ---------------------------------------------------------------------------------------------------
 
     def read(self, attribute: Attribute, max_size: int) -> bytes:
-        """The content of an attribute of at most ``limit`` bytes.
+        """Return the whole content of a small NTFS attribute.
 
         Raises:
-            FormatError: it is larger, or a part of it is missing.
+            FormatError: The attribute is larger than ``max_size`` bytes, or a part of it is missing.
         """
         if attribute.size > max_size:
             raise FormatError(f"an attribute of {attribute.size} bytes is too large for its type")
@@ -161,10 +170,12 @@ class Volume:
         return b"".join(self.stream(attribute))
 
     def stream(self, attribute: Attribute) -> Iterator[bytes]:
-        """The raw content in pieces, zeros for holes; what was never written is as it lies there.
+        """Yield the raw content of a non-resident NTFS attribute in chunks, with zeros for holes.
+
+        Bytes beyond the initialized size are returned as they are stored.
 
         Raises:
-            FormatError: a piece is not in the image.
+            FormatError: A part of the content is not in the image.
         """
         for volume_offset, length in self.extents(attribute):
             for start in range(0, length, _CHUNK):
@@ -175,12 +186,12 @@ class Volume:
                     yield self.at(volume_offset + start, size)
 
     def extents(self, attribute: Attribute) -> Iterator[tuple[int | None, int]]:
-        """(place in the volume, or None for a hole; length) of all pieces up to the attribute's size.
+        """Yield the volume offset (None for a hole) and the byte length of each data run, up to the attribute's size.
 
-        There are none of what lies in the record itself.
+        A resident attribute has no extents.
 
         Raises:
-            FormatError: the pieces end before the attribute does.
+            FormatError: The data runs are shorter than the attribute.
         """
         remaining = attribute.size if attribute.value is None else 0
         for run in attribute.runs:
@@ -196,10 +207,10 @@ class Volume:
             raise FormatError("it is damaged: its data runs are incomplete")
 
     def at(self, offset: int, size: int) -> bytes:
-        """Bytes of the image.
+        """Read exactly ``size`` bytes at an offset of the volume.
 
         Raises:
-            FormatError: it ends before, or cannot be read.
+            FormatError: The image is too short, or cannot be read.
         """
         available_size = max(0, min(size, self.available - offset))
         try:
@@ -213,13 +224,14 @@ class Volume:
     # --- Records ---------------------------------------------------------------------------------------------------
 
     def _record(self, number: int) -> bytes:
+        """Read one record of the master file table, and apply its update sequence fixups."""
         content = self._read_table_part(number * self._record_size, self._record_size)
         if len(content) != self._record_size:
             raise FormatError(f"record {number} of the volume is not in the image")
         return ntfs_record.restore_blocks(content)
 
     def _read_table_part(self, mft_offset: int, size: int) -> bytes:
-        """A part of the table, as far as the image has it."""
+        """Read ``size`` bytes at an offset of the master file table, or fewer if the image lacks some of them."""
         content = b""
         extents = itertools.islice(self._pieces, self._find_piece_at(mft_offset), None)
         with contextlib.suppress(FormatError):
@@ -235,13 +247,14 @@ class Volume:
         return content
 
     def _find_piece_at(self, mft_offset: int) -> int:
+        """Return the index of the extent of the master file table that contains an offset of the table."""
         return max(0, bisect.bisect_right(self._places, mft_offset) - 1)
 
     def entry(self, number: int) -> Entry:
-        """A file or folder with all its attributes, those in further records too.
+        """Read the file or directory with this MFT record number, including the attributes in its extension records.
 
         Raises:
-            FormatError: there is none of this number, or it is damaged.
+            FormatError: The record is unused, is not a base record, or is damaged.
         """
         base_record = self._record(number)
         in_use, is_directory, base_number = ntfs_record.read_header(base_record)
@@ -267,7 +280,7 @@ class Volume:
         return Entry(number, is_directory, ntfs_record.join(fragments), tuple(names))
 
     def _find_further(self, fragments: list[ntfs_record.Piece], base_number: int) -> list[int]:
-        """The records beside the first one of an entry with many attributes."""
+        """Return the numbers of a file's extension records, from the attribute list in its base record, if any."""
         list_fragments = [fragment for fragment in fragments if fragment.kind == ATTRIBUTE_LIST]
         if not list_fragments:
             return []
@@ -279,11 +292,11 @@ class Volume:
         return ntfs_record.list_further_records(self.read(attribute_list, _LONGEST_LIST), base_number)
 
     def find_encrypted(self, pattern: bytes) -> Iterator[int]:
-        """Numbers of the entries that may be encrypted, each once, ascending by place found.
+        """Yield the record number of each file that may be encrypted, once, in the order of the master file table.
 
-        They have ``trace`` in one of their records, or are marked as encrypted. The last two bytes of each block are
-        exchanged on the disk, so ``trace`` must not reach across them. What cannot be read is passed over: the rest of
-        the table is still searched.
+        Such a file has ``pattern`` in one of its records, or has the flag "encrypted". On disk, the last two bytes of
+        each 512-byte block are replaced, so the pattern is not found where it overlaps them. Unreadable parts of the
+        table are skipped, and the rest is still searched.
         """
         yielded: set[int] = set()
         record_size = self._record_size
@@ -302,7 +315,7 @@ class Volume:
                     yield number
 
     def _walk_chunks(self) -> Iterator[int]:
-        """Places in the table of the chunks of which something is in the image, ascending."""
+        """Yield the ascending offsets of the chunks of the master file table that are at least partly in the image."""
         next_chunk = 0
         for mft_offset, volume_offset, length in self._pieces:
             if volume_offset is None:
@@ -320,10 +333,11 @@ class Volume:
     # --- Names -----------------------------------------------------------------------------------------------------
 
     def paths(self, entry: Entry) -> list[tuple[str, ...]]:
-        """The paths of the entry, each as its parts from the root on; a lost one begins with ``?``."""
+        """Return each path of a file as a tuple of names. A path that does not reach the root starts with ``?``."""
         return [(*self._find_folder_path(parent), name) for parent, name in entry.names]
 
     def _find_folder_path(self, number: int) -> tuple[str, ...]:
+        """Return the path components of the directory with this record number; ``?`` replaces unknown ancestors."""
         names: list[str] = []
         while number != _ROOT:
             parent_and_name = self._find_folder(number)
@@ -334,6 +348,7 @@ class Volume:
         return tuple(reversed(names))
 
     def _find_folder(self, number: int) -> tuple[int, str] | None:
+        """Return a directory's parent record number and name, cached, or None if the record is not a directory."""
         if number not in self._folders:
             parent_and_name = None
             try:
@@ -361,7 +376,7 @@ def _decode_record_size(encoded: int, cluster_size: int) -> int:
 
 
 def _find_records_with(chunk: bytes, pattern: bytes, record_size: int) -> Iterator[int]:
-    """Which records of the chunk have the text, as numbers in the chunk; whole records only."""
+    """Yield the index of each complete record in a chunk of the master file table that contains a byte pattern."""
     offset = chunk.find(pattern)
     while 0 <= offset < len(chunk) // record_size * record_size:
         index = offset // record_size

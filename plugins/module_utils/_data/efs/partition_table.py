@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The partitions of a raw disk: MBR with logical partitions, and GPT, with sectors of 512 or 4096 bytes.
+"""Read the partition table of a raw disk: MBR with logical partitions, or GPT, with sectors of 512 or 4096 bytes.
 
-A raw image does not say how large the disk's sectors were. With GPT, the header stands in the second of them; with MBR,
-it is the size with which most partitions begin as partitions do.
+A raw image does not record the disk's sector size. With GPT, it follows from the position of the header, which is in
+the second sector. With MBR, it is the size with which the most partitions start with a boot signature.
 
-The table may be damaged or crafted. What is read of it is bounded, and no byte of the disk is in two partitions, so
-that the work behind it is in proportion to the disk.
+The table may be damaged or crafted. The amount that is read is limited, and overlapping partitions are rejected, so
+that the subsequent work is linear in the size of the disk.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from typing import Callable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
 _SECTORS = (512, 4096)
-#: What must be read of a disk's begin to recognise it.
+#: How many of a disk's first bytes are needed to recognize it.
 LONGEST_BEGIN = _SECTORS[-1] + 8
 #: The signature of a boot sector or an MBR, and its offset.
 _MARK = b"\x55\xaa"
@@ -34,7 +34,7 @@ _ENTRY = 16
 _EXTENDED = (0x05, 0x0F, 0x85)
 _PROTECTIVE = 0xEE
 _GPT = b"EFI PART"
-#: As many as Windows takes (GPT). Each may have a volume, which costs some time however small it is.
+#: Windows supports this many partitions with GPT. Each may hold a volume, which costs some time however small it is.
 _MOST = 128
 _LARGEST_GPT = 1 << 20
 VOLUME = "volume"
@@ -51,18 +51,19 @@ _REMEDY = (
     "--sizelimit BYTES creates as the source"
 )
 
-#: Bytes of the disk: place and size; fewer at its end.
+#: A function that reads from the disk, given an offset and a size. It returns fewer bytes at the end of the disk.
 Read = Callable[[int, int], bytes]
 
 
 @dataclass(frozen=True)
 class Partition:
-    """A partition, numbered as Linux does it.
+    """A partition of a disk.
 
     Attributes:
-        number: from 1; logical ones from 5.
-        start, size: in bytes.
-        holds: what Windows keeps there by the partition's type: ``VOLUME``, a kind of pool, or nothing.
+        number: The number that Linux gives it: from 1, and from 5 for logical partitions.
+        start: The byte offset on the disk.
+        size: The size in bytes.
+        holds: What Windows stores in a partition of this type: ``VOLUME``, the name of a kind of pool, or "".
     """
 
     number: int
@@ -72,17 +73,17 @@ class Partition:
 
 
 def is_disk(first_bytes: bytes) -> bool:
-    """Whether a file or device that begins so has a partition table."""
+    """Return whether the first bytes of a file or device contain an MBR or GPT partition table."""
     if _has_mbr(first_bytes):
         return True
     return any(first_bytes[sector_size : sector_size + 8] == _GPT for sector_size in _SECTORS)
 
 
 def find_partitions(read: Read, disk_size: int) -> list[Partition]:
-    """The partitions of a disk, in the order of their places.
+    """Return the partitions of an MBR or GPT disk, sorted by offset.
 
     Raises:
-        FormatError: the table is damaged, or no program makes such a one.
+        FormatError: The partition table is damaged or implausible.
     """
     first_bytes = read(0, LONGEST_BEGIN)
     mbr_types = [mbr_type for mbr_type, _first_sector, sector_count in _list_entries(first_bytes) if sector_count]
@@ -119,7 +120,7 @@ def _has_mbr(first_bytes: bytes) -> bool:
 
 
 def _list_entries(sector: bytes) -> Iterator[tuple[int, int, int]]:
-    """Type, first sector, and number of sectors of the four entries."""
+    """Yield the partition type, first sector and number of sectors of each of the four entries of an MBR."""
     for index in range(4):
         offset = _ENTRIES_AT + _ENTRY * index
         entry = sector[offset : offset + _ENTRY]
@@ -130,7 +131,7 @@ def _list_entries(sector: bytes) -> Iterator[tuple[int, int, int]]:
 
 
 def _count_begins(read: Read, mbr: bytes, sector_size: int) -> int:
-    """How many of the four partitions begin with a boot sector, or with a table of their own."""
+    """Count the MBR's partitions that start with a boot sector or a partition table, assuming this sector size."""
     count = 0
     for mbr_type, first_sector, sector_count in _list_entries(mbr):
         if mbr_type and sector_count and read(first_sector * sector_size + _MARK_AT, 2) == _MARK:
@@ -139,6 +140,7 @@ def _count_begins(read: Read, mbr: bytes, sector_size: int) -> int:
 
 
 def _list_mbr(read: Read, sector_size: int) -> Iterator[Partition]:
+    """Yield the primary and logical partitions of an MBR disk."""
     next_logical_number = 5
     for number, (mbr_type, first_sector, sector_count) in enumerate(_list_entries(read(0, 512)), 1):
         if mbr_type in _EXTENDED and sector_count:
@@ -150,7 +152,10 @@ def _list_mbr(read: Read, sector_size: int) -> Iterator[Partition]:
 
 
 def _list_logical(read: Read, sector_size: int, extended_start: int, first_number: int) -> Iterator[Partition]:
-    """The chain of tables in an extended partition: each has one partition, and says where the next is."""
+    """Yield the logical partitions of the extended partition that starts at the sector ``extended_start``.
+
+    They form a chain of tables, each of which describes one partition and points to the next table.
+    """
     table_sector = extended_start
     for number in range(first_number, first_number + _MOST):
         table_offset = table_sector * sector_size
@@ -175,7 +180,7 @@ def _list_logical(read: Read, sector_size: int, extended_start: int, first_numbe
 
 
 def _find_gpt(read: Read, disk_size: int) -> tuple[int, bytes, int]:
-    """Size of a sector, entries, and size of an entry: of the first table, else of its copy at the end of the disk."""
+    """Return the sector size, partition entries and entry size of a valid GPT: the primary one, or else its backup."""
     for sector_size in _SECTORS:
         for header_offset in (sector_size, disk_size - sector_size):
             if header_offset <= 0:
@@ -203,6 +208,7 @@ def _is_valid_gpt_header(header: bytes) -> bool:
 
 
 def _list_gpt(sector_size: int, entries: bytes, entry_size: int) -> Iterator[Partition]:
+    """Yield a partition for each used entry of a GPT."""
     for number, offset in enumerate(range(0, len(entries), entry_size), 1):
         type_guid, first_sector, last_sector = struct.unpack_from("<16s16x2Q", entries, offset)
         if any(type_guid) and first_sector <= last_sector:

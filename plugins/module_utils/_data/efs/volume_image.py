@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The image of an NTFS volume or of a whole disk, or the block device, opened for reading."""
+"""Open the image file or block device of an NTFS volume, or of a whole disk, for reading."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_d
 
 
 def is_image(path: str) -> bool:
-    """Whether the file or device begins like an NTFS volume or a disk; False as well when it cannot be read."""
+    """Return whether a file or block device starts like an NTFS volume or a disk. An unreadable one does not."""
     try:
         descriptor = open_image(path)
     except (KeyopsError, ValueError):
@@ -34,10 +34,10 @@ def is_image(path: str) -> bool:
 
 
 def state_of(path: str) -> streamed_output.FileState:
-    """The state of an image, by which a change is noticed; of a device, which has none: empty.
+    """Return the size, modification time and inode of an image file, which reveal a change; nothing for a device.
 
     Raises:
-        FileError: it cannot be opened.
+        FileError: The image cannot be opened.
     """
     descriptor = open_image(path)
     try:
@@ -49,13 +49,13 @@ def state_of(path: str) -> streamed_output.FileState:
 
 
 def open_image(path: str) -> int:
-    """A descriptor of an image or device.
+    """Open an image file or block device read-only, and return its file descriptor.
 
     Raises:
-        FileError: it cannot be opened.
+        FileError: The image cannot be opened.
     """
-    # A folder on the way that another user owns could lead elsewhere: the same rules as for keys. A device is a link
-    # more often than not (/dev/disk/by-id), and whoever can make one there is root.
+    # A parent directory that another user owns could redirect the path, so the same rules apply as for keys. Links are
+    # resolved first, because a device is usually named by one (/dev/disk/by-id), which only root can create.
     path = os.path.realpath(path)
     try:
         with safe_directories.opened(os.path.dirname(path)) as directory:

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Files that hold mails or encrypted messages and are neither: how they begin, and what is done with each.
+"""Recognize and unpack file formats that contain emails or encrypted messages.
 
-What is compressed, a winmail.dat (TNEF) with an S/MIME message in it, and Outlook's .msg (with the program msgconvert)
-are opened here. Of the others the error names the format and the program that turns it into mails.
+Compressed files, a winmail.dat (TNEF) with an S/MIME message, and Outlook's .msg (with the program msgconvert) can be
+unpacked. For the other formats, the error names the format and the program that converts it to emails.
 """
 
 from __future__ import annotations
@@ -54,8 +54,7 @@ def _compile_magic_pattern() -> re.Pattern[bytes]:
 
 
 _ANY = _compile_magic_pattern()
-#: The first packet of an OpenPGP message (RFC 4880 section 5): a session key, encrypted to a key (version 3, key ID,
-#: algorithm) or with a passphrase (version 4, cipher, how the key is derived).
+#: The first packet of an OpenPGP message (RFC 4880 section 5), which is an encrypted session key.
 _PGP = re.compile(
     # Encrypted to a public key: the packet header, version 3, the key ID and the algorithm.
     rb"(?:\x84.|\x85..|\xc1[\x00-\xbf]|\xc1[\xc0-\xdf].)\x03.{8}[\x01\x02\x10\x12\x19]"
@@ -81,12 +80,15 @@ _OTHERS = {
 #: The IDs of the TNEF attributes attMessageClass and attAttachData.
 _CLASS = 0x00078008
 _DATA = 0x0006800F
-#: Seconds for one message.
+#: How many seconds msgconvert may take for one message.
 _PATIENCE = 120
 
 
 def may_begin(data: bytes, offset: int, is_base64: bool) -> bool:
-    """Whether such a file may begin at this place, as it is or in base64; ``recognise`` says whether it does."""
+    """Return whether a container such as TNEF, ZIP or OpenPGP may start at an offset, raw or in base64.
+
+    This is a cheap filter, and ``containers.recognise`` decides.
+    """
     if _ANY.match(data, offset):
         return True
 
@@ -98,7 +100,7 @@ def may_begin(data: bytes, offset: int, is_base64: bool) -> bool:
 
 
 def recognise(content: bytes) -> str:
-    """The format of a file; empty when it is none of these."""
+    """Return the container format that a file's first bytes indicate, such as ``tnef`` or ``zip``, or "" for none."""
     for magic, container_format in _BEGINNINGS.items():
         if content.startswith(magic):
             if container_format == ARCHIVE and not archive_marks.begins_archive(content):
@@ -112,7 +114,10 @@ def recognise(content: bytes) -> str:
 
 
 def refuse(container_format: str, content: bytes = b"") -> None:
-    """Raise DataUnsupported for a file that is not read; for a .pst or .zip only if something in it is encrypted."""
+    """Raise DataUnsupported, with advice, for a container format that is not unpacked, such as OpenPGP.
+
+    A .pst or .zip file passes if its content is given and contains nothing encrypted.
+    """
     if container_format not in _OTHERS:
         return
     if container_format in (OUTLOOK_FOLDER, ARCHIVE) and content and _is_plain(container_format, content):
@@ -121,11 +126,13 @@ def refuse(container_format: str, content: bytes = b"") -> None:
 
 
 def read_inside(container_format: str, content: bytes) -> bytes | None:
-    """The encrypted message or the mail that a file of Outlook is made of; None when nothing in it is encrypted.
+    """Return the S/MIME message in a winmail.dat, or the email in an Outlook .msg file.
+
+    Return None for other formats, and if the file contains nothing encrypted.
 
     Raises:
-        DataDamaged: it is cut off or altered.
-        DataUnsupported: there is more in it than can be read, or a program is missing.
+        DataDamaged: The file is truncated or altered.
+        DataUnsupported: The file has other content that would be lost, or msgconvert is not installed.
     """
     if container_format not in (TNEF, OUTLOOK) or not encrypted_marks.count_encrypted(content):
         return None
@@ -135,7 +142,8 @@ def read_inside(container_format: str, content: bytes) -> bytes | None:
 
 
 def _is_plain(container_format: str, content: bytes) -> bool:
-    # Not at the top: both are rare.
+    """Return whether a .pst or .zip file contains nothing encrypted. An unreadable .zip file counts as unencrypted."""
+    # Imported lazily, because both formats are rare.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
 
@@ -149,7 +157,7 @@ def _is_plain(container_format: str, content: bytes) -> bool:
 
 
 def _convert_outlook(content: bytes) -> bytes:
-    """A .msg as the mail that it was, with all that is attached."""
+    """Convert an Outlook .msg file to a MIME email with all its attachments, using the program msgconvert."""
     program = optional_programs.find(optional_programs.MSGCONVERT)
     if program is None:
         raise DataUnsupported(
@@ -169,6 +177,7 @@ def _convert_outlook(content: bytes) -> bytes:
 
 
 def _read_tnef(content: bytes) -> bytes:
+    """Return the S/MIME message that is the only attachment of a winmail.dat (TNEF), or raise DataUnsupported."""
     attachments = []
     is_smime = False
     for attribute_id, value in _walk_tnef(content):
@@ -186,7 +195,7 @@ def _read_tnef(content: bytes) -> bytes:
 
 
 def _walk_tnef(content: bytes) -> Iterator[tuple[int, bytes]]:
-    """Name and value of every attribute ([MS-OXTNEF] section 2.1.3)."""
+    """Yield the ID and the value of each attribute of a winmail.dat ([MS-OXTNEF] section 2.1.3)."""
     offset = 6  # after the signature and the legacy key
     while offset + 9 <= len(content):
         # An attribute has a level (1 byte), an ID (4), a size (4), the value, and a checksum (2).

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What was decrypted out of a mail, as a MIME entity, and its place in the mail around it.
+"""Turn decrypted content into a MIME entity, and merge it into the email that contained it.
 
-The mail's own header stays, but for the fields that describe the body, and those that the entity has itself: what was
-encrypted is worth more than what everybody on the way could alter. What stood beside the encrypted message, such as a
-gateway's footer, comes behind the entity as a part of its own, so that the entity keeps every byte.
+The email keeps its own header, except for the fields that describe the body and those that the decrypted entity has
+itself: an encrypted field is more trustworthy than one that could be altered in transit. Text that accompanied the
+encrypted message, such as a gateway's footer, follows as a separate part, so that the entity keeps every byte.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ _LOOKED_AT = 64
 
 
 def read_content(content: bytes, content_type: bytes) -> tuple[bytes, mime.Entity]:
-    """The content of an encrypted message of this type, as a MIME entity.
+    """Return decrypted CMS content as the bytes of a MIME entity, adding a header if needed, and that entity parsed.
 
     Raises:
-        DataNotOpened: it is noise, as one of 256 wrong keys gives.
+        DataNotOpened: The content is random bytes, which one in 256 wrong keys yields with a valid padding.
     """
     if content_type != messages.DATA:  # a signed message without a MIME entity around it
         content = wrap_message(messages.wrap(content, content_type), b"signed-data")
@@ -44,27 +44,27 @@ def read_content(content: bytes, content_type: bytes) -> tuple[bytes, mime.Entit
 
 
 def wrap_message(message: bytes, smime_type: bytes) -> bytes:
-    """A message as an entity of this ``smime-type``."""
+    """Wrap a CMS message in a base64-encoded ``application/pkcs7-mime`` entity."""
     type_field = b'Content-Type: application/pkcs7-mime; smime-type=%s; name="smime.p7m"\r\n' % smime_type
     body = base64.encodebytes(message).replace(b"\n", b"\r\n")
     return type_field + b"Content-Transfer-Encoding: base64\r\n\r\n" + body
 
 
 def wrap_text(text: bytes) -> bytes:
-    """A text of unknown origin as an entity."""
+    """Wrap text of unknown origin in a ``text/plain`` MIME entity."""
     return b"Content-Type: text/plain\r\n\r\n" + text
 
 
 def join(
     outer: mime.Entity, decrypted: bytes, extra_parts: Sequence[bytes] = (), inner: mime.Entity | None = None
 ) -> bytes:
-    """The decrypted entity, below those fields of the outer one that still hold.
+    """Return a decrypted MIME entity, preceded by the header fields of the encrypted entity that still apply.
 
     Args:
-        outer: the mail or the part that was encrypted.
-        inner: what came out.
-        others: entities that stood beside the message, and come behind it.
-        inside: ``inner``, read.
+        outer: The email or part that was encrypted.
+        decrypted: The decrypted entity.
+        extra_parts: Entities that accompanied the encrypted message. They follow the decrypted entity.
+        inner: The result of parsing ``decrypted``, if the caller already has it.
     """
     if inner is None:
         inner = mime.read(decrypted)
@@ -91,10 +91,10 @@ def join(
 
 
 def _put_together(parts: Sequence[bytes], first_entity: mime.Entity) -> bytes:
-    """An entity of several parts, with those fields of the first that are about the mail."""
+    """Build a ``multipart/mixed`` entity of these parts, with the first part's header fields other than Content-*."""
     header = b"".join(field.lines for field in first_entity.fields if not field.name.startswith(b"content-"))
     header = header.replace(b"\r\n", b"\n").replace(b"\n", b"\r\n")
-    # No part has this line: it is made of all of them.
+    # No part can contain the boundary, because it is a hash of all of them.
     boundary = b"=_" + hashlib.sha256(b"".join(parts)).hexdigest()[:32].encode()
 
     pieces = [header, b'Content-Type: multipart/mixed; boundary="%s"\r\n\r\n' % boundary]

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which parts of a mail are to be decrypted: by what they call themselves, and by how they begin.
+"""Decide which parts of an email may be encrypted, from their declared type and name and from their first bytes.
 
-What a part says of itself is its sender's word, or that of somebody who wants it to be overlooked. So what begins like
-an encrypted message is one, whatever its type and name are, and what is called one is looked at. What then cannot be
-decrypted has a reason: it is never reported as not encrypted.
+The type and the name are chosen by the sender, or by an attacker who wants the part to be overlooked. So a part that
+starts like an encrypted message is treated as one, whatever it declares, and a part that is declared as one is always
+examined. If such a part cannot be decrypted, the reason is reported; it is never reported as unencrypted.
 """
 
 from __future__ import annotations
@@ -24,18 +24,19 @@ LATE_HEADER = "late header"
 CONTAINER = "container"
 _MAILS = (b"message/rfc822", b"message/global", b"message/news")
 _PKCS7 = (b"application/pkcs7-mime", b"application/x-pkcs7-mime")
-#: Of these only an encrypted content counts: a detached signature, and what else stands for itself.
+#: The media types of detached signatures. SignedData in such a part is left alone, but encrypted content still counts.
 _SIGNATURES = (b"application/pkcs7-signature", b"application/x-pkcs7-signature")
 _NAMES = (b".p7m", b".p7z")
 #: How many of a part's first bytes are examined.
 _LOOKED_AT = 1024
 _NOT_SPACE = re.compile(rb"\S")
-#: How these begin: DER, base64 of it, PEM, quoted-printable; base64 of PEM, and of base64. In front of base64 may be
-#: anything that is none.
+#: The first byte of a CMS message in DER, base64, PEM, quoted-printable, base64 of PEM, and base64 of base64. Base64
+#: may also be preceded by any characters outside its alphabet.
 _FIRST = frozenset((b"0", b"M", b"-", b"=", b"L", b"T"))
-#: What a header has that names such a part.
+#: A header can only give a relevant file name if it contains the extension, or syntax that could disguise it.
 _MAY_NAME = re.compile(rb"\.p7|\.eml|=\?|[*\\(]")
-#: ContentInfo: signed (2), enveloped (3), both (4), encrypted (6); compressed, authenticated-enveloped.
+#: The start of a ContentInfo. Group 1 is the last arc of a PKCS#7 type: signed (2), enveloped (3), signed and enveloped
+#: (4) or encrypted (6). The other alternative matches CompressedData and AuthEnvelopedData.
 _BEGIN = re.compile(
     rb"\x30(?:[\x00-\x80]|[\x81-\x88].{1,8}?)\x06"
     rb"(?:\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07([\x02\x03\x04\x06])|\x0b\x2a\x86\x48\x86\xf7\x0d\x01\x09\x10\x01[\x09\x17])",
@@ -44,17 +45,17 @@ _BEGIN = re.compile(
 
 
 def classify(data: bytes, end: int, entity: mime.Entity) -> str:
-    """What a part without parts is; empty when it is nothing that may be encrypted.
+    """Return the kind of possibly encrypted content in a MIME part that is not multipart, or "" if there is none.
 
-    ``MESSAGE`` is a message that may be encrypted, ``MAIL`` a mail of its own, ``CONTAINER`` a file in which either may
-    be. ``LATE_HEADER`` is a mail whose header comes behind a blank line.
+    ``MESSAGE`` is a CMS message, ``MAIL`` an attached email, and ``CONTAINER`` a file that may contain either.
+    ``LATE_HEADER`` is an email whose real header follows a blank line.
 
     Args:
-        data: what the entity was read from.
-        end: of the part in it.
+        data: The bytes from which the entity was parsed.
+        end: The offset in ``data`` after the part.
 
     Raises:
-        DataUnsupported: it is encrypted in a way that is not read.
+        DataUnsupported: The part is encrypted with OpenPGP, or is a fragment of a split message.
     """
     # By the declared media type.
     if entity.kind in _PKCS7:
@@ -119,9 +120,9 @@ def _is_cms_body(data: bytes, start: int, end: int, entity: mime.Entity) -> bool
 
 
 def require_plain_text(body: bytes, encoding: bytes) -> None:
-    """Raise DataUnsupported for a text in base64 that has something encrypted in it, such as an attached mailbox.
+    """Raise DataUnsupported if a base64-encoded text part, such as an attached mailbox, contains encrypted content.
 
-    That is in base64 twice, so the last look at the whole mail (``encrypted_marks``) does not see it.
+    Such content is base64-encoded twice, so the final scan of the whole email (``encrypted_marks``) would miss it.
     """
     if encoding != b"base64":
         return
@@ -133,17 +134,17 @@ def require_plain_text(body: bytes, encoding: bytes) -> None:
 
 
 def is_message(content: bytes) -> bool:
-    """Whether a content without a header begins like such a message in DER or BER."""
+    """Return whether the bytes start like a signed, encrypted or compressed CMS message in DER or BER."""
     return _BEGIN.match(content) is not None
 
 
 def is_signature(entity: mime.Entity) -> bool:
-    """Whether a part calls itself a detached signature."""
+    """Return whether a MIME part is declared as a detached S/MIME or OpenPGP signature."""
     return entity.kind in _SIGNATURES or entity.kind == b"application/pgp-signature"
 
 
 def _read_beginning(sample: bytes, entity: mime.Entity) -> bytes:
-    """The first bytes of a part without its encodings."""
+    """Decode the first bytes of a MIME body: remove its transfer encoding, and then any PEM or further base64."""
     encoding = mime.encoding_of(entity)
     if encoding == b"base64":
         sample = mime.decode_leniently(sample, b"base64").lstrip()

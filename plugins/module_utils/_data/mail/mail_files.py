@@ -2,9 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Files that are one mail each, as programs keep them: as it is, compressed, or with notes around it (Apple's .emlx).
+"""Decrypt files that each hold one email: plain, compressed, or with metadata around it (Apple Mail's .emlx).
 
-What is decrypted gets the same form again, so that a Maildir stays one and a name says what is in the file.
+The decrypted email is stored in the same form again, so that a Maildir remains valid and file names still match the
+content.
 """
 
 from __future__ import annotations
@@ -20,16 +21,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.mail_outcome import Mail
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataError, DataTooLarge
 
-#: Mail servers take no larger mails; several copies of one are in memory at once.
+#: Mail servers accept no larger emails, and several copies of an email are in memory at once.
 LARGEST = 96 << 20
-#: The size of the mail, in bytes, is in the first line of an .emlx; a property list comes behind the mail.
+#: The first line of an .emlx file, which gives the size of the email in bytes. A property list follows the email.
 _EMLX = re.compile(rb"[ \t]*(\d{1,10})[ \t]*\r?\n(?=[!-9;-~]+[ \t]*:)")
 #: The MIME header for the bare CMS message from a winmail.dat.
 _IN_TNEF = b"Content-Type: application/pkcs7-mime\r\nContent-Transfer-Encoding: binary\r\n\r\n"
 
 
 def recover(data: bytes, keys: Sequence[Decryptor]) -> Mail:
-    """Decrypt the mail in a file; what stands in the way is among its errors."""
+    """Decrypt the content of a file that holds one email. Errors in the data are returned in the result, not raised."""
     try:
         return _recover(data, keys, is_compressed=False)
     except DataError as error:
@@ -37,22 +38,22 @@ def recover(data: bytes, keys: Sequence[Decryptor]) -> Mail:
 
 
 def begins_utf16(data: bytes) -> bool:
-    """Whether a file is a text as Windows' editors save it under the name of Unicode."""
+    """Return whether a file starts with a UTF-16 byte-order mark, as text that Windows editors save as "Unicode"."""
     return data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
 
 
 def read_text(data: bytes) -> bytes:
-    """Such a text as others have it."""
+    """Convert UTF-16 text to UTF-8."""
     return data.decode("utf-16", "replace").encode()
 
 
 def begins_emlx(data: bytes) -> bool:
-    """Whether a file begins as Apple Mail writes them."""
+    """Return whether a file starts like an .emlx file of Apple Mail."""
     return _EMLX.match(data) is not None
 
 
 def unwrap_emlx(data: bytes) -> bytes:
-    """The message in an .emlx file. Other content, and a truncated file, is returned unchanged."""
+    """Return the email in an .emlx file of Apple Mail. Other content, and a truncated file, is returned unchanged."""
     size_line = _EMLX.match(data)
     if size_line is None:
         return data
@@ -63,6 +64,11 @@ def unwrap_emlx(data: bytes) -> bytes:
 
 
 def _recover(data: bytes, keys: Sequence[Decryptor], is_compressed: bool) -> Mail:
+    """Unpack an email from its file format (compressed, UTF-16, TNEF, .msg or .emlx), and decrypt it.
+
+    Args:
+        is_compressed: Whether the data came from a compressed file. Only one layer of compression is removed.
+    """
     container_format = containers.recognise(data)
     if container_format in compression.KINDS and not is_compressed:
         decompressed, is_complete = compression.decompress(container_format, data, LARGEST)
@@ -92,6 +98,7 @@ def _recover(data: bytes, keys: Sequence[Decryptor], is_compressed: bool) -> Mai
 
 
 def _recover_emlx(data: bytes, size_line: re.Match[bytes], keys: Sequence[Decryptor]) -> Mail:
+    """Decrypt the email in an .emlx file of Apple Mail, and rebuild the file with the new size and the old metadata."""
     end = size_line.end() + int(size_line[1])
     if end > len(data):
         raise DataDamaged("the .emlx file is shorter than its first line says")

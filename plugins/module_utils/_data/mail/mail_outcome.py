@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What came of a mail, whatever file it was in."""
+"""The result of decrypting one email, whatever kind of file contained it."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 
 
 def describe_large(name: str, max_size: int, is_encrypted: bool, offset: int = -1) -> Item:
-    """A mail that is too large to be taken apart, and is copied; ``most`` is the size up to which none is."""
+    """Return the report entry for an email that is too large to parse and is copied; a failure if it is encrypted."""
     if not is_encrypted:
         return Item(name, KEPT, offset=offset)
     detail = f"the message is larger than {max_size >> 20} MiB and has encrypted content"
@@ -22,15 +22,15 @@ def describe_large(name: str, max_size: int, is_encrypted: bool, offset: int = -
 
 @dataclass
 class Mail:
-    """What came of a mail.
+    """The result of decrypting one email.
 
     Attributes:
-        status: as in ``item_outcomes.Item``.
-        errors: why parts of it were not decrypted.
-        content: the decrypted mail, or None when nothing was decrypted and it stays as it was.
-        key_ids: of the keys that opened something in it.
-        message_id: as its header says.
-        signers: as in ``Item``.
+        status: DECRYPTED, KEPT or FAILED, as in ``item_outcomes.Item``.
+        errors: The reasons why parts of the email were not decrypted.
+        content: The decrypted email, or None if nothing was decrypted and the email stays unchanged.
+        key_ids: The IDs of the keys that decrypted parts of the email.
+        message_id: The value of the Message-ID field.
+        signers: A description of each signer whose opaque signature was removed.
     """
 
     status: str = KEPT
@@ -42,13 +42,13 @@ class Mail:
 
     @property
     def error(self) -> KeyopsError | None:
-        """The first of them."""
+        """The first error, or None if there was none."""
         if not self.errors:
             return None
         return self.errors[0]
 
     def item(self, name: str, offset: int = -1) -> Item:
-        """As an item of a source."""
+        """Return the report entry for this email, given its name in the source and its byte offset in a mailbox."""
         reason = ""
         detail = ""
         if self.error:

@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A Maildir (with its subfolders, Maildir++) decrypted into another: every mail under its own name.
+"""Decrypt a Maildir, including its Maildir++ subfolders, into another Maildir.
 
-- Names stay as they are, flags and all, and so does the time of a file, which is when the mail was received. The lists
-  of folders and of keywords come along; a reader's indexes do not.
-- Every mail appears whole, for itself, so the next run goes on where a killed one was. An existing mail with another
-  content is never replaced.
-- A mail that was decrypted by an earlier run is found again when a reader gave it other flags (``maildir_outputs``).
+- Each email keeps its file name, including the flags, and its modification time, which is when it was received. The
+  lists of folders and keywords are copied; the indexes of mail clients are not.
+- Each email is written atomically and independently, so the next run continues where a killed run stopped. An existing
+  email is replaced only if it is an unchanged copy of the source.
+- An email that an earlier run has decrypted is recognized even if a mail client has changed its flags
+  (``maildir_outputs``).
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.maildi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 
-#: As in ``mbox``.
+#: A larger email is copied without being decrypted, as in an mbox.
 LARGEST = 96 << 20
 
 #: An email's report entry, whether its output was written (or would be), and its size in the source.
@@ -49,7 +50,7 @@ _Outcome = tuple[Item, bool, int]
 
 @dataclass(frozen=True)
 class _Job:
-    """What the processes know."""
+    """The settings that all worker processes share, and the emails that are already in the destination."""
 
     src: str
     dest: str
@@ -61,11 +62,15 @@ class _Job:
 def recover(
     src: str, dest: str, keys: Sequence[Decryptor], check_mode: bool, tally: Tally, progress: Callable[[int], object]
 ) -> bool:
-    """Decrypt the mails of a Maildir; whether something was written, or would be.
+    """Decrypt the emails of the Maildir ``src`` into ``dest``, and return whether anything was or would be written.
+
+    Args:
+        tally: Receives the report entry of each email.
+        progress: Called with the number of source bytes that have been processed.
 
     Raises:
-        FileError: a folder cannot be used.
-        HostError: a process failed.
+        FileError: A directory cannot be used.
+        HostError: A worker process failed.
     """
     folders = list(folders_of(src))
     job = _Job(src, dest, keys, check_mode, _index_existing_mails(src, dest))
@@ -102,12 +107,14 @@ def _get_directory(mail: Mail) -> tuple[str, str]:
 
 
 def _make_folders(dest: str, folders: Sequence[str]) -> None:
+    """Create the directories ``cur``, ``new`` and ``tmp`` of each folder in the destination Maildir."""
     for folder in folders:
         for subdirectory in (*MAILS, "tmp"):
             safe_files.make_private_folder(os.path.join(dest, folder, subdirectory))
 
 
 def _copy_lists(src: str, dest: str, folder: str, check_mode: bool) -> bool:
+    """Copy a Maildir folder's marker, subscription and keyword files if they are missing; return whether any was."""
     changed = False
     for name in LISTS:
         source_file = safe_files.read_existing(os.path.join(src, folder, name))
@@ -121,7 +128,14 @@ def _copy_lists(src: str, dest: str, folder: str, check_mode: bool) -> bool:
 
 @dataclass(frozen=True)
 class _Result:
-    """A mail with what came of it, and what it was."""
+    """An email that has been processed, but not yet written.
+
+    Attributes:
+        mail: The source file.
+        item: The entry for the report.
+        content: The content of the output.
+        before: The content of the source file.
+    """
 
     mail: Mail
     item: Item
@@ -130,7 +144,7 @@ class _Result:
 
 
 def _recover_batch(job: _Job, batch: list[Mail]) -> list[_Outcome]:
-    """What came of some mails: the item, whether it was written, and its size in the source."""
+    """Decrypt and write a batch of emails. Return each one's report entry, whether it was written, and its size."""
     outcomes: list[_Outcome] = []
     pending: list[_Result] = []
     for mail in batch:
@@ -163,6 +177,7 @@ def _recover_batch(job: _Job, batch: list[Mail]) -> list[_Outcome]:
 
 
 def _write(job: _Job, outputs: list[_Result]) -> list[_Outcome]:
+    """Create these emails in the destination Maildir. If the write fails, all of them are reported as failed."""
     if not job.check_mode:
         try:
             files = [safe_files.NewFile(os.path.join(job.dest, output.mail.path), output.content) for output in outputs]
@@ -175,7 +190,11 @@ def _write(job: _Job, outputs: list[_Result]) -> list[_Outcome]:
 
 
 def _compare_existing(job: _Job, output: _Result, existing_paths: Sequence[str]) -> tuple[Item, bool] | None:
-    """A mail that an earlier run wrote, as it should be or as it was without a key for it; None when there is none."""
+    """Compare a decrypted email with the files of earlier runs, and replace a copy that is still encrypted.
+
+    Return the report entry and whether a file was replaced, or None if the email must be written as a new file. An
+    existing file with any other content is reported as a failure.
+    """
     if _find_file_with_content(job, existing_paths, output.content) is not None:
         return output.item, False
 
@@ -206,17 +225,19 @@ def _find_file_with_content(job: _Job, relative_paths: Sequence[str], content: b
 
 
 def _make_failed(item: Item, error: KeyopsError) -> Item:
+    """Return a report entry for the same email that records this error as its failure."""
     return Item(item.name, FAILED, type(error).__name__, str(error), message_id=item.message_id)
 
 
 def _set_time(job: _Job, mail: Mail, relative_path: str) -> None:
+    """Give a file in the destination Maildir the modification time of the source email, if that is possible."""
     parent, name = os.path.split(os.path.join(job.dest, relative_path))
     with safe_directories.opened(parent) as directory, contextlib.suppress(OSError):
         os.utime(name, ns=(mail.mtime, mail.mtime), dir_fd=directory, follow_symlinks=False)
 
 
 def _copy_large(job: _Job, mail: Mail) -> _Outcome:
-    """A mail that is too large to be looked at, copied."""
+    """Copy an email that is too large to decrypt, unless the destination Maildir already has it."""
     existing_paths = job.earlier.places_of(mail.base, mail.path)
     path = os.path.join(job.dest, mail.path)
     source_digest = streamed_output.Nowhere()

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a Maildir (with its subfolders, Maildir++) holds: mails, lists, and what else somebody has put there.
+"""List the contents of a Maildir and its Maildir++ subfolders: emails, metadata files, and unrelated files.
 
-Links and special files are not mails. What servers note for themselves, and write anew, is none of it.
+Symbolic links and special files are not emails. The indexes and caches that mail servers regenerate are ignored.
 """
 
 from __future__ import annotations
@@ -22,18 +22,25 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_ou
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
-#: Folders with mails, and the lists of folders and keywords.
+#: The subdirectories of a folder that hold emails.
 MAILS = ("cur", "new")
 #: The files that mark a subfolder, and that list subscribed folders and keywords.
 LISTS = ("maildirfolder", "subscriptions", "dovecot-keywords")
-#: Dovecot's and Courier's, and the file of a quota.
+#: The names of the files that Dovecot and Courier regenerate, and of the quota file.
 _NOTES = re.compile(r"dovecot[.-](index|list|map|mailbox|uid|acl)|courier(imap|pop3d)|maildirsize$")
 _DEEPEST = 12
 
 
 @dataclass(frozen=True)
 class Mail:
-    """One file: its folder below the Maildir, ``cur`` or ``new``, its name, size and time."""
+    """The file of one email in a Maildir.
+
+    Attributes:
+        folder: The mail folder, relative to the Maildir.
+        part: ``cur`` or ``new``.
+        name: The file name, including any flags.
+        mtime: The modification time in nanoseconds since 1970.
+    """
 
     folder: str
     part: str
@@ -43,34 +50,35 @@ class Mail:
 
     @property
     def path(self) -> str:
+        """The file's path, relative to the Maildir."""
         return os.path.join(self.folder, self.part, self.name)
 
     @property
     def base(self) -> str:
-        """What names the mail whatever flags it has."""
+        """The folder and the file name without Maildir flags, which stay the same when the email is marked."""
         return os.path.join(self.folder, self.name.partition(":2,")[0])
 
 
 def is_maildir(path: str) -> bool:
-    """Whether a folder is a Maildir; one in which a folder happens to be called ``new`` is none."""
+    """Return whether a directory is a Maildir. A subdirectory that happens to be called ``new`` is not enough."""
     present = {name for name in (*MAILS, "tmp") if os.path.isdir(os.path.join(path, name))}
     return "cur" in present or present == {"new", "tmp"}
 
 
 def list_mails(path: str) -> Iterator[Mail]:
-    """The mails of a Maildir, in no order.
+    """Iterate over the emails in all folders of a Maildir, in no particular order.
 
     Raises:
-        FileError: a folder cannot be read.
+        FileError: A directory cannot be read.
     """
     return mails_of(path, folders_of(path))
 
 
 def list_others(path: str) -> Iterator[folder_contents.File]:
-    """What is neither a mail nor a list nor a server's.
+    """Yield the files in a Maildir that are neither emails, nor Maildir metadata, nor a mail server's own files.
 
     Raises:
-        FileError: a folder cannot be read.
+        FileError: A directory cannot be read.
     """
     for file in folder_contents.list_files(path):
         components = file.path.split("/")
@@ -84,10 +92,12 @@ def list_others(path: str) -> Iterator[folder_contents.File]:
 
 
 def take_fingerprint(path: str) -> FileState:
-    """What tells one state of a Maildir from another without reading mails; flags and cur or new do not count.
+    """Return the number of files in a Maildir and a hash of their names, sizes and times, without reading them.
+
+    The result does not change if an email gets other flags or moves from ``new`` to ``cur``.
 
     Raises:
-        FileError: a folder cannot be read.
+        FileError: A directory cannot be read.
     """
     mails = ((mail.base, mail.size, mail.mtime) for mail in list_mails(path))
     other_files = ((file.path, file.size, file.mtime) for file in list_others(path))
@@ -102,7 +112,7 @@ def take_fingerprint(path: str) -> FileState:
 
 
 def folders_of(path: str, folder: str = "", depth: int = 0) -> Iterator[str]:
-    """Folders with mails, as paths below the Maildir; "" is the Maildir itself."""
+    """Yield the relative path of each mail folder of a Maildir, from ``folder`` down; "" is the Maildir itself."""
     if depth > _DEEPEST:
         raise FileError(f"{path}: its folders are nested too deeply for a Maildir")
     with _listed(os.path.join(path, folder)) as entries:
@@ -116,6 +126,7 @@ def folders_of(path: str, folder: str = "", depth: int = 0) -> Iterator[str]:
 
 
 def mails_of(path: str, folders: Iterable[str]) -> Iterator[Mail]:
+    """Yield the emails in ``cur`` and ``new`` of these folders of a Maildir."""
     for folder in folders:
         for subdirectory in MAILS:
             with contextlib.suppress(FileMissing), _listed(os.path.join(path, folder, subdirectory)) as entries:
@@ -127,6 +138,7 @@ def mails_of(path: str, folders: Iterable[str]) -> Iterator[Mail]:
 
 @contextlib.contextmanager
 def _listed(path: str) -> Iterator[Iterator[os.DirEntry[str]]]:
+    """Provide a directory's entries like ``os.scandir``, without following another user's symbolic links."""
     with safe_directories.opened(path) as directory:
         try:
             descriptor = os.open(".", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC, dir_fd=directory)

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which mails of a Maildir earlier runs wrote: by their path first, and then by the name that flags do not change.
+"""Find the emails that earlier runs wrote to a Maildir: by their path, or else by their name without flags.
 
-Two mails of a folder may share that name, one in ``cur`` and one in ``new``: after two deliveries, or the kill of a
-reader that moved one. So a file that has the path of another mail of the source is that one, and where a name is
-shared, only the content says whether a file is the mail.
+Two emails in a folder may have the same name without flags, one in ``cur`` and one in ``new``, after a double delivery
+or if a mail client was killed while moving one. So an output with the path of another source email belongs to that
+email. If a name is shared, only the content shows which email an output belongs to.
 """
 
 from __future__ import annotations
@@ -16,14 +16,15 @@ from collections.abc import Iterable, Sequence
 
 
 class EarlierMails:
-    """The mails that earlier runs wrote, for all processes of a run."""
+    """An index of the emails that earlier runs wrote, which all processes of a run share."""
 
     def __init__(self, src: str, existing: Iterable[tuple[str, str]] = (), source_names: Iterable[str] = ()) -> None:
-        """
+        """Index the emails in the destination Maildir by their names without flags.
+
         Args:
-            src: the Maildir that is read.
-            there: name without flags, and path, of each mail that was written.
-            bases: the name without flags of each mail of the source; not needed where nothing was written.
+            src: The source Maildir.
+            existing: The name without flags and the relative path of each email in the destination.
+            source_names: The name without flags of each source email. It is not read if the destination is empty.
         """
         self._src = src
         self._paths: dict[str, list[str]] = {}
@@ -35,19 +36,23 @@ class EarlierMails:
             self._shared = _find_shared(source_names)
 
     def places_of(self, base_name: str, path: str) -> list[str]:
-        """Where a mail may be: under its own path, or as a reader renamed it."""
+        """Return the existing outputs that may be a source email: its own path, or else its name with other flags."""
         candidates = self._paths.get(base_name, [])
         if path in candidates:
             return [path]
         return [candidate for candidate in candidates if not os.path.lexists(os.path.join(self._src, candidate))]
 
     def may_be_another(self, base_name: str, path: str, existing_paths: Sequence[str]) -> bool:
-        """Whether what is at these places may be another mail of the same name."""
+        """Return whether these outputs may belong to another source email that has the same name without flags."""
         return path not in existing_paths and hash(base_name) in self._shared
 
 
 def _find_shared(names: Iterable[str]) -> set[int]:
-    """Hashes, since there may be millions: with two names of one hash a mail is written once more, and none is lost."""
+    """Return the hashes of the names that occur more than once.
+
+    Hashes save memory, since there may be millions of names. After a collision, an email is written once more, but none
+    is lost.
+    """
     all_hashes: set[int] = set()
     repeated_hashes: set[int] = set()
     for name in names:

@@ -2,15 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A mailbox in one file (mbox), decrypted into another: every mail in its place.
+"""Decrypt an mbox file into another one, keeping the emails in their order.
 
-- The file is read once, in pieces; memory depends on the largest mail that is decrypted, never on the mailbox.
-- A mail begins with a line ``From `` that a header field follows, whatever is in front of it. So a text that says
-  ``From now on`` begins none, and none vanishes in the one before when a blank line or the time is missing.
-- Mails that are not decrypted are copied byte for byte, with whatever quoting they have.
-- In what was decrypted, lines that begin with ``From `` (after any number of ``>``) get a ``>`` in front, as in mboxrd:
-  readers take it off again, and no such line passes for the first one of a mail.
-- A mailbox that changes while it is read ends with an error and no output.
+- The file is read in one pass, in chunks. Memory use depends on the largest email that is decrypted, never on the size
+  of the mailbox.
+- An email starts at a ``From `` line that is followed by a header field, whatever precedes it. So a line such as
+  ``From now on`` starts no email, and no email is merged into the previous one if a blank line or the date is missing.
+- Emails that are not decrypted are copied byte for byte, with whatever quoting they have.
+- In decrypted content, each line that starts with ``From `` after any number of ``>`` gets another ``>``, as in mboxrd.
+  Mail clients remove it again, and no such line is mistaken for the start of an email.
+- If the mailbox changes while it is read, the result is an error and no output.
 """
 
 from __future__ import annotations
@@ -30,24 +31,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcom
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_outcome, smime
 
 _CHUNK = 4 << 20
-#: A mail that is larger is copied and not looked at. Several copies of one mail are in memory at once.
+#: A larger email is copied without being decrypted, because several copies of an email are in memory at once.
 LARGEST = 96 << 20
 _FROM = b"From "
-#: A line may end with CR, LF or both; some programs put a quoted line of their own behind the first one.
+#: The separator before an email. Lines may end with CR, LF or both, and some programs add quoted ``>From`` lines.
 _FIRST_LINES = rb"From [^\r\n]*(?:\r*\n|\r)(?:>From [^\r\n]*(?:\r*\n|\r))*"
 #: A separator that is followed by the name of a header field.
 _BEGIN = re.compile(_FIRST_LINES + rb"[!-9;-~]+[ \t]*:")
-#: In front of the first mail of a file there may be more: a byte-order mark, blank lines, a quotation mark.
+#: What may precede the first separator of a file: a byte-order mark, blank lines and a ``>``.
 _IN_FRONT = re.compile(rb"(?:\xef\xbb\xbf)?[ \t\r\n]*(?=>?From )>?")
 _FROM_LINES = re.compile(_IN_FRONT.pattern + _FIRST_LINES)
 _QUOTED = re.compile(rb"^(>*From )", re.MULTILINE)
-#: The lines that begin a mail, with the name of its first field.
+#: The maximum size of a separator, including the name of the first header field.
 _LONGEST = 2048
 
 
 @dataclass(frozen=True)
 class Place:
-    """Where a mail is in the file: its number, from 1, and its bytes with the From_ line."""
+    """The position of an email in an mbox file: its number, from 1, and its byte range including the From_ line."""
 
     number: int
     offset: int
@@ -56,7 +57,13 @@ class Place:
 
 @dataclass(frozen=True)
 class _Done:
-    """What came of a mail; ``content`` stands in its place when there is some."""
+    """The result for one email of an mbox file.
+
+    Attributes:
+        place: The email's position in the source.
+        item: The entry for the report.
+        content: The bytes that replace the email, or None if it is copied unchanged.
+    """
 
     place: Place
     item: Item
@@ -71,19 +78,16 @@ def recover(
     tally: Tally,
     progress: Callable[[int], object],
 ) -> None:
-    """Decrypt the mails of an open mailbox.
+    """Decrypt the emails of an open mbox file, and write the resulting mailbox to ``output``.
 
     Args:
-        file: descriptor of the mailbox.
-        size: bytes of it that are read.
-        keys: to decrypt with.
-        output: gets the new mailbox (``streamed_output.Nowhere`` or ``Output``).
-        tally: gets every mail.
-        progress: called with the bytes that are done.
+        size: How many bytes of the file are read.
+        tally: Receives the report entry of each email.
+        progress: Called with the number of source bytes that have been processed.
 
     Raises:
-        FileError: the disk is full, or the mailbox changed.
-        HostError, TokenError: a process or a token failed.
+        FileError: The disk is full, or the mailbox has changed.
+        HostError, TokenError: A worker process or a token failed.
     """
     process_count = process_pool.count_processes_for(keys)
     batches = process_pool.make_batches(find_places(descriptor, size))
@@ -110,19 +114,19 @@ def recover(
 
 
 def begins_mailbox(first_bytes: bytes) -> bool:
-    """Whether a file that begins so is a mailbox."""
+    """Return whether a file starts with the ``From `` line of an mbox file."""
     return _IN_FRONT.match(first_bytes) is not None
 
 
 def quote(content: bytes) -> bytes:
-    """Text in which no line begins a mail."""
+    """Prefix each ``From `` line with ``>``, as in mboxrd, so that it is not mistaken for the start of an email."""
     if b"From " not in content:
         return content
     return _QUOTED.sub(rb">\1", content)
 
 
 def find_places(descriptor: int, size: int) -> Iterator[Place]:
-    """The mails of an open mailbox."""
+    """Yield the position of each email in an open mbox file. Together, the positions cover the whole file."""
     prefix = _IN_FRONT.match(os.pread(descriptor, _LONGEST, 0))
     first_separator = prefix.end() if prefix else 0
 
@@ -138,7 +142,7 @@ def find_places(descriptor: int, size: int) -> Iterator[Place]:
 
 
 def _find_beginnings(descriptor: int, size: int) -> Iterator[int]:
-    """The offsets at which mails begin, but for the first byte of the file."""
+    """Yield the offset of each ``From `` line that starts an email in an open mbox file, except at offset 0."""
     carried_over = b""  # the end of the previous chunk
     data_offset = 0  # the file offset of its first byte
     read_offset = 0
@@ -159,13 +163,14 @@ def _find_beginnings(descriptor: int, size: int) -> Iterator[int]:
                 yield data_offset + position
             position = data.find(_FROM, position + 1, limit)
 
-        # One byte more shows whether a line begins there.
+        # Keep a "From " that crosses the limit, and the byte before it, which shows whether it starts a line.
         cut = max(0, limit - len(_FROM))
         carried_over = data[cut:]
         data_offset += cut
 
 
 def _recover_mail(descriptor: int, span: Place, keys: Sequence[Decryptor]) -> _Done:
+    """Decrypt one email of an open mbox file, keeping its ``From `` line and the blank line after the email."""
     if span.size > LARGEST:
         is_encrypted = encrypted_marks.count_in_file(descriptor, span.offset, span.size) > 0
         return _Done(span, mail_outcome.describe_large(str(span.number), LARGEST, is_encrypted, span.offset))
@@ -191,6 +196,7 @@ def _recover_mail(descriptor: int, span: Place, keys: Sequence[Decryptor]) -> _D
 
 
 def _read(descriptor: int, span: Place) -> bytes:
+    """Read one email from an open mbox file. The result is shorter if the file has been truncated."""
     data = os.pread(descriptor, span.size, span.offset)
     while len(data) < span.size:  # one read returns at most 2 GiB
         more = os.pread(descriptor, span.size - len(data), span.offset + len(data))
@@ -201,7 +207,7 @@ def _read(descriptor: int, span: Place) -> bytes:
 
 
 def _count_blank_line(data: bytes) -> int:
-    """Bytes of the blank line that ends a mail; it is the mailbox's."""
+    """Return the size in bytes of the blank line that the mbox format adds after an email, or 0 if it is absent."""
     if data.endswith(b"\n\r\n"):
         return 2
     if data.endswith((b"\n\n", b"\r\r")):

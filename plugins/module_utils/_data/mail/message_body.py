@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The body of a part that is a CMS message: the message, and what a gateway or a mailing list put around it.
+"""Split a MIME body into its CMS message and any text that a gateway or a mailing list has added around it.
 
-A message says itself how long it is. What is in the body and not in the message is handed back as it stands there, so
-that it can stay in the mail when the message gives way to what was encrypted in it.
+A CMS message encodes its own length. The rest of the body is returned as it is, so that it can remain in the email when
+the message is replaced by its plaintext.
 """
 
 from __future__ import annotations
@@ -17,17 +17,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_wal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mime
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged
 
-#: Messages below this many bytes are faster to walk as bytes than as views, whatever is copied.
+#: A message below this size is parsed faster as bytes than as a memoryview, despite the copying.
 _SMALL = 1 << 20
 _PEM_END = re.compile(rb"-----END [A-Z0-9 #]{1,40}-----")
 _LINE = re.compile(rb"[^\n]*\n?")
 
 
 def read(body: bytes, encoding: bytes) -> tuple[Buffer, bytes]:
-    """The message, and the rest of the body without blank space around it.
+    """Return the decoded CMS message in a MIME body, and the body's other text without surrounding white space.
 
     Raises:
-        DataDamaged: the base64 of the message is cut off or altered, or it is no message.
+        DataDamaged: The base64 is truncated or altered, or the body is not a CMS message.
     """
     content = _decode(body, encoding)
     if content[:1] == b"\x30":  # DER or BER
@@ -37,7 +37,7 @@ def read(body: bytes, encoding: bytes) -> tuple[Buffer, bytes]:
             return content, extra_text
         return memoryview(content), extra_text
 
-    # Base64 without a field that says so, or PEM; it may be encoded once more.
+    # The content is PEM, or base64 that the header does not declare, possibly inside a declared transfer encoding.
     message = messages.remove_armor(content)
     if messages.looks_like_pem(content[:4096]):
         end_line = _PEM_END.search(content)
@@ -47,10 +47,11 @@ def read(body: bytes, encoding: bytes) -> tuple[Buffer, bytes]:
 
 
 def _decode(body: bytes, encoding: bytes) -> bytes:
+    """Remove the transfer encoding of a MIME body, tolerating text after the base64 of a complete CMS message."""
     try:
         return mime.decode(body, encoding)
     except ValueError as error:
-        # Text behind the base64 looks like more of it; the message is whole all the same, or it was cut off.
+        # Appended text is mistaken for more base64. In that case the message is complete; otherwise it was truncated.
         content = mime.decode_leniently(body, encoding)
         if content[:1] == b"\x30" and _measure(content) < len(content):
             return content
@@ -58,13 +59,13 @@ def _decode(body: bytes, encoding: bytes) -> bytes:
 
 
 def _measure(data: Buffer) -> int:
-    """The bytes of the message itself."""
+    """Return the size in bytes of the BER element at the start of the data."""
     _tag, _start, _stop, end = ber_walk.read_element(data, 0, len(data))
     return end
 
 
 def _find_rest(body: bytes, message_size: int) -> bytes:
-    """What stands in front of the base64 of so many bytes, and behind it."""
+    """Return the text of a MIME body that is not part of the base64 of its first ``message_size`` decoded bytes."""
     digits_left = -(-message_size * 8 // 6)  # rounded up
     padding_size = -digits_left % 4
     character_count = len(body) - body.count(b"\n") - body.count(b"\r")
@@ -90,7 +91,7 @@ def _find_rest(body: bytes, message_size: int) -> bytes:
 
 
 def _cut(line: bytes, digit_count: int) -> bytes:
-    """A line behind so many digits, and the padding behind these."""
+    """Return the rest of a line after its first ``digit_count`` base64 digits and any padding that follows them."""
     offset = 0
     while digit_count:
         if line[offset : offset + 1].translate(None, mime.NOT_BASE64):  # it is a digit

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The headers and parts of a mail (RFC 5322, RFC 2045), by their places in its bytes.
+"""Parse the headers of an email and locate its parts by byte offset (RFC 5322, RFC 2045).
 
-Nothing is rewritten: what is not looked for keeps every byte, whatever it is. All of it takes time in proportion to
-the mail, and a mail that breaks the rules is read as far as it goes.
+Nothing is rewritten, so everything that the caller does not replace keeps every byte. The running time is linear in the
+size of the email, and a malformed email is parsed as far as possible.
 """
 
 from __future__ import annotations
@@ -21,23 +21,23 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import
 
 #: A header field. The groups are its complete lines, its name and its value.
 _FIELD = re.compile(rb"^(([!-9;-~]+)[ \t]*:((?:[^\n]*)(?:\n[ \t][^\n]*)*)\n?)", re.MULTILINE)
-#: What a2b_base64 passes over, and the padding.
+#: All bytes that are not base64 digits: those that a2b_base64 skips, and the padding.
 NOT_BASE64 = bytes(set(range(256)) - set(string.ascii_letters.encode() + string.digits.encode() + b"+/"))
-#: In the first bytes of a text there is none of these.
+#: The control characters that do not occur at the start of a text.
 _CONTROLS = bytes(set(range(32)) - set(b"\t\n\r\f\x1b\x08")) + b"\x7f"
-#: Some programs put it in front of a mail; then its first field is no field.
+#: The UTF-8 byte-order mark. Some programs put it before an email, which invalidates the first header field.
 BOM = b"\xef\xbb\xbf"
-#: Blanks, and the bytes of a byte-order mark.
+#: White space, and the bytes of a byte-order mark.
 _BLANK = frozenset((b" ", b"\t", b"\r", b"\n", b"\xef", b"\xbb", b"\xbf"))
 _LONGEST_LATE_HEADER = 64 * 1024
-#: A header that is longer is none.
+#: The end of a header is not searched for beyond this many bytes.
 _LONGEST_HEADER = 1024 * 1024
 _CR = 13
 _LF = 10
 
 
 class Field(NamedTuple):
-    """One field of a header: its name in lower case, its value, and its whole lines."""
+    """A header field: its name in lower case, its raw value, and its complete lines."""
 
     name: bytes
     value: bytes
@@ -45,14 +45,14 @@ class Field(NamedTuple):
 
 
 class Entity(NamedTuple):
-    """A mail or one part of it.
+    """The parsed header of an email or of one of its parts.
 
     Attributes:
-        fields: of the header.
-        header: the header's bytes, up to the blank line.
-        body: where the body begins in the bytes that were read.
-        kind: the media type in lower case, ``text/plain`` when nothing says it.
-        parameters: of the media type, names in lower case (``mime_parameters``).
+        fields: The header fields.
+        header: The bytes of the header, without the blank line.
+        body: The offset of the body in the bytes that were parsed.
+        kind: The media type in lower case; ``text/plain`` by default.
+        parameters: The parameters of the media type, with names in lower case (``mime_parameters``).
     """
 
     fields: tuple[Field, ...]
@@ -62,7 +62,7 @@ class Entity(NamedTuple):
     parameters: Mapping[bytes, bytes]
 
     def value(self, name: bytes) -> bytes:
-        """The value of the first field of this name, unfolded; empty without one."""
+        """Return the unfolded value of the first header field with this lower-case name, or empty bytes."""
         for field in self.fields:
             if field.name == name:
                 return b" ".join(field.value.split())
@@ -70,7 +70,7 @@ class Entity(NamedTuple):
 
 
 def read(data: bytes, start: int = 0, end: int | None = None) -> Entity:
-    """The entity that these bytes are."""
+    """Parse the header of the email or MIME part between two offsets."""
     if end is None:
         end = len(data)
     header_end, body_offset = _find_header_end(data, start, end)
@@ -87,12 +87,12 @@ def read(data: bytes, start: int = 0, end: int | None = None) -> Entity:
 
 
 def looks_like_entity(data: bytes) -> bool:
-    """Whether the bytes begin with a header that says what they are, or with the blank line of an empty one."""
+    """Return whether the bytes start like a MIME entity: with a blank line, or a header with a Content-* field."""
     return data[:1] == b"\n" or data[:2] == b"\r\n" or describes(read(data), data)
 
 
 def describes(entity: Entity, data: bytes) -> bool:
-    """Whether the bytes that an entity was read from begin with a header that says what they are."""
+    """Return whether ``data``, which was parsed as ``entity``, starts with a complete header with a Content-* field."""
     lacks_blank_line = entity.body == len(entity.header)
     if not entity.fields or lacks_blank_line:
         return False
@@ -102,7 +102,7 @@ def describes(entity: Entity, data: bytes) -> bool:
 
 
 def read_file_names(entity: Entity) -> Iterator[bytes]:
-    """The names that a part gives itself, in lower case."""
+    """Yield the file names in the Content-Type and Content-Disposition of a MIME part, decoded and in lower case."""
     for name in mime_parameters.read_every(entity.parameters, b"name"):
         yield mime_parameters.decode_encoded_words(name).strip().lower()
 
@@ -114,9 +114,9 @@ def read_file_names(entity: Entity) -> Iterator[bytes]:
 
 
 def find_late_header(entity: Entity, data: bytes, end: int) -> int:
-    """Where the header begins that says what a mail is, when a program put one of its own in front; -1 elsewhere.
+    """Return the offset of an email's real header if a program has put a header of its own before it, or else -1.
 
-    Getmail does so when a mail begins with a byte-order mark.
+    Getmail does that if an email starts with a byte-order mark. Only the real header has a Content-Type field.
     """
     if any(field.name == b"content-type" for field in entity.fields):
         return -1
@@ -134,7 +134,7 @@ def find_late_header(entity: Entity, data: bytes, end: int) -> int:
 
 
 def read_message_id(data: bytes, entity: Entity) -> str:
-    """What the header says, up to a blank: reports have nothing else of a mail."""
+    """Return an email's Message-ID up to the first space, or "". Reports contain nothing else from an email."""
     value = entity.value(b"message-id")
     if not value:
         real_header_offset = find_late_header(entity, data, len(data))
@@ -146,7 +146,7 @@ def read_message_id(data: bytes, entity: Entity) -> str:
 
 
 def is_text(data: bytes) -> bool:
-    """Whether the first bytes of a content are those of a text, in UTF-8 or nearly all in ASCII."""
+    """Return whether the first bytes of some content are text: UTF-8 or mostly ASCII, without control characters."""
     if data.translate(None, _CONTROLS) != data:
         return False
     try:
@@ -159,7 +159,7 @@ def is_text(data: bytes) -> bool:
 
 
 def find_epilogue(data: bytes, start: int, end: int, boundary: bytes) -> int:
-    """Where a multipart body ends that has text behind its last delimiter; its end elsewhere."""
+    """Return the offset after the closing delimiter of a multipart body, or ``end`` if that delimiter is missing."""
     for _line_start, next_line, is_closing in _find_delimiters(data, start, end, b"--" + boundary):
         if is_closing:
             return next_line
@@ -167,7 +167,7 @@ def find_epilogue(data: bytes, start: int, end: int, boundary: bytes) -> int:
 
 
 def find_parts(data: bytes, start: int, end: int, boundary: bytes) -> Iterator[tuple[int, int]]:
-    """Where each part of a multipart body begins and ends (RFC 2046 section 5.1.1)."""
+    """Yield the start and end offsets of each part of a multipart body (RFC 2046 section 5.1.1)."""
     part_start = -1
     for line_start, next_line, is_closing in _find_delimiters(data, start, end, b"--" + boundary):
         if part_start >= 0:
@@ -182,7 +182,7 @@ def find_parts(data: bytes, start: int, end: int, boundary: bytes) -> Iterator[t
 
 
 def boundary_of(data: bytes, end: int, entity: Entity) -> bytes:
-    """The boundary of a multipart entity; of two ways to read it the one that its body has."""
+    """Return the boundary of a multipart entity, or empty bytes. Of two readings, use the one that the body has."""
     boundaries = mime_parameters.read_every(entity.parameters, b"boundary")
     if len(boundaries) == 1:
         return boundaries[0]
@@ -197,7 +197,7 @@ def boundary_of(data: bytes, end: int, entity: Entity) -> bytes:
 
 
 def encoding_of(entity: Entity) -> bytes:
-    """The transfer encoding of a body, in lower case."""
+    """Return the Content-Transfer-Encoding of a MIME entity, in lower case and without comments."""
     encoding = entity.value(b"content-transfer-encoding")
     if b"(" in encoding:
         encoding = mime_parameters.remove_comments(encoding).strip()
@@ -205,17 +205,17 @@ def encoding_of(entity: Entity) -> bytes:
 
 
 def encode(data: bytes, encoding: bytes, line_ending: bytes) -> bytes:
-    """A body in base64 or quoted-printable."""
+    """Encode a MIME body in base64 if that is the given transfer encoding, and otherwise as quoted-printable."""
     if encoding == b"base64":
         return base64.encodebytes(data).replace(b"\n", line_ending)
     return binascii.b2a_qp(data, istext=False).replace(b"=\n", b"=" + line_ending)
 
 
 def decode(data: bytes, encoding: bytes) -> bytes:
-    """A body without its transfer encoding (``encoding_of``).
+    """Decode a MIME body from base64 or quoted-printable. With any other transfer encoding, return it unchanged.
 
     Raises:
-        ValueError: it is base64 and damaged.
+        ValueError: The base64 is damaged.
     """
     if encoding == b"base64":
         return binascii.a2b_base64(data)
@@ -225,7 +225,7 @@ def decode(data: bytes, encoding: bytes) -> bytes:
 
 
 def decode_leniently(data: bytes, encoding: bytes) -> bytes:
-    """As ``decoded``; of base64 that is cut off or altered what there is."""
+    """Remove the transfer encoding of a MIME body. Of truncated or damaged base64, decode as much as possible."""
     if encoding != b"base64":
         return decode(data, encoding)
 
@@ -237,7 +237,7 @@ def decode_leniently(data: bytes, encoding: bytes) -> bytes:
 
 
 def _find_header_end(data: bytes, start: int, end: int) -> tuple[int, int]:
-    """Where the header's bytes end, and where the body begins."""
+    """Return the offsets of the blank line after a MIME header and of the body. Without that line, they are equal."""
     if data[start : start + 1] == b"\n":
         return start, start + 1
     if data[start : start + 2] == b"\r\n":
@@ -264,7 +264,7 @@ def _find_header_end(data: bytes, start: int, end: int) -> tuple[int, int]:
 
 
 def _find_delimiters(data: bytes, start: int, end: int, delimiter: bytes) -> Iterator[tuple[int, int, bool]]:
-    """Every line that is a delimiter: its place, the place behind it, and whether it is the closing one."""
+    """Yield each delimiter line of a multipart body: its offset, the next line's offset, and whether it is the last."""
     offset = data.find(delimiter, start, end)
     while offset >= 0:
         after = offset + len(delimiter)
@@ -282,7 +282,7 @@ def _find_delimiters(data: bytes, start: int, end: int, delimiter: bytes) -> Ite
 
 
 def _step_before_line_end(data: bytes, part_start: int, delimiter_offset: int) -> int:
-    """The line end before a delimiter is the delimiter's."""
+    """Return the end offset of a MIME part, which excludes the line break before the next delimiter."""
     part_end = delimiter_offset
     if data[part_end - 1 : part_end] == b"\n":
         part_end -= 1

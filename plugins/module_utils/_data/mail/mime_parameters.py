@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The value of a structured field of a mail, such as Content-Type: its word and its parameters.
+"""Parse a structured header field, such as Content-Type, into its main value and its parameters.
 
-Nearly all of them are read by one expression. The rest, which mail programs read as well and in which an encrypted part
-could hide, are comments (RFC 5322), parameters in pieces or with a character set (RFC 2231), and names in encoded words
-(RFC 2047). Python's email package takes time for the first two that grows with the square of the header. Here all of it
-is linear, and where there are two ways to read a parameter both are kept.
+One regular expression handles nearly all fields. Mail programs also accept rarer syntax, in which an encrypted part
+could hide: comments (RFC 5322), parameters that are split into sections or have a character set (RFC 2231), and names
+in encoded-words (RFC 2047). Python's email package needs quadratic time for the first two. Here everything takes linear
+time, and if a parameter can be read in two ways, both readings are kept.
 """
 
 from __future__ import annotations
@@ -26,14 +26,17 @@ _PIECE = re.compile(rb"([^*]+)(?:\*([0-9]{1,6}))?(\*?)")
 _PERCENT = re.compile(rb"%([0-9A-Fa-f]{2})")
 #: An RFC 2047 encoded-word. The groups are the encoding (B or Q) and the encoded text.
 _ENCODED_WORD = re.compile(rb"=\?[^?\s]{1,60}\?([BbQq])\?([^?\s]{0,1000})\?=\s*")
-#: In front of a parameter's name: how it reads when comments and pieces are taken literally.
+#: The prefix of the key for a parameter's second reading, in which comments and sections are taken literally.
 _LITERAL = b"("
 #: Field values up to this size are cached.
 _SHORT = 256
 
 
 def read(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
-    """The word (a media type, say) in lower case, and the parameters, names in lower case."""
+    """Parse a header field into its main value, such as a media type, and its parameters.
+
+    The main value and the names of the parameters are converted to lower case.
+    """
     if len(value) <= _SHORT:
         return _read_short(value)
     return _read(value)
@@ -41,10 +44,12 @@ def read(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
 
 @functools.lru_cache(maxsize=256)  # a mail program writes the same few values into all its emails
 def _read_short(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
+    """Return the main value and the parameters of a short header field, and cache the result."""
     return _read(value)
 
 
 def _read(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
+    """Return the main value and the parameters of a header field, without using the cache."""
     main_value, semicolon, rest = value.partition(b";")
     parameters = _read_parameters(semicolon + rest)
     if b"(" in value or b"*" in value:
@@ -53,19 +58,19 @@ def _read(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
 
 
 def read_every(parameters: Mapping[bytes, bytes], name: bytes) -> list[bytes]:
-    """What a parameter may be: once as it stands, or twice where it can be read in two ways, the likelier one first."""
+    """Return the possible values of a MIME parameter: none, one, or two if it is ambiguous, the more likely first."""
     return [parameters[key] for key in (name, _LITERAL + name) if key in parameters]
 
 
 def decode_encoded_words(name: bytes) -> bytes:
-    """A name in which encoded words are decoded."""
+    """Decode the RFC 2047 encoded-words in a file name."""
     if b"=?" not in name:
         return name
     return _ENCODED_WORD.sub(_decode_word, name)
 
 
 def remove_comments(value: bytes) -> bytes:
-    """A value without what is in parentheses and not in quotes; a parenthesis without an end begins no comment."""
+    """Replace each RFC 5322 comment in a header field value by a space. An unclosed parenthesis starts no comment."""
     kept: list[bytes] = []
     keep_from = 0
     escape_end = 0
@@ -98,6 +103,7 @@ def remove_comments(value: bytes) -> bytes:
 
 
 def _read_parameters(text: bytes) -> dict[bytes, bytes]:
+    """Parse ``; name=value`` pairs into unquoted values by lower-case name. The first of repeated names wins."""
     parameters: dict[bytes, bytes] = {}
     for match in _PARAMETER.finditer(text):
         name, quoted_value, plain_value = match.groups()
@@ -112,6 +118,11 @@ def _read_parameters(text: bytes) -> dict[bytes, bytes]:
 
 
 def _read_rare(value: bytes, literal_parameters: dict[bytes, bytes]) -> tuple[bytes, dict[bytes, bytes]]:
+    """Return the main value and the parameters of a header field that may have comments or RFC 2231 parameters.
+
+    Args:
+        literal_parameters: The parameters as they read without that syntax. Those that differ are kept as well.
+    """
     main_value, semicolon, rest = remove_comments(value).partition(b";")
     parameters = _put_together(_read_parameters(semicolon + rest))
     for name, literal_value in literal_parameters.items():
@@ -123,7 +134,7 @@ def _read_rare(value: bytes, literal_parameters: dict[bytes, bytes]) -> tuple[by
 
 
 def _put_together(parameters: dict[bytes, bytes]) -> dict[bytes, bytes]:
-    """The parameters with those of RFC 2231 under their own names; those win."""
+    """Decode RFC 2231 parameters and join their sections. They override ordinary parameters of the same name."""
     result: dict[bytes, bytes] = {}
     sections_by_name: dict[bytes, dict[int, bytes]] = {}
     for name, value in parameters.items():
@@ -145,7 +156,10 @@ def _put_together(parameters: dict[bytes, bytes]) -> dict[bytes, bytes]:
 
 
 def _decode_percent(value: bytes, is_first_section: bool) -> bytes:
-    """A piece without its character set; of UTF-16 and UTF-32 the zero bytes go, which leaves names as they read."""
+    """Decode one percent-encoded section of an RFC 2231 parameter, ignoring its character set.
+
+    Zero bytes are removed, which is enough to recognize an ASCII file name in UTF-16 or UTF-32.
+    """
     if is_first_section:
         value = value.split(b"'", 2)[-1]  # after the character set and the language
     decoded = _PERCENT.sub(lambda match: bytes([int(match[1], 16)]), value)
@@ -153,6 +167,7 @@ def _decode_percent(value: bytes, is_first_section: bool) -> bytes:
 
 
 def _decode_word(match: re.Match[bytes]) -> bytes:
+    """Decode one RFC 2047 encoded-word, ignoring its character set. A malformed one is returned unchanged."""
     encoding, text = match.groups()
     try:
         if encoding in b"Bb":

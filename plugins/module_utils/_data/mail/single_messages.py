@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Sources that are one file each: a mail (.eml), or a CMS or PKCS#7 file.
+"""Decrypt a source that is a single file: an email (.eml), or a CMS or PKCS#7 message.
 
-What is decrypted is handed back in memory: an item is bounded in size (``LARGEST``).
+The plaintext is returned in memory, so the size of the file is limited (``LARGEST``).
 """
 
 from __future__ import annotations
@@ -25,13 +25,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
-#: Mail servers take no larger mails; several copies of one item are in memory at once.
+#: Mail servers accept no larger emails, and several copies of a file are in memory at once.
 LARGEST = 128 << 20
 
 
 @dataclass(frozen=True)
 class Single:
-    """What came of a source that is one file, and its state before; ``content`` is what is to be written, if any."""
+    """The result of decrypting a source that is a single file.
+
+    Attributes:
+        item: The entry for the report.
+        before: The state of the source file before it was read.
+        content: The content of the output, or None if the source could not be read.
+    """
 
     source: Source
     item: Item
@@ -40,12 +46,11 @@ class Single:
 
 
 def recover(source: Source, keys: Sequence[Decryptor], refusal: KeyopsError | None = None) -> Single:
-    """Decrypt one file; what stands in the way becomes its reason, and the output has the file as it was.
+    """Read and decrypt one email or CMS file. If decryption fails, the result has the error and the original content.
 
     Args:
-        source: a file of at most ``LARGEST`` bytes.
-        keys: to decrypt with.
-        refusal: why it cannot be decrypted, when that is known.
+        source: A file of at most ``LARGEST`` bytes.
+        refusal: An error to report instead of decrypting, if the caller already knows that decryption is impossible.
     """
     source_state: streamed_output.FileState = {}
     try:
@@ -66,12 +71,10 @@ def recover(source: Source, keys: Sequence[Decryptor], refusal: KeyopsError | No
 
 
 def decrypt(data: bytes, kind: str, keys: Sequence[Decryptor]) -> tuple[Item, bytes | None]:
-    """What came of the content of a file, and what it is decrypted; None when it stays as it was.
+    """Decrypt the content of an email or CMS file. Return its report entry, and its plaintext or None if there is none.
 
     Args:
-        data: the content.
-        kind: ``cms``, or another for a mail.
-        keys: to decrypt with.
+        kind: ``cms`` for a CMS message. Any other value means an email.
     """
     if kind != "cms":
         mail = mail_files.recover(data, keys)

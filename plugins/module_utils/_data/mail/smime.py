@@ -2,21 +2,21 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""S/MIME messages (RFC 8551) decrypted in place: the mail around what was encrypted stays, and so does all within.
+"""Decrypt the S/MIME parts of an email (RFC 8551), preserving both the surrounding email and the decrypted content.
 
-1. Every encrypted part of a mail, however deep it lies (a mailing list's footer, a forwarded mail), is replaced by the
-   entity that was encrypted, byte for byte. Signatures inside are kept as they are.
-2. What was signed outside of the encryption cannot stay: that signature is of the ciphertext. The source has it.
-   An opaque signature inside is taken off on request (``signers``).
-3. The mail's own header stays, and so does what stands beside the encrypted message (``decrypted_entity``).
-4. A part that cannot be decrypted stays as it was, and the mail counts as failed, with that reason; the other parts
-   come out.
-5. What may be encrypted is found by how it begins, and not only by what it calls itself (``encrypted_parts``). What of
-   it does not open has a reason, and is never reported as kept.
-6. A mail with odd line ends (CR alone, or two of them) is read once more as if it had those of others; the byte-order
-   mark at its beginning goes with what is decrypted.
-7. What comes out is looked at once more by its bytes alone (``encrypted_marks``).
-8. Depth, parts, layers of encryption and the sum of what is decrypted are bounded.
+1. Every encrypted part, however deeply it is nested (by a mailing list's footer, or in a forwarded email), is replaced
+   by the entity that was encrypted, byte for byte. Signatures inside the encryption are kept unchanged.
+2. A signature outside the encryption is removed, because it covers the ciphertext. The source still has it. An opaque
+   signature inside the encryption is removed on request (``signers``).
+3. The email's own header is kept, and so is any text that accompanies the encrypted message (``decrypted_entity``).
+4. A part that cannot be decrypted stays unchanged, and the email is reported as failed, with the reason. The other
+   parts are still decrypted.
+5. Parts that may be encrypted are recognized by their first bytes, not only by their declared type
+   (``encrypted_parts``). If such a part is not decrypted, the reason is reported; it is never reported as kept.
+6. An email with unusual line endings (a lone CR, or several) is parsed a second time with normal ones. A leading
+   byte-order mark is dropped if anything is decrypted.
+7. The raw bytes of the output are scanned once more for encrypted content (``encrypted_marks``).
+8. The nesting depth, the number of parts, the layers of encryption and the total decrypted size are limited.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ _MOST_DECRYPTED = 512 << 20
 #: multiply the work by 2^depth. The decoded bytes are limited in total, and to a multiple of the email's size.
 _MOST_DECODED = 256 << 20
 _MOST_TIMES = 16
-#: Of a compressed attachment so much is looked at.
+#: How many bytes of a compressed attachment are decompressed and examined.
 _MOST_LOOKED_AT = 16 << 20
 _ENCODED = (b"base64", b"quoted-printable")
 _LINE_ENDS = re.compile(rb"\r+\n|\r")
@@ -64,9 +64,11 @@ _BINARY_CMS_HEADER = b"Content-Type: application/pkcs7-mime\r\nContent-Transfer-
 
 
 class _Part(NamedTuple):
-    """A part of a mail, or the mail itself: the bytes of ``data`` from ``start`` to ``end``, read as an entity.
+    """An email or one of its MIME parts: the bytes of ``data`` from ``start`` to ``end``, parsed as ``entity``.
 
-    ``quote`` is done to everything that was decrypted in it (From_ lines, in an mbox).
+    Attributes:
+        depth: The nesting depth.
+        quote: A function that is applied to all decrypted content, such as the quoting of From_ lines in an mbox.
     """
 
     data: bytes
@@ -78,29 +80,30 @@ class _Part(NamedTuple):
 
     @property
     def header(self) -> bytes:
+        """The bytes of the part's header, including the blank line."""
         return self.data[self.start : self.entity.body]
 
     @property
     def body(self) -> bytes:
+        """The bytes of the part's body, still in its transfer encoding."""
         return self.data[self.entity.body : self.end]
 
     def within(self, start: int, end: int) -> _Part:
-        """A part that lies in this one."""
+        """Parse the nested MIME part between two offsets of the same data."""
         return _Part(self.data, start, end, mime.read(self.data, start, end), self.depth + 1, self.quote)
 
     def quoted(self, content: bytes) -> bytes:
+        """Return decrypted content with the quoting that the mailbox format requires, if any."""
         if self.quote is None:
             return content
         return self.quote(content)
 
 
 def recover(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], bytes] | None = None) -> Mail:
-    """Decrypt a mail.
+    """Decrypt all S/MIME parts of an email. Errors are returned in the result, not raised.
 
     Args:
-        data: the mail.
-        keys: to decrypt with.
-        quote: as of a part.
+        quote: A function that is applied to all decrypted content, such as the quoting of From_ lines in an mbox.
     """
     result = _recover(data.removeprefix(mime.BOM), keys, quote)
     retry_errors: tuple[KeyopsError, ...] = ()
@@ -121,6 +124,7 @@ def recover(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], byt
 
 
 def _has_odd_line_ends(data: bytes) -> bool:
+    """Return whether the start of an email contains a CR that is not followed by LF."""
     sample = data[:4096]
     if b"\r" not in sample:
         return False
@@ -131,6 +135,7 @@ def _has_odd_line_ends(data: bytes) -> bool:
 
 
 def _recover(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], bytes] | None) -> Mail:
+    """Decrypt the S/MIME parts of an email in one pass, and collect the errors, key IDs and signers."""
     decryption = _Work(keys, len(data))
     result = Mail()
     try:
@@ -152,7 +157,10 @@ def _recover(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], by
 
 
 class _Work:
-    """One mail's decryption: what was used and what went wrong."""
+    """The recursive decryption of one email, with its errors, the keys it has used, and its resource counters.
+
+    Each method that decrypts returns the bytes that replace the part, or None if the part stays unchanged.
+    """
 
     def __init__(self, keys: Sequence[Decryptor], mail_size: int) -> None:
         self._keys = keys
@@ -166,7 +174,10 @@ class _Work:
         self._to_decode = min(_MOST_DECODED, _MOST_TIMES * mail_size)
 
     def decrypt(self, part: _Part) -> bytes | None:
-        """The part with everything decrypted; None when nothing in it was."""
+        """Return a MIME part with its S/MIME content decrypted, or None if nothing in it was decrypted.
+
+        Errors are collected, except DataTooLarge, which stops the processing of the email.
+        """
         self._parts += 1
         if part.depth > _DEEPEST or self._parts > _MOST_PARTS:  # 8
             raise DataTooLarge("the message is nested too deeply or has too many parts, and was only partly examined")
@@ -193,7 +204,10 @@ class _Work:
             return None
 
     def _decrypt_composite(self, decrypt_children: Callable[[_Part], bytes | None], part: _Part) -> bytes | None:
-        """What is made of parts, as it stands or in a transfer encoding, which RFC 2045 forbids and programs read."""
+        """Decrypt a multipart body or an attached email as it is, or else after removing its transfer encoding.
+
+        RFC 2045 forbids base64 and quoted-printable for these media types, but mail programs accept them.
+        """
         result = decrypt_children(part)
         encoding = mime.encoding_of(part.entity)
         if result is not None or encoding not in _ENCODED:
@@ -212,12 +226,14 @@ class _Work:
         return part.header + part.quoted(mime.encode(result, encoding, line_ending))
 
     def _decrypt_mail(self, part: _Part) -> bytes | None:
+        """Decrypt the email that is attached as the body of a MIME part. Return None if nothing was decrypted."""
         result = self.decrypt(part.within(part.entity.body, part.end))
         if result is None:
             return None
         return part.header + result
 
     def _decrypt_late_header(self, part: _Part) -> bytes | None:
+        """Decrypt an email whose real header follows one that a program has prepended, and merge the two headers."""
         start = mime.find_late_header(part.entity, part.data, part.end)
         result = self.decrypt(part.within(start, part.end))
         if result is None:
@@ -225,6 +241,7 @@ class _Work:
         return decrypted_entity.join(part.entity, result)
 
     def _decrypt_multipart(self, part: _Part) -> bytes | None:
+        """Return a multipart entity with its parts decrypted, or None if none was. An outer signature is dropped."""
         if part.entity.kind == b"multipart/encrypted":
             containers.refuse(containers.OPENPGP)  # only OpenPGP uses this media type
         boundary = mime.boundary_of(part.data, part.end, part.entity)
@@ -248,7 +265,7 @@ class _Work:
         return b"".join(pieces)
 
     def _decrypt_message(self, part: _Part) -> bytes | None:
-        """A part that is a CMS message, or may be one."""
+        """Decrypt a MIME part whose body is a CMS message, and any nested encryption. Return None if there is none."""
         message, extra_text = message_body.read(part.body, mime.encoding_of(part.entity))
         extra_parts = []
         if extra_text:  # 3
@@ -300,10 +317,14 @@ class _Work:
         return None
 
     def _unwraps(self, content: bytes) -> bool:
+        """Return whether to remove an opaque signature: on request, inside encryption, and around a MIME entity."""
         return bool(self._inside) and opaque_content.are_unwrapped() and mime.looks_like_entity(content)
 
     def _decrypt_content(self, content: bytes, part: _Part) -> bytes | None:
-        """What is encrypted inside of a signature, what is compressed, or a container; None leaves it as it is."""
+        """Decrypt the CMS message or MIME entity that was extracted from a signed, compressed or container part.
+
+        Return None if the content is neither of these, or if nothing in it was decrypted.
+        """
         self._count(content)
         if encrypted_parts.is_message(content):
             content = _BINARY_CMS_HEADER + content
@@ -312,6 +333,7 @@ class _Work:
         return self.decrypt(_Part(content, 0, len(content), mime.read(content), part.depth + 1))
 
     def _decrypt_container(self, part: _Part) -> bytes | None:
+        """Decrypt the email in an attached winmail.dat, .msg or compressed file. Return None if there is none."""
         encoding = mime.encoding_of(part.entity)
         content = mime.decode_leniently(part.body, encoding).lstrip()
         container_format = containers.recognise(content)
@@ -328,7 +350,11 @@ class _Work:
         return decrypted_entity.join(part.entity, part.quoted(result))
 
     def _decrypt_compressed(self, compression_format: str, content: bytes, part: _Part) -> bytes | None:
-        """A mail in a compressed attachment, compressed again; of other files only whether something is encrypted."""
+        """Decrypt the email in a compressed attachment, and compress it again. Return None if nothing is encrypted.
+
+        Raises:
+            DataUnsupported: The attachment has encrypted content that was not decrypted.
+        """
         try:
             decompressed, is_complete = compression.decompress(compression_format, content, _MOST_LOOKED_AT)
         except DataDamaged:  # its content is unknown, so it is treated as an ordinary attachment
@@ -350,6 +376,7 @@ class _Work:
         return None
 
     def _count(self, content: bytes) -> None:
+        """Add decrypted or unpacked content to the email's total size, and raise DataTooLarge above the limit."""
         self._decrypted += len(content)
         if self._decrypted > _MOST_DECRYPTED:
             raise DataTooLarge("the encrypted content of the message exceeds the size limit")
@@ -364,7 +391,7 @@ def _replace_body(part: _Part, body: bytes) -> bytes:
 
 
 def _find_others(part: _Part, boundary: bytes, signed_part_start: int) -> list[bytes]:
-    """What a signed mail has beside what was signed and the signature: more parts, and text behind the last."""
+    """Return the parts of a ``multipart/signed`` entity other than the signed one and signatures, and its epilogue."""
     extra_parts = []
     for start, end in mime.find_parts(part.data, part.entity.body, part.end, boundary):
         if start != signed_part_start and not encrypted_parts.is_signature(mime.read(part.data, start, end)):
