@@ -71,50 +71,58 @@ def as_mail(content: bytes, certificate: bytes, mail: Mail, media_type: str) -> 
     Raises:
         FormatError: as ``as_cms``.
     """
-    name = mail.name if _NAME.fullmatch(mail.name) else "key.p12"
-    part = "\r\n".join(
-        [
-            f'Content-Type: {media_type}; name="{name}"',
-            "Content-Transfer-Encoding: base64",
-            f'Content-Disposition: attachment; filename="{name}"',
-            *("", _write_lines(content), ""),
-        ]
-    )
-    names = (("From", mail.sender), ("To", mail.recipient), ("Subject", mail.subject))
-    header = [f"{name}: {text}" for name, text in names if text]
-    lines = [
-        *header,
+    file_name = mail.name if _NAME.fullmatch(mail.name) else "key.p12"
+    attachment_lines = [
+        f'Content-Type: {media_type}; name="{file_name}"',
+        "Content-Transfer-Encoding: base64",
+        f'Content-Disposition: attachment; filename="{file_name}"',
+        "",
+        _write_lines(content),
+        "",
+    ]
+    attachment = "\r\n".join(attachment_lines).encode("ascii")
+    enveloped = _encode_enveloped(attachment, certificate)
+
+    header = {"From": mail.sender, "To": mail.recipient, "Subject": mail.subject}
+    lines = [f"{name}: {text}" for name, text in header.items() if text]
+    lines += [
         "MIME-Version: 1.0",
         'Content-Type: application/pkcs7-mime; smime-type=enveloped-data; name="smime.p7m"',
         "Content-Transfer-Encoding: base64",
         'Content-Disposition: attachment; filename="smime.p7m"',
-        *("", _write_lines(_encode_enveloped(part.encode("ascii"), certificate)), ""),
+        "",
+        _write_lines(enveloped),
+        "",
     ]
     return "\r\n".join(lines).encode("ascii")
 
 
 def _encode_enveloped(content: bytes, certificate: bytes) -> bytes:
     """DER ContentInfo with EnvelopedData (RFC 5652 section 6.1)."""
-    to = cms_parts.read_certificate_recipient(certificate)
-    key = os.urandom(32)
-    start = os.urandom(16)
-    if to.is_rsa:
+    recipient = cms_parts.read_certificate_recipient(certificate)
+    content_key = os.urandom(32)
+    iv = os.urandom(16)
+    if recipient.is_rsa:
         try:
-            wrapped = to.public_key.encrypt(key, rsa_padding.PKCS1v15())
+            encrypted_key = recipient.public_key.encrypt(content_key, rsa_padding.PKCS1v15())
         except (ValueError, InternalError, UnsupportedAlgorithm) as error:
             raise OptionError(f"{NO_PKCS1}; export as CMS, or to a recipient with an EC certificate") from error
-        recipient = cms_parts.encode_transport_recipient(to, wrapped, _RSA)
+        recipient_info = cms_parts.encode_transport_recipient(recipient, encrypted_key, _RSA)
+        version = 0  # key transport with issuer and serial number
     else:
-        recipient = cms_seal.encode_agreement(key, to)
+        recipient_info = cms_seal.encode_agreement(content_key, recipient)
+        version = 2  # key agreement
+
     padder = padding.PKCS7(128).padder()
-    encryptor = Cipher(algorithms.AES(key), modes.CBC(start)).encryptor()
-    encrypted = encryptor.update(padder.update(content) + padder.finalize()) + encryptor.finalize()
-    cipher = der.write(der.SEQUENCE, _AES256_CBC, der.write(der.OCTET_STRING, start))
-    inner = der.write(der.SEQUENCE, cms_parts.DATA, cipher, der.write(0x80, encrypted))
-    # Version 0 with issuer and serial number alone, 2 with a key agreement.
-    version = der.write_integer(0 if to.is_rsa else 2)
-    envelope = der.write(der.SEQUENCE, version, der.write(der.SET, recipient), inner)
-    return der.write(der.SEQUENCE, _ENVELOPED_DATA, der.write(0xA0, envelope))
+    padded = padder.update(content) + padder.finalize()
+    encryptor = Cipher(algorithms.AES(content_key), modes.CBC(iv)).encryptor()
+    ciphertext = encryptor.update(padded) + encryptor.finalize()
+
+    algorithm = der.write(der.SEQUENCE, _AES256_CBC, der.write(der.OCTET_STRING, iv))
+    encrypted_content_info = der.write(der.SEQUENCE, cms_parts.DATA, algorithm, der.write(0x80, ciphertext))
+    recipient_infos = der.write(der.SET, recipient_info)
+    enveloped_data = der.write(der.SEQUENCE, der.write_integer(version), recipient_infos, encrypted_content_info)
+    return der.write(der.SEQUENCE, _ENVELOPED_DATA, der.write(0xA0, enveloped_data))
 
 
 def _write_lines(content: bytes) -> str:

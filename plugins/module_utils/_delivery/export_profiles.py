@@ -76,18 +76,24 @@ def scheme_of(algorithm: bytes) -> Scheme:
 
 
 def _make_scheme(fields: list[der.Element]) -> Scheme:
-    kind = der.read_dotted(fields[0])
-    if kind == PBES2:
+    oid = der.read_dotted(fields[0])
+    if oid == PBES2:
         derivation, cipher = (part.children() for part in fields[1].children())
         if der.read_dotted(derivation[0]) != _PBKDF2:
             return Scheme("unknown")
         parameters = derivation[1].children()
-        prf = [part for part in parameters[2:] if part.tag == der.SEQUENCE]
-        name = _NAMES[der.read_dotted(prf[0].children()[0])] if prf else _DEFAULT_PRF
-        return Scheme(f"pbes2 {_NAMES[der.read_dotted(cipher[0])]} {name}", parameters[1].integer())
+        prfs = [part for part in parameters[2:] if part.tag == der.SEQUENCE]
+        prf_name = _DEFAULT_PRF
+        if prfs:
+            prf_name = _NAMES[der.read_dotted(prfs[0].children()[0])]
+        cipher_name = _NAMES[der.read_dotted(cipher[0])]
+        return Scheme(f"pbes2 {cipher_name} {prf_name}", parameters[1].integer())
+
     for prefix, names in _OLD.items():
-        if kind.startswith(prefix):
-            return Scheme(names[kind[len(prefix) :]], fields[1].children()[1].integer())
+        if oid.startswith(prefix):
+            cipher_name = names[oid.removeprefix(prefix)]
+            iterations = fields[1].children()[1].integer()
+            return Scheme(cipher_name, iterations)
     return Scheme("unknown")
 
 
@@ -99,7 +105,7 @@ def profile_of(schemes: list[Scheme], mac_hash: str | None) -> str:
         mac_hash: of its MAC; None for a format without one.
     """
     for profile in PROFILES.values():
-        wanted = Scheme(profile.scheme, profile.iterations)
-        if schemes and all(scheme == wanted for scheme in schemes) and mac_hash in (None, profile.mac_hash):
+        expected = Scheme(profile.scheme, profile.iterations)
+        if set(schemes) == {expected} and mac_hash in (None, profile.mac_hash):
             return profile.name
     return "other"

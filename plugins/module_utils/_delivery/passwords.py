@@ -17,14 +17,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import c
 
 #: Without I, L, O, U, 0 and 1: it is read from a screen, and typed.
 _ALPHABET = "".join(sorted(set(string.ascii_uppercase + string.digits) - set("ILOU01")))
-#: 5 groups of 5: 122 bits.
-_GROUPS, _SIZE = 5, 5
+#: 5 groups of 5 characters have 122 bits.
+_GROUPS = 5
+_SIZE = 5
 _SHORTEST = 8
 
 
 def check(password: str) -> None:
     """Raise OptionError for a password that tools read differently, or that is too short."""
-    if not all(" " <= letter <= "~" for letter in password) or password != password.strip():
+    is_printable_ascii = all(" " <= character <= "~" for character in password)
+    if not is_printable_ascii or password != password.strip():
         raise OptionError(
             "password: non-ASCII characters and leading or trailing spaces are not portable between tools; give "
             "another password, or generate one with password_to"
@@ -38,11 +40,14 @@ def check(password: str) -> None:
 
 def generate() -> str:
     """A new password that can be typed."""
-    groups = ("".join(secrets.choice(_ALPHABET) for dummy in range(_SIZE)) for dummy2 in range(_GROUPS))
+    groups = []
+    for _group in range(_GROUPS):
+        characters = [secrets.choice(_ALPHABET) for _position in range(_SIZE)]
+        groups.append("".join(characters))
     return "-".join(groups)
 
 
-def seal_message(password: str, place: str, digest: str, recipient: bytes, option: str) -> bytes:
+def seal_message(password: str, path: str, digest: str, recipient: bytes, option: str) -> bytes:
     """The sealed message (CMS, DER): the password is its first line, so that tools take it from the file as it is.
 
     Args:
@@ -53,7 +58,7 @@ def seal_message(password: str, place: str, digest: str, recipient: bytes, optio
     Raises:
         OptionError: nothing can be sealed to it.
     """
-    text = f"{password}\nopens: {place}\nsha256: {digest}\n"
+    text = f"{password}\nopens: {path}\nsha256: {digest}\n"
     try:
         return cms_seal.seal_to(text.encode("utf-8"), recipient)
     except FormatError as error:

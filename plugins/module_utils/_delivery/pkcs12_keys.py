@@ -75,25 +75,30 @@ class Bundle:
         Raises:
             KeyUnreadable: there is none, or it could be several; the message lists them.
         """
-        meant = [key for key_id, (known, key) in self.keys.items() if _fits(name, key_id, known)]
-        if len(meant) == 1:
-            return meant[0]
+        matches = self._find_matches(name)
+        if len(matches) == 1:
+            return matches[0]
         if not self.keys:
             raise KeyUnreadable("the PKCS#12 file holds no private key, only certificates")
-        what = f"{len(meant)} of them match {name!r}" if name else "one must be selected"
-        listed = [f"{path}#{self._name_of(key_id)} (key {key_id[:16]}...)" for key_id in self.keys]
-        more = f", and {len(listed) - _MOST_NAMED} more" if len(listed) > _MOST_NAMED else ""
+
+        problem = f"{len(matches)} of them match {name!r}" if name else "one must be selected"
+        references = [f"{path}#{self._name_of(key_id)} (key {key_id[:16]}...)" for key_id in self.keys]
+        listed = ", ".join(references[:_MOST_NAMED])
+        if len(references) > _MOST_NAMED:
+            listed += f", and {len(references) - _MOST_NAMED} more"
         raise KeyUnreadable(
-            f"the PKCS#12 file holds {len(self.keys)} private keys, and {what}. Set key to one of: "
-            f"{', '.join(listed[:_MOST_NAMED])}{more}"
+            f"the PKCS#12 file holds {len(self.keys)} private keys, and {problem}. Set key to one of: {listed}"
         )
+
+    def _find_matches(self, name: str) -> list[PrivateKey]:
+        return [key for key_id, (friendly_name, key) in self.keys.items() if _fits(name, key_id, friendly_name)]
 
     def _name_of(self, key_id: str) -> str:
         """Its friendly name where that means no other key, and can be typed."""
         name = self.keys[key_id][0]
-        is_plain = name.isprintable() and len(name) <= 100
-        is_own = sum(_fits(name, other, known) for other, (known, _key) in self.keys.items()) == 1
-        return name if name and is_plain and is_own else key_id[:16]
+        if name and name.isprintable() and len(name) <= 100 and len(self._find_matches(name)) == 1:
+            return name
+        return key_id[:16]
 
 
 def read(data: bytes, passphrase: str | None) -> Bundle:
@@ -104,19 +109,24 @@ def read(data: bytes, passphrase: str | None) -> Bundle:
         KeyUnreadable: the file is damaged, or something in it stays closed.
     """
     try:
-        whole = pkcs12_open.read_whole(data, passphrase or "")
+        decrypted = pkcs12_open.read_whole(data, passphrase or "")
     except WrongPassphrase as error:
         if passphrase:
             raise
         raise WrongPassphrase("the PKCS#12 file is encrypted; give its passphrase") from error
+
     keys: dict[str, tuple[str, PrivateKey]] = {}
-    for content, attributes in zip(whole.contents.keys, whole.contents.key_attributes):
+    for content, attributes in zip(decrypted.contents.keys, decrypted.contents.key_attributes):
         key = key_file.load(content)
         key = replace(key, facts=replace(key.facts, container=CONTAINER))
-        keys.setdefault(key.facts.key_id, (pkcs12_open.read_friendly_name(attributes) or "", key))
-    return Bundle(keys, whole.contents.certificates, whole.is_key_rewritten)
+        friendly_name = pkcs12_open.read_friendly_name(attributes) or ""
+        keys.setdefault(key.facts.key_id, (friendly_name, key))
+    return Bundle(keys, decrypted.contents.certificates, decrypted.is_key_rewritten)
 
 
 def _fits(name: str, key_id: str, friendly_name: str) -> bool:
-    by_id = _KEY_ID.fullmatch(name.lower()) is not None and key_id.startswith(name.lower())
-    return not name or by_id or name.strip().casefold() == friendly_name.strip().casefold()
+    if not name:
+        return True
+    if _KEY_ID.fullmatch(name.lower()) and key_id.startswith(name.lower()):
+        return True
+    return name.strip().casefold() == friendly_name.strip().casefold()

@@ -98,14 +98,17 @@ def read(data: bytes, password: str) -> Opened:
         WrongPassphrase: the password does not open it.
         KeyUnreadable: it is no PKCS#12 file, is damaged, has no MAC, or asks for unreasonable work.
     """
-    whole = read_whole(data, password)
-    if whole.mac is None:
+    decrypted = read_whole(data, password)
+    if decrypted.mac is None:
         raise KeyUnreadable("not a readable PKCS#12 file: it has no MAC, so it may have been altered")
+
+    contents = decrypted.contents
     with _format_errors():
-        keys, chain = _describe_contents(whole.contents)
-        providers = {_read_text(each, pkcs12_write.WINDOWS_PROVIDER) for each in whole.contents.key_attributes}
-    profile = export_profiles.profile_of(list(whole.schemes), whole.mac.hash)
-    return Opened(keys, chain, profile, whole.mac, providers.pop() if len(providers) == 1 else None)
+        keys, chain = _describe_contents(contents)
+        providers = {_read_text(attributes, pkcs12_write.WINDOWS_PROVIDER) for attributes in contents.key_attributes}
+    profile = export_profiles.profile_of(list(decrypted.schemes), decrypted.mac.hash)
+    provider = providers.pop() if len(providers) == 1 else None
+    return Opened(keys, chain, profile, decrypted.mac, provider)
 
 
 def read_whole(data: bytes, password: str) -> Whole:
@@ -115,7 +118,8 @@ def read_whole(data: bytes, password: str) -> Whole:
         WrongPassphrase, KeyUnreadable: as ``read``.
     """
     if data[:1] != b"\x30":
-        raise KeyUnreadable(f"it is {'a PEM file, ' if pem.looks_like_pem(data) else ''}not a PKCS#12 file")
+        hint = "a PEM file, " if pem.looks_like_pem(data) else ""
+        raise KeyUnreadable(f"it is {hint}not a PKCS#12 file")
     with _format_errors():
         return _read(data, password)
 
@@ -134,14 +138,18 @@ def _read(data: bytes, password: str) -> Whole:
     fields = der.read_sequence(ber.to_der(data))
     if not 2 <= len(fields) <= 3 or fields[0].integer() != 3:
         raise FormatError("it does not start with a PKCS#12 header")
-    safe = _read_authenticated_content(fields[1])
-    mac = pkcs12_mac.check(fields[2], safe, password) if len(fields) == 3 else None
+    authenticated_safe = _read_authenticated_content(fields[1])
+    mac = None
+    if len(fields) == 3:
+        mac = pkcs12_mac.check(fields[2], authenticated_safe, password)
+
     # Without a MAC, anybody can have written it, and asked for any work.
     deadline = time.monotonic() + _MOST_SECONDS
     contents = pkcs12.read(data, password, lambda: mac is not None or time.monotonic() < deadline)
     schemes = [export_profiles.scheme_of(algorithm) for algorithm in contents.algorithms]
     if sum(scheme.iterations for scheme in schemes) > _MOST_ITERATIONS:
         raise FormatError("it asks for an unreasonable number of iterations")
+
     is_key_rewritten = contents.closed > 0 and not contents.keys
     if contents.closed:
         try:
@@ -149,7 +157,8 @@ def _read(data: bytes, password: str) -> Whole:
         except WrongPassphrase as error:
             if mac is None:
                 raise
-            names = ", ".join(dict.fromkeys(scheme.text for scheme in schemes))
+            unique_names = dict.fromkeys(scheme.text for scheme in schemes)
+            names = ", ".join(unique_names)
             raise FormatError(
                 f"the password is correct, but this host does not support all of its ciphers ({names}); re-export it "
                 "with openssl pkcs12"
@@ -171,37 +180,47 @@ def _open_by_library(data: bytes, password: str, contents: pkcs12.Contents, sche
     Raises:
         WrongPassphrase: it does not open them either.
     """
-    if not any(scheme.text.startswith(("rc2", "rc4")) for scheme in schemes) or len(contents.keys) > 1:
+    has_legacy_cipher = any(scheme.text.startswith(("rc2", "rc4")) for scheme in schemes)
+    if not has_legacy_cipher or len(contents.keys) > 1:
         raise WrongPassphrase("the password decrypts only part of it")
     try:
-        private_key, own, chain = load_key_and_certificates(data, password.encode("utf-8"))
+        private_key, key_certificate, chain = load_key_and_certificates(data, password.encode("utf-8"))
     except ValueError as error:
         raise WrongPassphrase("the password is wrong, or the file uses a legacy cipher") from error
     if private_key is None:
         raise FormatError("it holds no private key")
-    certificates = tuple(certificate.public_bytes(Encoding.DER) for certificate in ([own] if own else []) + chain)
-    # Old programs wrote certificates in an outdated way, and seldom keys: then the key was read here, with its name,
-    # which the library does not tell in all versions.
-    keys = contents.keys or (private_key.private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption()),)
+
+    if key_certificate:
+        chain = [key_certificate, *chain]
+    certificates = tuple(certificate.public_bytes(Encoding.DER) for certificate in chain)
+
+    # Old programs use legacy ciphers for certificates, but seldom for keys. Prefer a key that was already decrypted,
+    # because not every version of cryptography returns its friendly name.
+    keys = contents.keys
+    if not keys:
+        keys = (private_key.private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption()),)
     return pkcs12.Contents(keys, certificates, 0, contents.key_attributes or ({},), ({},) * len(certificates))
 
 
 def _describe_contents(contents: pkcs12.Contents) -> tuple[tuple[Stored, ...], tuple[str, ...]]:
     """Certificates belong to the key whose public half they have, whatever the attributes say."""
-    of_key: dict[str, bytes] = {}
-    owners = [_key_id_of(certificate) for certificate in contents.certificates]
+    certified_key_ids = [_key_id_of(certificate) for certificate in contents.certificates]
     key_ids = [key_id_of(key) for key in contents.keys]
-    for certificate, owner in zip(contents.certificates, owners):
-        if owner in key_ids:
-            of_key.setdefault(owner, certificate)
-    keys = [
-        Stored(key_id, read_friendly_name(attributes), _compute_digest(of_key[key_id]) if key_id in of_key else None)
-        for key_id, attributes in zip(key_ids, contents.key_attributes)
-    ]
-    chain = {_compute_digest(certificate) for certificate in contents.certificates} - {
-        _compute_digest(certificate) for certificate in of_key.values()
-    }
-    return tuple(sorted(keys, key=lambda key: key.key_id)), tuple(sorted(chain))
+
+    digests = set()
+    digests_by_key_id: dict[str, str] = {}
+    for certificate, key_id in zip(contents.certificates, certified_key_ids):
+        digest = _compute_digest(certificate)
+        digests.add(digest)
+        if key_id in key_ids:
+            digests_by_key_id.setdefault(key_id, digest)
+
+    keys = []
+    for key_id, attributes in zip(key_ids, contents.key_attributes):
+        keys.append(Stored(key_id, read_friendly_name(attributes), digests_by_key_id.get(key_id)))
+    keys.sort(key=lambda key: key.key_id)
+    chain = digests - set(digests_by_key_id.values())
+    return tuple(keys), tuple(sorted(chain))
 
 
 def key_id_of(key: bytes) -> str:
@@ -224,8 +243,8 @@ def read_friendly_name(attributes: dict[str, bytes]) -> str | None:
     return _read_text(attributes, pkcs12_write.FRIENDLY_NAME)
 
 
-def _read_text(attributes: dict[str, bytes], kind: str) -> str | None:
-    value = attributes.get(kind)
+def _read_text(attributes: dict[str, bytes], oid: str) -> str | None:
+    value = attributes.get(oid)
     if value is None or value[0] != pkcs12_write.BMP_STRING:
         return None
     return der.read(value).body.decode("utf-16-be", "replace")

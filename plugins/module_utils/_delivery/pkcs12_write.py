@@ -67,34 +67,48 @@ def write(
         password: ASCII, because tools disagree about everything else.
         others: further certificates with the attributes that they were read with, such as Java's trusted entries.
     """
-    own = [
-        _encode_certificate_bag(entry.certificate, _encode_attributes(entry)) for entry in entries if entry.certificate
-    ]
-    certificates = own + [_encode_certificate_bag(certificate, b"") for certificate in chain]
-    certificates += [_encode_certificate_bag(certificate, _encode_set(kept.items())) for certificate, kept in others]
-    parts = [_encode_encrypted_data(_encode_sequence(*certificates), password, profile)] if certificates else []
-    keys = [
-        _encode_bag(_SHROUDED, encrypt(entry.key.pkcs8, password, profile), _encode_attributes(entry, of_key=True))
-        for entry in entries
-    ]
-    safe = _encode_sequence(*parts, _encode_content_info(_DATA, _encode_octets(_encode_sequence(*keys))))
-    return _encode_sequence(
-        der.write_integer(3), _encode_content_info(_DATA, _encode_octets(safe)), pkcs12_mac.make(safe, password, mac)
-    )
+    certificate_bags = []
+    for entry in entries:
+        if entry.certificate:
+            certificate_bags.append(_encode_certificate_bag(entry.certificate, _encode_attributes(entry)))
+    for certificate in chain:
+        certificate_bags.append(_encode_certificate_bag(certificate, b""))
+    for certificate, attributes in others:
+        certificate_bags.append(_encode_certificate_bag(certificate, _encode_set(attributes.items())))
+
+    parts = []
+    if certificate_bags:
+        parts.append(_encode_encrypted_data(_encode_sequence(*certificate_bags), password, profile))
+
+    key_bags = []
+    for entry in entries:
+        encrypted_key = encrypt(entry.key.pkcs8, password, profile)
+        key_bags.append(_encode_bag(_SHROUDED, encrypted_key, _encode_attributes(entry, of_key=True)))
+    parts.append(_encode_content_info(_DATA, _encode_octets(_encode_sequence(*key_bags))))
+
+    authenticated_safe = _encode_sequence(*parts)
+    content_info = _encode_content_info(_DATA, _encode_octets(authenticated_safe))
+    mac_data = pkcs12_mac.make(authenticated_safe, password, mac)
+    return _encode_sequence(der.write_integer(3), content_info, mac_data)
 
 
 def encrypt(content: bytes, password: str, profile: Profile) -> bytes:
     """DER {AlgorithmIdentifier, OCTET STRING}: an EncryptedPrivateKeyInfo, when the content is a PrivateKeyInfo."""
     if profile.scheme != "3des":
         return pbes2.encrypt(content, password, profile.iterations)
+
     salt = secrets.token_bytes(8)
     derive = pkcs12_kdf.Derivation(password, salt, profile.iterations, "sha1")
     cipher = old_ciphers.load_triple_des(derive(pkcs12_kdf.KEY, 24))
-    encryptor = Cipher(cipher, modes.CBC(derive(pkcs12_kdf.START, 8))).encryptor()
+    iv = derive(pkcs12_kdf.START, 8)
+    encryptor = Cipher(cipher, modes.CBC(iv)).encryptor()
     padder = padding.PKCS7(64).padder()
-    encrypted = encryptor.update(padder.update(content) + padder.finalize()) + encryptor.finalize()
+    padded = padder.update(content) + padder.finalize()
+    encrypted = encryptor.update(padded) + encryptor.finalize()
+
     parameters = _encode_sequence(_encode_octets(salt), der.write_integer(profile.iterations))
-    return _encode_sequence(_encode_sequence(der.oid(TRIPLE_DES), parameters), _encode_octets(encrypted))
+    algorithm = _encode_sequence(der.oid(TRIPLE_DES), parameters)
+    return _encode_sequence(algorithm, _encode_octets(encrypted))
 
 
 def _encode_encrypted_data(content: bytes, password: str, profile: Profile) -> bytes:
@@ -105,32 +119,34 @@ def _encode_encrypted_data(content: bytes, password: str, profile: Profile) -> b
 
 
 def _encode_certificate_bag(certificate: bytes, attributes: bytes) -> bytes:
-    return _encode_bag(
-        _CERTIFICATE, _encode_sequence(der.oid(_X509), der.write(0xA0, _encode_octets(certificate))), attributes
-    )
+    value = _encode_sequence(der.oid(_X509), der.write(0xA0, _encode_octets(certificate)))
+    return _encode_bag(_CERTIFICATE, value, attributes)
 
 
-def _encode_bag(kind: str, value: bytes, attributes: bytes) -> bytes:
-    return _encode_sequence(
-        der.oid(kind), der.write(0xA0, value), der.write(der.SET, attributes) if attributes else b""
-    )
+def _encode_bag(oid: str, value: bytes, attributes: bytes) -> bytes:
+    fields = [der.oid(oid), der.write(0xA0, value)]
+    if attributes:
+        fields.append(der.write(der.SET, attributes))
+    return _encode_sequence(*fields)
 
 
 def _encode_attributes(entry: Entry, of_key: bool = False) -> bytes:
     name = der.write(BMP_STRING, entry.friendly_name.encode("utf-16-be"))
-    attributes = [(FRIENDLY_NAME, name), (LOCAL_KEY_ID, _encode_octets(bytes.fromhex(entry.key.facts.key_id)[:20]))]
+    local_key_id = _encode_octets(bytes.fromhex(entry.key.facts.key_id)[:20])
+    attributes = [(FRIENDLY_NAME, name), (LOCAL_KEY_ID, local_key_id)]
     if of_key and entry.windows_provider:
-        attributes.append((WINDOWS_PROVIDER, der.write(BMP_STRING, entry.windows_provider.encode("utf-16-be"))))
+        provider = der.write(BMP_STRING, entry.windows_provider.encode("utf-16-be"))
+        attributes.append((WINDOWS_PROVIDER, provider))
     return _encode_set(attributes)
 
 
 def _encode_set(attributes: Iterable[tuple[str, bytes]]) -> bytes:
-    # A SET OF is sorted by its members' encoding.
-    return b"".join(sorted(_encode_sequence(der.oid(kind), der.write(der.SET, value)) for kind, value in attributes))
+    encoded = [_encode_sequence(der.oid(oid), der.write(der.SET, value)) for oid, value in attributes]
+    return b"".join(sorted(encoded))
 
 
-def _encode_content_info(kind: str, content: bytes) -> bytes:
-    return _encode_sequence(der.oid(kind), der.write(0xA0, content))
+def _encode_content_info(oid: str, content: bytes) -> bytes:
+    return _encode_sequence(der.oid(oid), der.write(0xA0, content))
 
 
 def _encode_octets(data: bytes) -> bytes:

@@ -36,6 +36,7 @@ except ImportError as error:
 #: The attribute with which Java marks a trustedCertEntry.
 _TRUSTED = "2.16.840.1.113894.746875.1.1"
 
+#: A DER certificate and its attributes.
 _Other = tuple[bytes, dict[str, bytes]]
 
 
@@ -67,34 +68,46 @@ def read(content: bytes, passphrase: str | None) -> Keystore:
     """
     if not passphrase:
         raise WrongPassphrase("it is a PKCS#12 keystore; give its password as passphrase")
-    whole = pkcs12_open.read_whole(content, passphrase)
-    contents = whole.contents
+    decrypted = pkcs12_open.read_whole(content, passphrase)
+    contents = decrypted.contents
     if len(contents.keys) != 1 or contents.other_bags or pkcs12.read(content).other_bags:
         raise KeyUnreadable(
             "a keystore is supported if it holds one private key and otherwise only certificates; copy the key's "
             "entry to a keystore of its own with keytool -importkeystore -srcalias"
         )
+
     key = key_file.load(contents.keys[0])
-    certificates, others = _split(key, list(zip(contents.certificates, contents.certificate_attributes)))
-    if whole.is_key_rewritten or (others and pkcs12.read(content, passphrase).closed):  # the library drops aliases
+    bags = list(zip(contents.certificates, contents.certificate_attributes))
+    certificates, others = _split(key, bags)
+    if decrypted.is_key_rewritten or (others and pkcs12.read(content, passphrase).closed):  # cryptography drops aliases
         raise KeyUnreadable("its RC2 or RC4 encryption hides its entries; rewrite it with keytool -importkeystore")
+
+    if decrypted.mac and decrypted.mac.hash == "sha1":
+        profile = "legacy"
+    elif any(scheme.iterations >= PROFILES["modern"].iterations for scheme in decrypted.schemes):
+        profile = "modern"
+    else:
+        profile = "windows"
     alias = pkcs12_open.read_friendly_name(contents.key_attributes[0]) or "1"
-    is_strong = any(scheme.iterations >= PROFILES["modern"].iterations for scheme in whole.schemes)
-    profile = "legacy" if whole.mac and whole.mac.hash == "sha1" else "modern" if is_strong else "windows"
-    return Keystore(replace(key, facts=replace(key.facts, container="pkcs12")), alias, certificates, others, profile)
+    key = replace(key, facts=replace(key.facts, container="pkcs12"))
+    return Keystore(key, alias, certificates, others, profile)
 
 
 def _split(key: PrivateKey, bags: list[_Other]) -> tuple[tuple[bytes, ...], tuple[_Other, ...]]:
     """The key's certificate with its chain, and the rest."""
     untrusted = [bag for bag in bags if _TRUSTED not in bag[1]]
-    found = [bag for bag in untrusted if certificate_reading.read_tolerantly(bag[0], "").key_id == key.facts.key_id]
+    matches = [bag for bag in untrusted if certificate_reading.read_tolerantly(bag[0], "").key_id == key.facts.key_id]
     chain: list[bytes] = []
-    while found:
-        for rest in (bags, untrusted):
-            rest.remove(found[0])
-        chain.append(found[0][0])
-        subject, issuer = _read_names(chain[-1])
-        found = [bag for bag in untrusted if subject != issuer and _read_names(bag[0])[0] == issuer]
+    while matches:
+        bags.remove(matches[0])
+        untrusted.remove(matches[0])
+        certificate, _attributes = matches[0]
+        chain.append(certificate)
+
+        subject, issuer = _read_names(certificate)
+        if subject == issuer:
+            break
+        matches = [bag for bag in untrusted if _read_names(bag[0])[0] == issuer]
     return tuple(chain), tuple(bags)
 
 
@@ -116,6 +129,8 @@ def check_password(passphrase: str | None) -> str:
 def write(store: Keystore, certificates: Sequence[bytes], passphrase: str | None) -> bytes:
     """The keystore with these certificates for its key, the key's own first."""
     profile = PROFILES[store.profile]
-    entry = pkcs12_write.Entry(store.key, certificates[0] if certificates else None, store.alias)
+    key_certificate = certificates[0] if certificates else None
+    entry = pkcs12_write.Entry(store.key, key_certificate, store.alias)
     mac = Mac("hmac", profile.mac_hash, profile.iterations)
-    return pkcs12_write.write([entry], certificates[1:], check_password(passphrase), profile, mac, store.others)
+    password = check_password(passphrase)
+    return pkcs12_write.write([entry], certificates[1:], password, profile, mac, store.others)

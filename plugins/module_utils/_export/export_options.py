@@ -82,9 +82,10 @@ class Wish:
     @property
     def mail(self) -> envelope.Mail:
         """The header of the mail that it goes into."""
-        recipient = self.encrypt_to
-        name = os.path.splitext(os.path.basename(self.dest))[0] + (".pem" if self.format == "pkcs8" else ".p12")
-        return envelope.Mail(recipient["from"] or "", recipient["to"] or "", recipient["subject"], name)
+        options = self.encrypt_to
+        stem = os.path.splitext(os.path.basename(self.dest))[0]
+        extension = ".pem" if self.format == "pkcs8" else ".p12"
+        return envelope.Mail(options["from"] or "", options["to"] or "", options["subject"], stem + extension)
 
     @property
     def opens_here(self) -> bool:
@@ -98,21 +99,29 @@ def read_wishes(items: Sequence[ExportItem]) -> list[Wish]:
     Raises:
         OptionError, KeyReferenceError: an option is wrong; the message names it.
     """
-    wishes = [_read_wish(item) for item in items]
-    written = [wish.dest for wish in wishes] + [
-        wish.handover.dest for wish in wishes if wish.handover and wish.handover.dest
-    ]
-    if len(set(written)) != len(written):
+    specs = [_read_wish(item) for item in items]
+
+    output_paths = [spec.dest for spec in specs]
+    for spec in specs:
+        if spec.handover and spec.handover.dest:
+            output_paths.append(spec.handover.dest)
+    if len(set(output_paths)) != len(output_paths):
         raise OptionError("exports: two of them would write the same file")
-    read = {os.path.realpath(path) for item in items for key in item["keys"] for path in _files_of(key)}
-    for path in written:
-        if os.path.realpath(path) in read:
+
+    input_paths = set()
+    for item in items:
+        for key in item["keys"]:
+            for path in _files_of(key):
+                input_paths.add(os.path.realpath(path))
+    for path in output_paths:
+        if os.path.realpath(path) in input_paths:
             raise OptionError(f"exports: {path} would be overwritten, but is also read as a key or certificate")
-    return wishes
+    return specs
 
 
 def _files_of(key: KeyItem) -> list[str]:
-    return [path for path in (key["key"], key["certificate"], *key["chain"]) if path]
+    paths = [key["key"], key["certificate"], *key["chain"]]
+    return [path for path in paths if path]
 
 
 def _read_wish(item: ExportItem) -> Wish:
@@ -127,13 +136,15 @@ def _read_wish(item: ExportItem) -> Wish:
     _check_provider(item)
     if item["format"] == "token":
         return _read_token_wish(item)
+
     if item["pin"] is not None or item["extractable"]:
         raise OptionError("pin, extractable: these options apply only to tokens; leave them out, or give format: token")
     if item["format"] == "pkcs8":
         _check_pkcs8(item)
-    if item["mac"] == PBMAC1 and (item["format"], item["profile"]) != ("pkcs12", "modern"):
+    if item["mac"] == PBMAC1 and (item["format"] != "pkcs12" or item["profile"] != "modern"):
         raise OptionError("mac: pbmac1 requires format: pkcs12 with profile: modern")
-    wish = Wish(
+
+    spec = Wish(
         item=item,
         dest=_read_path(item["dest"], "dest"),
         format=item["format"],
@@ -143,9 +154,10 @@ def _read_wish(item: ExportItem) -> Wish:
         mode=None if item["mode"] is None else read_mode(item["mode"]),
     )
     if item["encrypt_to"]:
-        wish = replace(wish, sealed_to=_read_certificate(item["encrypt_to"]["certificate"], "encrypt_to.certificate"))
-        envelope.check_mail(wish.mail)
-    return wish
+        certificate = _read_certificate(item["encrypt_to"]["certificate"], "encrypt_to.certificate")
+        spec = replace(spec, sealed_to=certificate)
+        envelope.check_mail(spec.mail)
+    return spec
 
 
 def _read_token_wish(item: ExportItem) -> Wish:
@@ -183,21 +195,25 @@ def _read_path(text: str, option: str) -> str:
 
 
 def _read_handover(item: ExportItem) -> Handover | None:
-    to = item["password_to"]
-    if (item["password"] is None) == (to is None):
+    password_to = item["password_to"]
+    if (item["password"] is None) == (password_to is None):
         raise OptionError("password: give either password, or password_to to have one generated")
-    if to is None:
+    if password_to is None:
         passwords.check(item["password"] or "")
         return None
-    if (to["dest"] is None) != bool(to["vault"]):
+
+    if (password_to["dest"] is None) != bool(password_to["vault"]):
         raise OptionError("password_to: give either dest, for a file on this host, or vault: true")
-    if (to["certificate"] is None) == (to["public_key"] is None):
+    if (password_to["certificate"] is None) == (password_to["public_key"] is None):
         raise OptionError("password_to: give either the owner's certificate or public_key")
-    if to["certificate"] is not None:
-        recipient = _read_certificate(to["certificate"], "password_to.certificate")
+
+    if password_to["certificate"] is not None:
+        recipient = _read_certificate(password_to["certificate"], "password_to.certificate")
     else:
-        recipient = _read_public_key(to["public_key"] or "")
-    return Handover(recipient, _read_path(to["dest"], "password_to.dest") if to["dest"] else None)
+        recipient = _read_public_key(password_to["public_key"] or "")
+    if not password_to["dest"]:
+        return Handover(recipient)
+    return Handover(recipient, _read_path(password_to["dest"], "password_to.dest"))
 
 
 def _read_certificate(text: str, option: str) -> bytes:
@@ -221,7 +237,7 @@ def _read_public_key(text: str) -> bytes:
     return data
 
 
-def require_writable(wish: Wish) -> None:
+def require_writable(spec: Wish) -> None:
     """Before anything is written: the folders of a wish are there, and the certificates that it is sealed to are valid.
 
     What was sealed to a certificate that has expired since stays as it is.
@@ -229,10 +245,13 @@ def require_writable(wish: Wish) -> None:
     Raises:
         FileError, OptionError: it cannot be written; the message names the option.
     """
-    for option, recipient in (("encrypt_to", wish.item["encrypt_to"]), ("password_to", wish.item["password_to"])):
-        pem = recipient.get("certificate") if recipient else None
-        if pem:
-            sealing_certificates.read_certificate(pem, f"{option}.certificate", times.now())
-    for path in (wish.dest, wish.handover.dest if wish.handover else None):
+    recipients = (("encrypt_to", spec.item["encrypt_to"]), ("password_to", spec.item["password_to"]))
+    for option, recipient in recipients:
+        certificate = recipient.get("certificate") if recipient else None
+        if certificate:
+            sealing_certificates.read_certificate(certificate, f"{option}.certificate", times.now())
+
+    message_path = spec.handover.dest if spec.handover else None
+    for path in (spec.dest, message_path):
         if path:
-            safe_files.check_target(path, wish.item["owner"], wish.item["group"])
+            safe_files.check_target(path, spec.item["owner"], spec.item["group"])

@@ -68,7 +68,7 @@ class Plan:
         return self.action in ("created", "replaced")
 
 
-def plan(wish: Wish, sources: Sequence[Source], known: tuple[Made, ...], on_tokens: Any) -> Plan:
+def plan(spec: Wish, sources: Sequence[Source], history: tuple[Made, ...], tokens: Any) -> Plan:
     """What will be done for one wish.
 
     Args:
@@ -79,123 +79,146 @@ def plan(wish: Wish, sources: Sequence[Source], known: tuple[Made, ...], on_toke
     Raises:
         KeyExists, KeyNotFound, WrongPassphrase, KeyUnreadable, FileError: it cannot be done without a loss.
     """
-    facts = facts_of(wish, sources)
-    planned = Plan(wish, sources, "created", facts, known=known, warnings=_warn_of_bare_keys(wish, sources))
-    if wish.format == "token":
-        return replace(planned, **on_tokens.plan(wish, sources[0], known))
-    existing = safe_files.read_existing(wish.dest)
+    facts = facts_of(spec, sources)
+    planned = Plan(spec, sources, "created", facts, known=history, warnings=_warn_of_bare_keys(spec, sources))
+    if spec.format == "token":
+        return replace(planned, **tokens.plan(spec, sources[0], history))
+
+    existing = safe_files.read_existing(spec.dest)
     if existing is not None:
-        _require_no_working_key(wish.dest, existing)
-        _require_no_unknown_key(wish.dest, existing, wish, known)
-    gone = [source for source in sources if source.facts is None and source.key_id]
-    if gone:
-        return _plan_delivered(replace(planned, existing=existing), gone)
+        _require_no_working_key(spec.dest, existing)
+        _require_no_unknown_key(spec.dest, existing, spec, history)
+
+    removed_sources = [source for source in sources if source.facts is None and source.key_id]
+    if removed_sources:
+        return _plan_delivered(replace(planned, existing=existing), removed_sources)
     if existing is None:
-        planned = replace(planned, message=_read_message(wish, known))
-        require_writable(wish)
+        planned = replace(planned, message=_read_message(spec, history))
+        require_writable(spec)
         return planned
-    before = _read_facts(wish, existing, known)
+
+    before = _read_facts(spec, existing, history)
     if before is not None and before == facts:
-        differs = safe_files.needs_attributes(existing, wish.mode, wish.item["owner"], wish.item["group"])
-        return replace(
-            planned, action="adjusted" if differs else "kept", before=before, existing=existing, facts=before
-        )
-    _require_nothing_lost(wish, sources, before)
-    require_writable(wish)
-    message = _read_message(wish, known)
+        attributes_differ = safe_files.needs_attributes(existing, spec.mode, spec.item["owner"], spec.item["group"])
+        action = "adjusted" if attributes_differ else "kept"
+        return replace(planned, action=action, before=before, existing=existing, facts=before)
+
+    _require_nothing_lost(spec, sources, before)
+    require_writable(spec)
+    message = _read_message(spec, history)
     return replace(planned, action="replaced", before=before, existing=existing, message=message)
 
 
-def _warn_of_bare_keys(wish: Wish, sources: Sequence[Source]) -> tuple[str, ...]:
-    bare = [source.item["key"] for source in sources if source.facts and source.certificate is None]
-    if wish.format != "pkcs12" or not bare:
+def _warn_of_bare_keys(spec: Wish, sources: Sequence[Source]) -> tuple[str, ...]:
+    paths = [source.item["key"] for source in sources if source.facts and source.certificate is None]
+    if spec.format != "pkcs12" or not paths:
         return ()
-    return (
-        f"{wish.dest}: {', '.join(bare)} is exported without a certificate, and most programs cannot import such a key",
-    )
+    listed = ", ".join(paths)
+    return (f"{spec.dest}: {listed} is exported without a certificate, and most programs cannot import such a key",)
 
 
-def _plan_delivered(plan: Plan, gone: Sequence[Source]) -> Plan:
+def _plan_delivered(planned: Plan, removed_sources: Sequence[Source]) -> Plan:
     """A key that has left this host was delivered, if what is wanted is what was made.
 
     Raises:
         KeyNotFound: something else is wanted of it.
     """
-    newest = plan.known[-1]
-    wanted = {source.key_id for source in plan.sources}
-    had = {key["key_id"] for key in newest.keys}
-    noted = read_noted_facts(newest)
-    matches = {
-        "format": noted.get("format") == plan.facts["format"],
-        "profile": noted.get("profile") == plan.facts["profile"],
-        "mac": noted.get("mac") == plan.facts["mac"],
-        "form": noted.get("form") == plan.facts["form"],
-        "windows_provider": noted.get("windows_provider") == plan.facts.get("windows_provider"),
-        # The owner's certificate may have been renewed since; nothing can be sealed to the new one any more.
-        "password_to": bool(noted.get("password_to")) == bool(plan.facts["password_to"]),
-        "encrypted_to": bool(noted.get("encrypted_to")) == bool(plan.facts["encrypted_to"]),
-    }
-    differs = [name for name, is_same in matches.items() if not is_same]
-    # Of what has left, certificate and name may have left too.
-    present = [key for key in plan.facts["keys"] if key["key_id"] not in {source.key_id for source in gone}]
-    if wanted != had or differs or any(key not in noted["keys"] for key in present):
+    newest = planned.known[-1]
+    desired_key_ids = {source.key_id for source in planned.sources}
+    exported_key_ids = {key["key_id"] for key in newest.keys}
+    recorded = read_noted_facts(newest)
+    differences = _list_differing_settings(recorded, planned.facts)
+
+    # The certificate of a removed key, and so its friendly name, may have been removed too.
+    removed_key_ids = {source.key_id for source in removed_sources}
+    present_keys = [key for key in planned.facts["keys"] if key["key_id"] not in removed_key_ids]
+    if desired_key_ids != exported_key_ids or differences or any(key not in recorded["keys"] for key in present_keys):
         raise KeyNotFound(
-            f"{gone[0].item['key']}: the key was exported to {plan.wish.dest} earlier and is no longer on this host; "
-            f"the requested export differs ({', '.join(differs) or 'keys'}), so recover the key, or leave the export "
-            "as it was"
+            f"{removed_sources[0].item['key']}: the key was exported to {planned.wish.dest} earlier and is no longer "
+            f"on this host; the requested export differs ({', '.join(differences) or 'keys'}), so recover the key, or "
+            "leave the export as it was"
         )
-    same = plan.existing is not None and canonical.hash_bytes(plan.existing.content) == newest.digest
-    warning = f"{plan.wish.dest}: it was removed or changed after its key was exported and deleted from this host"
-    return replace(plan, action="delivered", facts=noted, warnings=() if same else (warning,))
+
+    warnings: tuple[str, ...] = ()
+    if planned.existing is None or canonical.hash_bytes(planned.existing.content) != newest.digest:
+        warnings = (
+            f"{planned.wish.dest}: it was removed or changed after its key was exported and deleted from this host",
+        )
+    return replace(planned, action="delivered", facts=recorded, warnings=warnings)
 
 
-def _read_message(wish: Wish, known: tuple[Made, ...]) -> ExistingFile | None:
+def _list_differing_settings(recorded: ExportFacts, desired: ExportFacts) -> list[str]:
+    """Return the names of the format and protection settings in which two exports differ."""
+    matches = {
+        "format": recorded.get("format") == desired["format"],
+        "profile": recorded.get("profile") == desired["profile"],
+        "mac": recorded.get("mac") == desired["mac"],
+        "form": recorded.get("form") == desired["form"],
+        "windows_provider": recorded.get("windows_provider") == desired.get("windows_provider"),
+        # The owner's certificate may have been renewed, and a removed key cannot be encrypted to the new one.
+        "password_to": bool(recorded.get("password_to")) == bool(desired["password_to"]),
+        "encrypted_to": bool(recorded.get("encrypted_to")) == bool(desired["encrypted_to"]),
+    }
+    return [name for name, is_same in matches.items() if not is_same]
+
+
+def _read_message(spec: Wish, history: tuple[Made, ...]) -> ExistingFile | None:
     """What lies where the message with the password goes.
 
     Raises:
         KeyExists: it is something else.
     """
-    if not wish.handover or wish.handover.dest is None:
+    if not spec.handover or spec.handover.dest is None:
         return None
-    existing = safe_files.read_existing(wish.handover.dest)
-    if existing is not None:
-        _require_no_working_key(wish.handover.dest, existing)
-        _require_no_unknown_key(wish.handover.dest, existing, wish, ())
-    mine = {export.password_digest for export in known}
-    if existing is not None and canonical.hash_bytes(existing.content) not in mine and not wish.item["force"]:
+    path = spec.handover.dest
+    existing = safe_files.read_existing(path)
+    if existing is None:
+        return None
+
+    _require_no_working_key(path, existing)
+    _require_no_unknown_key(path, existing, spec, ())
+    known_digests = {export.password_digest for export in history}
+    if canonical.hash_bytes(existing.content) not in known_digests and not spec.item["force"]:
         raise KeyExists(
-            f"password_to.dest: {wish.handover.dest} is not a password message that this module wrote for "
-            f"{wish.dest}, so it is not overwritten; give another path, or give force: true"
+            f"password_to.dest: {path} is not a password message that this module wrote for "
+            f"{spec.dest}, so it is not overwritten; give another path, or give force: true"
         )
     return existing
 
 
 def _require_no_working_key(path: str, existing: ExistingFile) -> None:
     """Raise KeyExists when the file is a private key in a form that no export has: not even force replaces that."""
-    content = existing.content
-    labels = {piece.label for piece in pem.split(content)}
-    working = any(label.endswith("PRIVATE KEY") and label != "ENCRYPTED PRIVATE KEY" for label in labels)
-    if not working and not labels:
+    labels = {piece.label for piece in pem.split(existing.content)}
+    is_key_file = False
+    if labels:
+        is_key_file = any(label.endswith("PRIVATE KEY") and label != "ENCRYPTED PRIVATE KEY" for label in labels)
+    else:
         with contextlib.suppress(WrongPassphrase, KeyUnreadable):
-            working = key_file.facts_of(content, None) is not None
-    if working:
+            is_key_file = key_file.facts_of(existing.content, None) is not None
+
+    if is_key_file:
         raise KeyExists(
             f"{path}: it is a private key rather than an export, so it is not overwritten; give another path, or move "
             "it away"
         )
 
 
-def _require_no_unknown_key(path: str, existing: ExistingFile, wish: Wish, known: tuple[Made, ...]) -> None:
+def _require_no_unknown_key(path: str, existing: ExistingFile, spec: Wish, history: tuple[Made, ...]) -> None:
     """Raise KeyExists if ``force`` would replace an encrypted key file that is not shown to be an export."""
-    if not wish.item["force"] or canonical.hash_bytes(existing.content) in {export.digest for export in known}:
+    if not spec.item["force"]:
         return
+    exported_digests = {export.digest for export in history}
+    if canonical.hash_bytes(existing.content) in exported_digests:
+        return
+
     try:
         if not key_file.is_encrypted(existing.content):
             return
     except KeyUnreadable:  # it is not a key file
         return
+
     try:
-        key_file.facts_of(existing.content, wish.item["password"])
+        key_file.facts_of(existing.content, spec.item["password"])
     except (WrongPassphrase, KeyUnreadable) as error:
         raise KeyExists(
             f"{path}: it is an encrypted private key that this host did not export, so it is not overwritten: it may "
@@ -203,81 +226,99 @@ def _require_no_unknown_key(path: str, existing: ExistingFile, wish: Wish, known
         ) from error
 
 
-def _read_facts(wish: Wish, existing: ExistingFile, known: tuple[Made, ...]) -> ExportFacts | None:
+def _read_facts(spec: Wish, existing: ExistingFile, history: tuple[Made, ...]) -> ExportFacts | None:
     """Public facts of the existing file; None when they cannot be known and it is to be replaced by force.
 
     Raises:
         KeyExists, WrongPassphrase, KeyUnreadable: it cannot be known.
     """
-    if not wish.opens_here:
+    if not spec.opens_here:
         digest = canonical.hash_bytes(existing.content)
-        for export in known:
+        for export in history:
             if export.digest == digest:
                 return read_noted_facts(export)
-        if wish.item["force"]:
+        if spec.item["force"]:
             return None
         raise KeyExists(
-            f"{wish.dest}: it was not created by this host and cannot be decrypted for comparison, so it is not "
+            f"{spec.dest}: it was not created by this host and cannot be decrypted for comparison, so it is not "
             "overwritten; move it away, or give force: true if it is not the only copy of a key"
         )
+
     try:
-        return _open(wish, existing.content)
+        return _open(spec, existing.content)
     except (WrongPassphrase, KeyUnreadable) as error:
-        if wish.item["force"]:
+        if spec.item["force"]:
             return None
-        first = "give its password" if isinstance(error, WrongPassphrase) else "name another file"
+        remedy = "give its password" if isinstance(error, WrongPassphrase) else "name another file"
         raise type(error)(
-            f"dest: {wish.dest}: {error}. It is not overwritten: {first}, move it away, or give force: true to "
+            f"dest: {spec.dest}: {error}. It is not overwritten: {remedy}, move it away, or give force: true to "
             "replace it if it is not the only copy of a key"
         ) from error
 
 
-def _open(wish: Wish, content: bytes) -> ExportFacts:
-    if wish.format == "pkcs8":
-        facts = key_file.facts_of(content, wish.password)
-        if facts.container != "encrypted-pkcs8":
-            raise KeyUnreadable("it is not encrypted PKCS#8")
-        encrypted = pem.read_private_key_block(content).content if pem.looks_like_pem(content) else content
-        scheme = export_profiles.scheme_of(der.read_sequence(encrypted)[0].whole)
-        return {
-            "format": "pkcs8",
-            "profile": export_profiles.profile_of([scheme], None),
-            "mac": None,
-            "keys": [ExportedKeyFacts(key_id=facts.key_id, certificate=None, friendly_name=None)],
-            "chain": [],
-            "password_to": None,
-            "encrypted_to": None,
-            "form": None,
-        }
-    opened = pkcs12_open.read(content, wish.password)
-    keys = [
-        ExportedKeyFacts(key_id=key.key_id, certificate=key.certificate, friendly_name=key.friendly_name)
-        for key in opened.keys
-    ]
-    profile = opened.profile
-    if opened.mac.iterations != export_profiles.PROFILES.get(profile, wish.profile).iterations:
-        profile = "other"
+def _open(spec: Wish, content: bytes) -> ExportFacts:
+    if spec.format == "pkcs8":
+        return _describe_pkcs8(spec, content)
+    return _describe_pkcs12(spec, content)
+
+
+def _describe_pkcs8(spec: Wish, content: bytes) -> ExportFacts:
+    """Decrypt an exported PKCS#8 file, and return its public facts."""
+    facts = key_file.facts_of(content, spec.password)
+    if facts.container != "encrypted-pkcs8":
+        raise KeyUnreadable("it is not encrypted PKCS#8")
+
+    encrypted_key = content
+    if pem.looks_like_pem(content):
+        encrypted_key = pem.read_private_key_block(content).content
+    algorithm = der.read_sequence(encrypted_key)[0]
+    scheme = export_profiles.scheme_of(algorithm.whole)
     return {
-        "format": "pkcs12",
-        "profile": profile,
-        "mac": f"{opened.mac.kind}-{opened.mac.hash}",
-        "keys": keys,
-        "chain": list(opened.chain),
-        **describe_provider(opened.windows_provider),
+        "format": "pkcs8",
+        "profile": export_profiles.profile_of([scheme], None),
+        "mac": None,
+        "keys": [ExportedKeyFacts(key_id=facts.key_id, certificate=None, friendly_name=None)],
+        "chain": [],
         "password_to": None,
         "encrypted_to": None,
         "form": None,
     }
 
 
-def _require_nothing_lost(wish: Wish, sources: Sequence[Source], before: ExportFacts | None) -> None:
+def _describe_pkcs12(spec: Wish, content: bytes) -> ExportFacts:
+    """Decrypt an exported PKCS#12 file, and return its public facts."""
+    summary = pkcs12_open.read(content, spec.password)
+    keys = [
+        ExportedKeyFacts(key_id=key.key_id, certificate=key.certificate, friendly_name=key.friendly_name)
+        for key in summary.keys
+    ]
+
+    profile = summary.profile
+    expected_iterations = export_profiles.PROFILES.get(profile, spec.profile).iterations
+    if summary.mac.iterations != expected_iterations:
+        profile = "other"
+    return {
+        "format": "pkcs12",
+        "profile": profile,
+        "mac": f"{summary.mac.kind}-{summary.mac.hash}",
+        "keys": keys,
+        "chain": list(summary.chain),
+        **describe_provider(summary.windows_provider),
+        "password_to": None,
+        "encrypted_to": None,
+        "form": None,
+    }
+
+
+def _require_nothing_lost(spec: Wish, sources: Sequence[Source], before: ExportFacts | None) -> None:
     """Raise KeyExists when the file holds a key that would not be in the new one."""
-    if before is None or wish.item["force"]:
+    if before is None or spec.item["force"]:
         return
-    wanted = {source.key_id for source in sources}
-    lost = [str(key["key_id"]) for key in before["keys"] if key["key_id"] not in wanted]
-    if lost:
-        raise KeyExists(
-            f"{wish.dest}: it holds the key {lost[0][:16]}..., which is not among keys and would be lost; name it too, "
-            "choose another file, or give force: true"
-        )
+    desired_key_ids = {source.key_id for source in sources}
+    for key in before["keys"]:
+        if key["key_id"] not in desired_key_ids:
+            key_id = str(key["key_id"])
+            raise KeyExists(
+                f"{spec.dest}: it holds the key {key_id[:16]}..., which is not among keys and would be lost; name it "
+                "too, choose another file, or give force: true"
+            )

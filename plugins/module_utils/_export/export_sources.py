@@ -95,11 +95,11 @@ class Source:
 
 
 def read_sources(
-    wishes: Sequence[Wish],
-    known: Sequence[tuple[_exports.Made, ...]],
+    specs: Sequence[Wish],
+    histories: Sequence[tuple[_exports.Made, ...]],
     state_dir: str,
-    allowed: Sequence[str],
-    check: bool,
+    signing_usages: Sequence[str],
+    check_mode: bool,
 ) -> tuple[list[list[Source]], list[str]]:
     """The keys of every wish, judged; and warnings about what could not be looked at.
 
@@ -114,74 +114,102 @@ def read_sources(
         ArchiveRefusal: of the class that archiving would raise.
         KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, FormatError: a key or certificate cannot be used.
     """
+    spec_items = []
+    for spec in specs:
+        for item in spec.item["keys"]:
+            spec_items.append((spec, item))
+
     facts: dict[tuple[str, str | None], KeyFacts | None] = {}
-    for wish in wishes:
-        for item in wish.item["keys"]:
-            if _find_place(item) not in facts:
-                facts[_find_place(item)] = read_facts(*_find_place(item))
-    pairs = [(wish, item) for wish in wishes for item in wish.item["keys"]]
-    subjects = [_make_subject(item, facts) for dummy, item in pairs]
+    for _spec, item in spec_items:
+        path, passphrase = _find_place(item)
+        if (path, passphrase) not in facts:
+            facts[path, passphrase] = read_facts(path, passphrase)
+
+    subjects = [_make_subject(item, facts) for _spec, item in spec_items]
     gathered = evidences.gather([subject for subject in subjects if subject], state_dir)
-    evidence = iter(gathered.evidence)
-    judged = iter(
-        [
-            _judge(wish, item, next(evidence), allowed) if subject else None
-            for (wish, item), subject in zip(pairs, subjects)
-        ]
-    )
-    sources = []
-    for wish, made in zip(wishes, known):
-        of_wish = [next(judged) or _recall(item, made, check) for item in wish.item["keys"]]
-        sources.append(_add_names(of_wish))
-    return sources, [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
+
+    # There is one piece of evidence for each existing key, and one entry here for each item.
+    remaining_evidence = iter(gathered.evidence)
+    validated: list[Source | None] = []
+    for (spec, item), subject in zip(spec_items, subjects):
+        if subject:
+            evidence = next(remaining_evidence)
+            validated.append(_judge(spec, item, evidence, signing_usages))
+        else:
+            validated.append(None)
+
+    remaining_sources = iter(validated)
+    sources_by_export = []
+    for spec, history in zip(specs, histories):
+        sources = []
+        for item in spec.item["keys"]:
+            source = next(remaining_sources)
+            if source is None:
+                source = _recall(item, history, check_mode)
+            sources.append(source)
+        sources_by_export.append(_add_names(sources))
+
+    warnings = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
+    return sources_by_export, warnings
 
 
 def _find_place(item: KeyItem) -> tuple[str, str | None]:
     return reference.parse_path(item["key"]).path, item["passphrase"]
 
 
-def _make_subject(item: KeyItem, facts_at: dict[tuple[str, str | None], KeyFacts | None]) -> evidences.Subject | None:
-    facts = facts_at[_find_place(item)]
+def _make_subject(
+    item: KeyItem, facts_by_file: dict[tuple[str, str | None], KeyFacts | None]
+) -> evidences.Subject | None:
+    path, passphrase = _find_place(item)
+    facts = facts_by_file[path, passphrase]
     if facts is None:
         return None
-    named = evidences.read_named([item["certificate"]] if item["certificate"] else [])
-    return evidences.Subject(facts, _find_place(item)[0], item["usage"], named, item["accept_declared_usage"])
+    certificate_paths = [item["certificate"]] if item["certificate"] else []
+    certificates = evidences.read_named(certificate_paths)
+    return evidences.Subject(facts, path, item["usage"], certificates, item["accept_declared_usage"])
 
 
-def _judge(wish: Wish, item: KeyItem, evidence: Evidence, allowed: Sequence[str]) -> Source:
+def _judge(spec: Wish, item: KeyItem, evidence: Evidence, signing_usages: Sequence[str]) -> Source:
     facts = evidence.facts
-    if wish.format == "pkcs12" and _algorithms.can_only_agree(facts.algorithm):
+    if spec.format == "pkcs12" and _algorithms.can_only_agree(facts.algorithm):
         raise AlgorithmError(
             f"{item['key']}: few programs can import {facts.algorithm} from PKCS#12; give format: pkcs8"
         )
+
     chain = _read_chain(item)
     evidence = replace(evidence, nearby=(*evidence.nearby, *chain))
     try:
         usage = eligibility.judge(evidence)
     except ArchiveRefusal as refusal:
-        signing = _find_signing_usage(wish, item, evidence, allowed)
-        if signing is None:
+        signing_usage = _find_signing_usage(spec, item, evidence, signing_usages)
+        if signing_usage is None:
             raise type(refusal)(
                 f"{item['key']}: it is not exported. {refusal} (A key that cannot be archived cannot be exported; a "
                 "signing key can only be moved into a token, if the policy sets export: token.)"
             ) from refusal
-        usage = signing
-    own = [certificate for certificate in evidence.named if certificate.kind == certificate_parts.CERTIFICATE]
-    mine = [certificate.der for certificate in own if certificate.key_id == facts.key_id]
-    if item["certificate"] and not mine:
+        usage = signing_usage
+
+    given = [certificate for certificate in evidence.named if certificate.kind == certificate_parts.CERTIFICATE]
+    key_certificates = [certificate.der for certificate in given if certificate.key_id == facts.key_id]
+    if item["certificate"] and not key_certificates:
         raise ForeignCertificateRefused(f"certificate: {item['certificate']} holds no certificate of {item['key']}")
-    above = [certificate.der for certificate in (*own, *chain) if certificate.der not in mine]
-    return Source(item, facts, facts.key_id, usage, mine[0] if mine else None, tuple(dict.fromkeys(above)))
+
+    ca_certificates: list[bytes] = []
+    for certificate in (*given, *chain):
+        if certificate.der not in key_certificates and certificate.der not in ca_certificates:
+            ca_certificates.append(certificate.der)
+    key_certificate = key_certificates[0] if key_certificates else None
+    return Source(item, facts, facts.key_id, usage, key_certificate, tuple(ca_certificates))
 
 
-def _find_signing_usage(wish: Wish, item: KeyItem, evidence: Evidence, allowed: Sequence[str]) -> str | None:
+def _find_signing_usage(spec: Wish, item: KeyItem, evidence: Evidence, signing_usages: Sequence[str]) -> str | None:
     """The usage of a signing key that may go into a token, or None.
 
     Raises:
         ArchiveRefusal: of the class that _usage/signing_evidence.py tells.
     """
     usage = evidence.facts.bound_usage or item["usage"]
-    if wish.format != "token" or usage not in allowed or usage not in usages.SIGNING:
+    if spec.format != "token" or usage not in signing_usages or usage not in usages.SIGNING:
         return None
     _algorithms.check_usage(usage, evidence.facts.algorithm)
     signing_evidence.check(evidence, usage, item["key"])
@@ -189,77 +217,100 @@ def _find_signing_usage(wish: Wish, item: KeyItem, evidence: Evidence, allowed: 
 
 
 def _read_chain(item: KeyItem) -> tuple[CertificateFacts, ...]:
-    return tuple(
-        certificate
-        for certificate in evidences.read_named(item["chain"])
-        if certificate.kind == certificate_parts.CERTIFICATE
-    )
+    parts = evidences.read_named(item["chain"])
+    return tuple(part for part in parts if part.kind == certificate_parts.CERTIFICATE)
 
 
-def _recall(item: KeyItem, made: tuple[_exports.Made, ...], check: bool) -> Source:
+def _recall(item: KeyItem, history: tuple[_exports.Made, ...], check_mode: bool) -> Source:
     """A key that is not there: exported before, or to be made by the same check run."""
-    for export in made[-1:]:
-        for key in export.keys:
+    if history:
+        for key in history[-1].keys:
             if key["key"] == item["key"]:
                 return Source(item, None, key["key_id"])
-    if not check:
+    if not check_mode:
         raise KeyNotFound(f"there is no key at {item['key']}, and it was not exported from there before")
     return Source(item, None, None)
 
 
 def _add_names(sources: Sequence[Source]) -> list[Source]:
     """With friendly names, each only once: some tools keep one key per name."""
-    known = [source.key_id for source in sources if source.key_id]
-    if len(set(known)) != len(known):
+    key_ids = [source.key_id for source in sources if source.key_id]
+    if len(set(key_ids)) != len(key_ids):
         raise OptionError("keys: the same key is named twice")
     for source in sources:
         name = source.item["friendly_name"]
         if name is not None and not (name.isprintable() and 1 <= len(name) <= _NAME_LIMIT):
             raise OptionError(f"friendly_name: it must have 1 to {_NAME_LIMIT} printable characters")
+
     names = [source.item["friendly_name"] or _make_default_name(source) for source in sources]
-    named = []
+    lower_case_names = [name.lower() for name in names]  # Java ignores the case of aliases
+    named_sources = []
     for source, name in zip(sources, names):
-        # Java compares without case, so the number of the key goes behind names that are alike.
-        alike = [other for other in names if other.lower() == name.lower()]
-        if len(alike) > 1 and source.item["friendly_name"]:
-            raise OptionError(f"friendly_name: {name!r} is given twice; some tools would keep only one of the keys")
-        named.append(replace(source, friendly_name=f"{name} {(source.key_id or '')[:8]}" if len(alike) > 1 else name))
-    return named
+        unique_name = name
+        if lower_case_names.count(name.lower()) > 1:
+            if source.item["friendly_name"]:
+                raise OptionError(f"friendly_name: {name!r} is given twice; some tools would keep only one of the keys")
+            key_id = source.key_id or ""
+            unique_name = f"{name} {key_id[:8]}"
+        named_sources.append(replace(source, friendly_name=unique_name))
+    return named_sources
 
 
 def _make_default_name(source: Source) -> str:
     name = os.path.splitext(os.path.basename(source.item["key"]))[0]
     if source.certificate:
         subject = x509.load_der_x509_certificate(source.certificate).subject
-        common = subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
-        name = str(common[0].value) if common else name
-    return "".join(letter if letter.isprintable() else "?" for letter in name)[:_NAME_LIMIT]
+        common_names = subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+        if common_names:
+            name = str(common_names[0].value)
+    printable = "".join(character if character.isprintable() else "?" for character in name)
+    return printable[:_NAME_LIMIT]
 
 
-def facts_of(wish: Wish, sources: Sequence[Source]) -> ExportFacts:
+def facts_of(spec: Wish, sources: Sequence[Source]) -> ExportFacts:
     """The public facts by which what exists is compared with what is wanted; JSON."""
-    chain = {_name_digest(certificate) for source in sources for certificate in source.chain} - {
-        _name_digest(source.certificate) for source in sources if source.certificate
-    }
-    keys: list[ExportedKeyFacts] = [
-        {
-            "key_id": source.key_id,
-            "certificate": _name_digest(source.certificate) if source.certificate and wish.format != "pkcs8" else None,
-            "friendly_name": source.friendly_name if wish.format != "pkcs8" else None,
-        }
-        for source in sources
-    ]
-    return {
-        "format": wish.format,
-        "profile": None if wish.format == "token" else wish.profile.name,
-        "mac": name_mac(wish),
+    keys = [_describe_key(spec, source) for source in sources]
+    facts: ExportFacts = {
+        "format": spec.format,
+        "profile": None if spec.format == "token" else spec.profile.name,
+        "mac": name_mac(spec),
         "keys": sorted(keys, key=lambda key: str(key["key_id"])),
-        "chain": sorted(chain) if wish.format == "pkcs12" else [],
-        "password_to": _name_digest(wish.handover.recipient) if wish.handover else None,
-        "encrypted_to": _name_digest(wish.sealed_to) if wish.sealed_to else None,
-        "form": wish.encrypt_to["form"] if wish.sealed_to else None,
-        **describe_provider(wish.item["windows_provider"]),
+        "chain": [],
+        "password_to": None,
+        "encrypted_to": None,
+        "form": None,
+        **describe_provider(spec.item["windows_provider"]),
     }
+    if spec.format == "pkcs12":
+        facts["chain"] = sorted(_name_digest(certificate) for certificate in list_ca_certificates(sources))
+    if spec.handover:
+        facts["password_to"] = _name_digest(spec.handover.recipient)
+    if spec.sealed_to:
+        facts["encrypted_to"] = _name_digest(spec.sealed_to)
+        facts["form"] = spec.encrypt_to["form"]
+    return facts
+
+
+def _describe_key(spec: Wish, source: Source) -> ExportedKeyFacts:
+    """Return the public facts of one key in an export. PKCS#8 stores neither certificate nor friendly name."""
+    facts = ExportedKeyFacts(key_id=source.key_id, certificate=None, friendly_name=None)
+    if spec.format != "pkcs8":
+        facts["friendly_name"] = source.friendly_name
+        if source.certificate:
+            facts["certificate"] = _name_digest(source.certificate)
+    return facts
+
+
+def list_ca_certificates(sources: Sequence[Source]) -> list[bytes]:
+    """Return the DER certificates of the keys' chains in order, without duplicates and the keys' own certificates."""
+    included = {source.certificate for source in sources}
+    certificates = []
+    for source in sources:
+        for certificate in source.chain:
+            if certificate not in included:
+                included.add(certificate)
+                certificates.append(certificate)
+    return certificates
 
 
 def read_noted_facts(export: _exports.Made) -> ExportFacts:
@@ -272,9 +323,11 @@ def describe_provider(provider: str | None) -> ProviderFact:
     return {"windows_provider": provider} if provider else {}
 
 
-def name_mac(wish: Wish) -> str | None:
+def name_mac(spec: Wish) -> str | None:
     """The MAC as results say it: ``hmac-sha256``, ``hmac-sha1``, ``pbmac1-sha256``; None for other formats."""
-    return f"{wish.mac}-{wish.profile.mac_hash}" if wish.format == "pkcs12" else None
+    if spec.format != "pkcs12":
+        return None
+    return f"{spec.mac}-{spec.profile.mac_hash}"
 
 
 def _name_digest(data: bytes) -> str:

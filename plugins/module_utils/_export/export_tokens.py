@@ -15,7 +15,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Iterator, Sequence
-from typing import Any, TypedDict
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyExists,
@@ -74,7 +74,7 @@ class Cards:
         for token in tokens.all:
             token.objects = objects.survey(token.session)
 
-    def plan(self, wish: Wish, source: Source, known: tuple[Made, ...]) -> TokenPlan:
+    def plan(self, spec: Wish, source: Source, history: tuple[Made, ...]) -> TokenPlan:
         """What is to be done: ``action`` and ``before`` of export's plan.
 
         Raises:
@@ -82,39 +82,43 @@ class Cards:
             KeyUnreadable: what the token has is not the key.
             KeyExists: the token has it with other attributes than its usage needs.
         """
-        with named(wish.dest):
-            token = self._token_of(wish)
-            present = [key for key in token.objects if key.kind == "private_key" and key.key_id == source.key_id]
-            if present:
-                return self._compare(wish, source, present[0], known)
+        with named(spec.dest):
+            token = self._token_of(spec)
+            for key in token.objects:
+                if key.kind == "private_key" and key.key_id == source.key_id:
+                    return self._compare(spec, source, key, history)
             if source.facts is None:
-                return self._plan_absent(source, known)
+                return self._plan_absent(source, history)
+
             importing.check_algorithm(source.facts.algorithm)
-            self._require_free(wish, source, token)
-            if token.copies and source.usage in usages.SIGNING:  # a card is not probed (probe.py)
-                self._require_safe(wish, token)
+            self._require_free(spec, source, token)
+            if token.copies and source.usage in usages.SIGNING:  # a smart card is not probed (probe.py)
+                self._require_safe(spec, token)
             return {"action": "created"}
 
-    def _compare(self, wish: Wish, source: Source, key: objects.TokenObject, known: tuple[Made, ...]) -> TokenPlan:
-        label = reference.parse(wish.dest).uri.label
+    def _compare(self, spec: Wish, source: Source, key: objects.TokenObject, history: tuple[Made, ...]) -> TokenPlan:
+        label = reference.parse(spec.dest).uri.label
         if label not in (None, key.label):
             raise KeyExists(f"the token already has this key; refer to it as object={key.label}")
         token_halves.prove(key)
-        faults = (
-            templates.find_faults(key.attributes, source.usage, bool(wish.item["extractable"])) if source.usage else []
-        )
-        if faults:
-            reasons = "; ".join(faults)
-            raise KeyExists(
-                f"the token already has this key, but not as its usage {source.usage} requires: {reasons}; remove it "
-                "from the token first. Keep its file, which is then the only copy on this host"
-            )
-        planned = TokenPlan(action="kept" if source.facts else "delivered")
-        if known and source.facts is None:
-            planned["facts"] = read_noted_facts(known[-1])
+
+        if source.usage:
+            faults = templates.find_faults(key.attributes, source.usage, bool(spec.item["extractable"]))
+            if faults:
+                reasons = "; ".join(faults)
+                raise KeyExists(
+                    f"the token already has this key, but not as its usage {source.usage} requires: {reasons}; remove "
+                    "it from the token first. Keep its file, which is then the only copy on this host"
+                )
+
+        if source.facts:
+            return TokenPlan(action="kept")
+        planned = TokenPlan(action="delivered")
+        if history:
+            planned["facts"] = read_noted_facts(history[-1])
         return planned
 
-    def _plan_absent(self, source: Source, known: tuple[Made, ...]) -> TokenPlan:
+    def _plan_absent(self, source: Source, _history: tuple[Made, ...]) -> TokenPlan:
         if source.key_id is None:  # check mode
             return {"action": "created"}
         raise KeyNotFound(
@@ -122,82 +126,86 @@ class Cards:
             "host; request it with keyops_request_places, and recover it first"
         )
 
-    def _require_free(self, wish: Wish, source: Source, token: OpenToken) -> None:
-        label = _choose_label(wish, source)
-        object_id = _make_object_id(wish, source).hex()
+    def _require_free(self, spec: Wish, source: Source, token: OpenToken) -> None:
+        label = _choose_label(spec, source)
+        object_id = _make_object_id(spec, source).hex()
         for key in token.objects:
-            if (
-                key.kind == "private_key"
-                and (key.label == label or key.object_id == object_id)
-                and not leftovers.is_part(key)
-            ):
+            if key.kind != "private_key":
+                continue
+            has_same_name = key.label == label or key.object_id == object_id
+            if has_same_name and not leftovers.is_part(key):
                 raise KeyExists(
                     f"the token has another key {key.label!r} (ID {key.object_id}), which is not overwritten; give "
                     "another object= or id=, or first remove that key with private_key, which refuses if it is the "
                     "only usable copy of a decryption key"
                 )
 
-    def _require_safe(self, wish: Wish, token: OpenToken) -> None:
-        keep = self._state_dir is not None
-        findings = probed.read_findings(token.session, token.library, token.facts, self._state_dir or "", keep)
-        accepted = wish.item["accept_findings"]
-        broken = [finding for finding in findings if finding.outcome == probe.FAILS and finding.name not in accepted]
-        if broken:
-            reasons = "; ".join(f"{finding.name} ({finding.detail})" for finding in broken)
+    def _require_safe(self, spec: Wish, token: OpenToken) -> None:
+        store_findings = self._state_dir is not None
+        findings = probed.read_findings(
+            token.session, token.library, token.facts, self._state_dir or "", store_findings
+        )
+        reasons = []
+        for finding in findings:
+            if finding.outcome == probe.FAILS and finding.name not in spec.item["accept_findings"]:
+                reasons.append(f"{finding.name} ({finding.detail})")
+        if reasons:
             raise UnsafeTokenRefused(
-                f"the token does not enforce the protections that a signing key requires: {reasons}. Give the owner "
-                "another token, or accept these findings by name with accept_findings"
+                f"the token does not enforce the protections that a signing key requires: {'; '.join(reasons)}. Give "
+                "the owner another token, or accept these findings by name with accept_findings"
             )
 
-    def write(self, wish: Wish, source: Source, key: PrivateKey) -> None:
+    def write(self, spec: Wish, source: Source, key: PrivateKey) -> None:
         """Bring the key in, and see that it works there.
 
         Raises:
             TokenError: the token refuses, or made it otherwise; nothing is left of it.
         """
-        token = self._token_of(wish)
-        object_id = _make_object_id(wish, source)
-        with named(wish.dest):
+        token = self._token_of(spec)
+        object_id = _make_object_id(spec, source)
+        with named(spec.dest):
             leftovers.remove_unwritten(token.session)
             for item in token.objects:
-                ours = item.kind in ("public_key", "certificate") and item.object_id == object_id.hex()
-                if ours or (leftovers.is_part(item) and item.object_id == object_id.hex()):
+                if item.object_id != object_id.hex():
+                    continue
+                if item.kind in ("public_key", "certificate") or leftovers.is_part(item):
                     key_pairs.destroy_object(item)
-            new = NewKey(
+
+            new_key = NewKey(
                 usage=str(source.usage),
                 algorithm=key.facts.algorithm,
                 public_key=key.facts.public_key,
-                label=_choose_label(wish, source),
+                label=_choose_label(spec, source),
                 object_id=object_id,
-                extractable=bool(wish.item["extractable"]) and source.usage in usages.NONSIGNING,
+                extractable=bool(spec.item["extractable"]) and source.usage in usages.NONSIGNING,
             )
-            loaded = key_file.to_cryptography(key)
-            made = importing.write(token.session, importing.Imported(new, loaded, source.certificate))
+            private_key = key_file.to_cryptography(key)
+            imported = importing.write(token.session, importing.Imported(new_key, private_key, source.certificate))
             try:
-                token_halves.prove(made)
+                token_halves.prove(imported)
             except KeyopsError:
-                importing.remove(token.session, made)
+                importing.remove(token.session, imported)
                 raise
 
-    def _token_of(self, wish: Wish) -> OpenToken:
-        token = self._tokens.of(wish.dest)
+    def _token_of(self, spec: Wish) -> OpenToken:
+        token = self._tokens.of(spec.dest)
         if token is None:
             raise AssertionError("a missing token is an error where keys are brought in")
         return token
 
 
-def _choose_label(wish: Wish, source: Source) -> str:
+def _choose_label(spec: Wish, source: Source) -> str:
     """That of the URI, or else the name of the key's file without its ending."""
-    name = os.path.basename(str(source.item["key"])).partition(".")[0]
-    return reference.parse(wish.dest).uri.label or name
+    file_name = os.path.basename(str(source.item["key"]))
+    return reference.parse(spec.dest).uri.label or file_name.partition(".")[0]
 
 
-def _make_object_id(wish: Wish, source: Source) -> bytes:
-    return reference.parse(wish.dest).uri.object_id or bytes.fromhex(str(source.key_id))[:20]
+def _make_object_id(spec: Wish, source: Source) -> bytes:
+    return reference.parse(spec.dest).uri.object_id or bytes.fromhex(str(source.key_id))[:20]
 
 
 @contextlib.contextmanager
-def opened(wishes: Sequence[Wish], lock_in: str | None) -> Iterator[Any]:
+def opened(specs: Sequence[Wish], state_dir: str | None) -> Iterator[Cards | None]:
     """The tokens of these wishes; None when there are none.
 
     Args:
@@ -206,13 +214,15 @@ def opened(wishes: Sequence[Wish], lock_in: str | None) -> Iterator[Any]:
     Raises:
         OptionError, TokenError, WrongPin: naming the destination.
     """
-    if not wishes:
+    if not specs:
         yield None
         return
-    asked = []
-    for wish in wishes:
-        with named(wish.dest):
-            uri = reference.parse(wish.dest).uri
-            asked.append(Asked(wish.dest, uri, session.choose_pin(wish.item["pin"], uri)))
-    with OpenTokens(asked, lock_in) as tokens:
-        yield Cards(tokens, lock_in)
+
+    requested = []
+    for spec in specs:
+        with named(spec.dest):
+            uri = reference.parse(spec.dest).uri
+            pin = session.choose_pin(spec.item["pin"], uri)
+            requested.append(Asked(spec.dest, uri, pin))
+    with OpenTokens(requested, state_dir) as tokens:
+        yield Cards(tokens, state_dir)

@@ -16,7 +16,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
 
 _DIRECTORIES = (
-    "certificate_requests certificates data exports locks probes receipts refused replaced requests rotations served"
+    "certificate_requests",
+    "certificates",
+    "data",
+    "exports",
+    "locks",
+    "probes",
+    "receipts",
+    "refused",
+    "replaced",
+    "requests",
+    "rotations",
+    "served",
 )
 _OWN = re.compile(r"[0-9a-f]{16,64}(\.[a-z]+)?|[0-9a-f]+-[0-9a-f]{8}\.pem")
 _REQUESTER = ("requester.key", "requester.pem")
@@ -24,23 +35,39 @@ _REQUESTER = ("requester.key", "requester.pem")
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
     """See the module's docstring."""
-    if task.step == protocol.CHECK_VAULT.name:  # _vault_match.py has done all that this step is for
+    if task.step == protocol.CHECK_VAULT.name:  # _vault_match.py has already done this step's work
         return FlowResult(False, [])
+
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    directories = [path for name in _DIRECTORIES.split() if os.path.isdir(path := os.path.join(state_dir, name))]
-    files = [os.path.join(path, name) for path in directories for name in os.listdir(path) if _OWN.fullmatch(name)]
-    files += [path for name in _REQUESTER if os.path.lexists(path := os.path.join(state_dir, name))]
+    candidates = [os.path.join(state_dir, name) for name in _DIRECTORIES]
+    directories = [path for path in candidates if os.path.isdir(path)]
+    files = _list_state_files(state_dir, directories)
     if task.check_mode:
         return FlowResult(bool(files), [])
+
     for path in files:
         safe_files.remove(path)
     for path in (*directories, state_dir):
-        with contextlib.suppress(OSError):  # what remains is named below
+        with contextlib.suppress(OSError):  # the warning below lists what remains
             os.rmdir(path)
-    remaining = sorted(os.listdir(state_dir)) if os.path.isdir(state_dir) else []
-    return FlowResult(
-        bool(files),
-        [],
-        warnings=[f"{state_dir} was not removed, because it still contains {', '.join(remaining[:10])}"]
-        * bool(remaining),
-    )
+
+    warnings = []
+    if os.path.isdir(state_dir):
+        remaining = sorted(os.listdir(state_dir))
+        if remaining:
+            warnings.append(f"{state_dir} was not removed, because it still contains {', '.join(remaining[:10])}")
+    return FlowResult(bool(files), [], warnings=warnings)
+
+
+def _list_state_files(state_dir: str, directories: list[str]) -> list[str]:
+    """Return the paths of this collection's files in the state directory and the given subdirectories."""
+    files = []
+    for directory in directories:
+        for name in os.listdir(directory):
+            if _OWN.fullmatch(name):
+                files.append(os.path.join(directory, name))
+    for name in _REQUESTER:
+        path = os.path.join(state_dir, name)
+        if os.path.lexists(path):
+            files.append(path)
+    return files

@@ -60,6 +60,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
 
 _MEDIA_TYPES = {"pkcs12": "application/x-pkcs12", "pkcs8": "application/pkcs8-encrypted"}
+_CHANGING_ACTIONS = ("created", "replaced", "adjusted")
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -67,96 +68,125 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     if task.step == protocol.CLOSE.name:
         return _close(state_dir, task.read_relay(protocol.CLOSE)["told"])
-    wishes = export_options.read_wishes(task.params["exports"])
-    known = [_exports.read(state_dir, wish.dest) for wish in wishes]
+
+    specs = export_options.read_wishes(task.params["exports"])
+    histories = [_exports.read(state_dir, spec.dest) for spec in specs]
     request = task.read_relay(protocol.EXPORT)  # FACTS has the same relay
-    allowed = request.get("signing", []) if request else []
-    sources, warnings = export_sources.read_sources(wishes, known, state_dir, allowed, task.check_mode)
+    signing_usages = request.get("signing", []) if request else []
+    sources_by_export, warnings = export_sources.read_sources(
+        specs, histories, state_dir, signing_usages, task.check_mode
+    )
     if task.step == protocol.FACTS.name:
-        return _list_facts(wishes, sources)
-    with _open_tokens(task, wishes, state_dir) as on_tokens:
-        plans = [export_plan.plan(wish, keys, made, on_tokens) for wish, keys, made in zip(wishes, sources, known)]
-        done = [_carry_out(plan, state_dir, on_tokens) if not task.check_mode else (plan, None) for plan in plans]
-    rows = [_make_row(plan, made) for plan, made in done]
-    warnings += [text for plan in plans for text in plan.warnings]
-    untold = [] if task.check_mode else _find_unrecorded(wishes, state_dir)
+        return _list_facts(specs, sources_by_export)
+
+    plans = []
+    rows = []
+    with _open_tokens(task, specs, state_dir) as tokens:
+        for spec, sources, history in zip(specs, sources_by_export, histories):
+            plans.append(export_plan.plan(spec, sources, history, tokens))
+        for plan in plans:
+            version = None
+            if not task.check_mode:
+                version = _carry_out(plan, state_dir, tokens)
+            rows.append(_make_row(plan, version))
+            warnings.extend(plan.warnings)
+
+    unrecorded = [] if task.check_mode else _find_unrecorded(specs, state_dir)
     changed = any(row["changed"] for row in rows)
-    return FlowResult(changed, rows, diff=_diff(plans), relay=protocol.ExportReply(untold=untold), warnings=warnings)
+    reply = protocol.ExportReply(untold=unrecorded)
+    return FlowResult(changed, rows, diff=_diff(plans), relay=reply, warnings=warnings)
 
 
-def _list_facts(wishes: Sequence[Wish], sources: Sequence[Sequence[Source]]) -> FlowResult[None, protocol.FactsRow]:
-    rows = [_find_known_key(wish, source) for wish, many in zip(wishes, sources) for source in many if source.facts]
+def _list_facts(
+    specs: Sequence[Wish], sources_by_export: Sequence[Sequence[Source]]
+) -> FlowResult[None, protocol.FactsRow]:
+    rows = []
+    for spec, sources in zip(specs, sources_by_export):
+        for source in sources:
+            if source.facts:
+                rows.append(_find_known_key(spec, source))
     return FlowResult(False, rows)
 
 
-def _find_known_key(wish: Wish, source: Source) -> protocol.FactsRow:
-    return {"dest": wish.dest, "format": wish.format, "key_id": str(source.key_id), "usage": source.usage}
+def _find_known_key(spec: Wish, source: Source) -> protocol.FactsRow:
+    return {"dest": spec.dest, "format": spec.format, "key_id": str(source.key_id), "usage": source.usage}
 
 
-def _open_tokens(task: HostTask[protocol.Options], wishes: Sequence[Wish], state_dir: str) -> Any:
-    mine = [wish for wish in wishes if wish.format == "token"]
-    if not mine:
+def _open_tokens(
+    task: HostTask[protocol.Options], specs: Sequence[Wish], state_dir: str
+) -> contextlib.AbstractContextManager[Any]:
+    token_specs = [spec for spec in specs if spec.format == "token"]
+    if not token_specs:
         return contextlib.nullcontext()
+
     # Not at the top: a host that writes files loads nothing of tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_tokens
 
-    return export_tokens.opened(mine, None if task.check_mode else state_dir)
+    return export_tokens.opened(token_specs, None if task.check_mode else state_dir)
 
 
-def _close(state_dir: str, recorded: Sequence[str]) -> FlowResult[None, None]:
-    for dest in recorded:
-        known = tuple(replace(export, pending="", told=True) for export in _exports.read(state_dir, dest))
-        _exports.write(state_dir, dest, known)
+def _close(state_dir: str, destinations: Sequence[str]) -> FlowResult[None, None]:
+    for dest in destinations:
+        history = _exports.read(state_dir, dest)
+        updated = tuple(replace(export, pending="", told=True) for export in history)
+        _exports.write(state_dir, dest, updated)
     return FlowResult(False, [])
 
 
-def _find_unrecorded(wishes: Sequence[Wish], state_dir: str) -> list[protocol.UnrecordedExport]:
+def _find_unrecorded(specs: Sequence[Wish], state_dir: str) -> list[protocol.UnrecordedExport]:
     unrecorded = []
-    for wish in wishes:
-        for export in _exports.read(state_dir, wish.dest):
+    for spec in specs:
+        for export in _exports.read(state_dir, spec.dest):
             if not export.told:
                 key_ids = sorted(key["key_id"] for key in export.keys)
                 entry = protocol.UnrecordedExport(
-                    dest=wish.dest, format=wish.format, key_ids=key_ids, digest=export.digest, message=export.pending
+                    dest=spec.dest, format=spec.format, key_ids=key_ids, digest=export.digest, message=export.pending
                 )
                 unrecorded.append(entry)
     return unrecorded
 
 
-# --- doing it ----------------------------------------------------------------------------------------------------
+# --- Writing -----------------------------------------------------------------------------------------------------
 
 
-def _carry_out(plan: Plan, state_dir: str, on_tokens: Any) -> tuple[Plan, Made | None]:
-    wish = plan.wish
+def _carry_out(plan: Plan, state_dir: str, tokens: Any) -> Made | None:
+    spec = plan.wish
     if plan.action == "adjusted" and plan.existing:
-        safe_files.set_attributes(plan.existing, wish.mode, wish.item["owner"], wish.item["group"])
+        safe_files.set_attributes(plan.existing, spec.mode, spec.item["owner"], spec.item["group"])
     if not plan.writes:
-        return plan, plan.known[-1] if plan.known else None
+        return plan.known[-1] if plan.known else None
+
     keys = [_load(source) for source in plan.sources]
-    if wish.format == "token":
-        made = _describe(plan, "")
-        _exports.write(state_dir, wish.dest, (*plan.known, made))
-        on_tokens.write(wish, plan.sources[0], keys[0])
-        return plan, made
-    password = passwords.generate() if wish.handover else wish.password
-    content = _seal(wish, _protect(plan, keys, password))
-    made = _describe(plan, canonical.hash_bytes(content))
+    if spec.format == "token":
+        version = _describe(plan, "")
+        _exports.write(state_dir, spec.dest, (*plan.known, version))
+        tokens.write(spec, plan.sources[0], keys[0])
+        return version
+
+    delivery = spec.handover
+    password = passwords.generate() if delivery else spec.password
+    protected = _protect(plan, keys, password)
+    content = _seal(spec, protected)
+    version = _describe(plan, canonical.hash_bytes(content))
+
     message = b""
-    if wish.handover:
-        message = passwords.seal_message(password, wish.dest, made.digest, wish.handover.recipient, "password_to")
-        made = replace(made, password_digest=canonical.hash_bytes(message))
-        made = made if wish.handover.dest else replace(made, pending=canonical.encode(message))
-    _exports.write(state_dir, wish.dest, (*plan.known, made))
-    if wish.handover and wish.handover.dest:
-        _write(wish, wish.handover.dest, message, plan.message)
-    _write(wish, wish.dest, content, plan.existing)
-    return plan, made
+    if delivery:
+        message = passwords.seal_message(password, spec.dest, version.digest, delivery.recipient, "password_to")
+        version = replace(version, password_digest=canonical.hash_bytes(message))
+        if not delivery.dest:
+            version = replace(version, pending=canonical.encode(message))
+
+    _exports.write(state_dir, spec.dest, (*plan.known, version))
+    if delivery and delivery.dest:
+        _write(spec, delivery.dest, message, plan.message)
+    _write(spec, spec.dest, content, plan.existing)
+    return version
 
 
 def _load(source: Source) -> PrivateKey:
     """The key, fully checked, and still the one that was judged."""
     path = reference.parse_path(source.item["key"]).path
-    key, dummy = load_sound(path, source.item["passphrase"])
+    key, _library_key = load_sound(path, source.item["passphrase"])
     if key.facts.key_id != source.key_id:
         raise WrongKeyRecovered(f"{path}: another process replaced the key meanwhile; run again")
     return key
@@ -168,97 +198,107 @@ def _describe(plan: Plan, digest: str) -> Made:
 
 
 def _protect(plan: Plan, keys: Sequence[PrivateKey], password: str) -> bytes:
-    wish = plan.wish
-    if wish.format == "pkcs8":
-        return pem.write("ENCRYPTED PRIVATE KEY", pkcs12_write.encrypt(keys[0].pkcs8, password, wish.profile))
-    entries = [
-        pkcs12_write.Entry(key, source.certificate, source.friendly_name, wish.item["windows_provider"])
-        for key, source in zip(keys, plan.sources)
-    ]
-    own = {source.certificate for source in plan.sources}
-    chain = dict.fromkeys(
-        certificate for source in plan.sources for certificate in source.chain if certificate not in own
-    )
-    mac = pkcs12_mac.Mac(wish.mac, wish.profile.mac_hash, wish.profile.iterations)
-    return pkcs12_write.write(entries, list(chain), password, wish.profile, mac)
+    spec = plan.wish
+    if spec.format == "pkcs8":
+        encrypted_key = pkcs12_write.encrypt(keys[0].pkcs8, password, spec.profile)
+        return pem.write("ENCRYPTED PRIVATE KEY", encrypted_key)
+
+    entries = []
+    for key, source in zip(keys, plan.sources):
+        entries.append(pkcs12_write.Entry(key, source.certificate, source.friendly_name, spec.item["windows_provider"]))
+    chain = export_sources.list_ca_certificates(plan.sources)
+    mac = pkcs12_mac.Mac(spec.mac, spec.profile.mac_hash, spec.profile.iterations)
+    return pkcs12_write.write(entries, chain, password, spec.profile, mac)
 
 
-def _seal(wish: Wish, content: bytes) -> bytes:
-    if wish.sealed_to is None:
+def _seal(spec: Wish, content: bytes) -> bytes:
+    if spec.sealed_to is None:
         return content
     try:
-        if wish.encrypt_to["form"] == "cms":
-            return envelope.as_cms(content, wish.sealed_to)
-        return envelope.as_mail(content, wish.sealed_to, wish.mail, _MEDIA_TYPES[wish.format])
+        if spec.encrypt_to["form"] == "cms":
+            return envelope.as_cms(content, spec.sealed_to)
+        return envelope.as_mail(content, spec.sealed_to, spec.mail, _MEDIA_TYPES[spec.format])
     except FormatError as error:
         raise OptionError(f"encrypt_to.certificate: {error}") from error
 
 
-def _write(wish: Wish, path: str, content: bytes, seen: ExistingFile | None) -> None:
+def _write(spec: Wish, path: str, content: bytes, existing: ExistingFile | None) -> None:
     """Write a file in the place of what was seen there, or of nothing."""
-    protection = choose_next_protection(seen, wish.mode, wish.item["owner"], wish.item["group"])
+    protection = choose_next_protection(existing, spec.mode, spec.item["owner"], spec.item["group"])
     file = NewFile(path, content, **protection, inherits=True)
-    if seen is not None:
-        safe_files.replace_all([file], [seen])
-    elif not safe_files.write_new([file])[0]:
+    if existing is not None:
+        safe_files.replace_all([file], [existing])
+        return
+
+    was_created = safe_files.write_new([file])[0]
+    if not was_created:
         raise KeyExists(f"{path}: another process created a file there meanwhile; run again")
 
 
-# --- telling it --------------------------------------------------------------------------------------------------
+# --- Reporting ---------------------------------------------------------------------------------------------------
 
 
-def _make_row(plan: Plan, made: Made | None) -> protocol.Row:
-    wish = plan.wish
-    keys: list[protocol.ExportedKey] = [
-        {
-            "key": source.item["key"],
-            "key_id": source.key_id,
-            "usage": source.usage,
-            "algorithm": source.facts.algorithm if source.facts else None,
-        }
-        for source in plan.sources
-    ]
+def _make_row(plan: Plan, version: Made | None) -> protocol.Row:
+    spec = plan.wish
+    keys = []
+    for source in plan.sources:
+        algorithm = source.facts.algorithm if source.facts else None
+        keys.append(
+            protocol.ExportedKey(key=source.item["key"], key_id=source.key_id, usage=source.usage, algorithm=algorithm)
+        )
+
+    key_certificates = {key["certificate"] for key in plan.facts["keys"]}
+    key_certificates.discard(None)
     return {
-        "dest": wish.dest,
-        "format": wish.format,
+        "dest": spec.dest,
+        "format": spec.format,
         "profile": plan.facts["profile"],
         "mac": plan.facts["mac"],
         "action": plan.action,
-        "changed": plan.action in ("created", "replaced", "adjusted"),
+        "changed": plan.action in _CHANGING_ACTIONS,
         "keys": keys,
-        "certificates": len({key["certificate"] for key in plan.facts["keys"]} - {None}) + len(plan.facts["chain"]),
-        "digest": _digest_of(plan, made),
-        "password_file": wish.handover.dest if wish.handover else None,
+        "certificates": len(key_certificates) + len(plan.facts["chain"]),
+        "digest": _digest_of(plan, version),
+        "password_file": spec.handover.dest if spec.handover else None,
     }
 
 
-def _digest_of(plan: Plan, made: Made | None) -> str | None:
-    if plan.writes or plan.existing is None:
-        return (made.digest or None) if made else None
-    return hashlib.sha256(plan.existing.content).hexdigest()
+def _digest_of(plan: Plan, version: Made | None) -> str | None:
+    if not plan.writes and plan.existing is not None:
+        return hashlib.sha256(plan.existing.content).hexdigest()
+    if version and version.digest:
+        return version.digest
+    return None
 
 
 def _diff(plans: Sequence[Plan]) -> list[Diff]:
-    changing = [plan for plan in plans if plan.action in ("created", "replaced", "adjusted")]
-    return [
-        {
-            "before_header": plan.wish.dest,
-            "after_header": plan.wish.dest,
-            "before": _diff_side(plan, plan.before, plan.existing.mode if plan.existing else None),
-            "after": _diff_side(plan, plan.facts, _predict_mode(plan)),
-        }
-        for plan in changing
-    ]
+    diffs: list[Diff] = []
+    for plan in plans:
+        if plan.action not in _CHANGING_ACTIONS:
+            continue
+        old_mode = plan.existing.mode if plan.existing else None
+        diffs.append(
+            {
+                "before_header": plan.wish.dest,
+                "after_header": plan.wish.dest,
+                "before": _diff_side(plan, plan.before, old_mode),
+                "after": _diff_side(plan, plan.facts, _predict_mode(plan)),
+            }
+        )
+    return diffs
 
 
 def _predict_mode(plan: Plan) -> int:
-    mode: int = choose_next_protection(plan.existing, plan.wish.mode, plan.wish.item["owner"], plan.wish.item["group"])[
-        "mode"
-    ]
-    return mode
+    spec = plan.wish
+    protection = choose_next_protection(plan.existing, spec.mode, spec.item["owner"], spec.item["group"])
+    return protection["mode"]
 
 
 def _diff_side(plan: Plan, facts: ExportFacts | None, mode: int | None) -> Mapping[str, object]:
     if facts is None:
-        return {"unknown content": canonical.hash_bytes(plan.existing.content)} if plan.existing else {}
-    return facts if plan.wish.format == "token" or mode is None else {**facts, "mode": f"{mode:04o}"}
+        if plan.existing:
+            return {"unknown content": canonical.hash_bytes(plan.existing.content)}
+        return {}
+    if plan.wish.format == "token" or mode is None:
+        return facts
+    return {**facts, "mode": f"{mode:04o}"}

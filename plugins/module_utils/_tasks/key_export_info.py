@@ -17,20 +17,36 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """One row per item of ``keys``."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    return FlowResult(False, [_look(item["key"], item["exported_to"], state_dir) for item in task.params["keys"]])
+    rows = [_look(item["key"], item["exported_to"], state_dir) for item in task.params["keys"]]
+    return FlowResult(False, rows)
 
 
 def _look(key: str, destinations: list[str], state_dir: str) -> protocol.Row:
     path = reference.parse_path(key).path
-    key_ids = [_find_key_id(path, dest, state_dir) for dest in destinations]
-    state = "present" if os.path.lexists(path) else "delivered" if key_ids and all(key_ids) else "missing"
-    return {"key": key, "state": state, "key_id": next(filter(None, key_ids), None)}
+    exported_key_ids = []
+    for dest in destinations:
+        key_id = _find_key_id(path, dest, state_dir)
+        if key_id:
+            exported_key_ids.append(key_id)
+
+    if os.path.lexists(path):
+        state = "present"
+    elif destinations and len(exported_key_ids) == len(destinations):
+        state = "delivered"
+    else:
+        state = "missing"
+    return {"key": key, "state": state, "key_id": exported_key_ids[0] if exported_key_ids else None}
 
 
 def _find_key_id(path: str, dest: str, state_dir: str) -> str | None:
     """Key ID of the key of this path in what was exported last to this destination, or None."""
-    made = _exports.read(state_dir, dest if reference.is_token(dest) else reference.parse_path(dest).path)
-    keys = made[-1].keys if made else []
-    return next(
-        (str(exported["key_id"]) for exported in keys if reference.parse_path(exported["key"]).path == path), None
-    )
+    if not reference.is_token(dest):
+        dest = reference.parse_path(dest).path
+    history = _exports.read(state_dir, dest)
+    if not history:
+        return None
+
+    for exported in history[-1].keys:
+        if reference.parse_path(exported["key"]).path == path:
+            return str(exported["key_id"])
+    return None

@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import Search
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
+#: A heading and its lines.
 Section = tuple[str, Sequence[str]]
 _SHOWN = 3
 _BEGINNING = b"Reason:\n"
@@ -35,41 +36,51 @@ def check_destination(path: str) -> None:
 
 def write_lines(sections: Iterable[Section]) -> list[str]:
     """The sections that have lines; hosts' texts in them are escaped."""
-    return [
-        show(text) for heading, lines in sections if lines for text in (f"{heading}:", *(f"  {line}" for line in lines))
-    ]
+    report = []
+    for heading, lines in sections:
+        if not lines:
+            continue
+        report.append(show(f"{heading}:"))
+        for line in lines:
+            report.append(show(f"  {line}"))
+    return report
 
 
 def list_exposed(survey: Survey, key_ids: Collection[str]) -> Iterator[str]:
     """What the thief can do with each key."""
     for key_id in sorted(key_ids):
-        found = survey.keys.get(key_id)
-        if found is None or not found.key.revisions:
+        assessed = survey.keys.get(key_id)
+        if assessed is None or not assessed.key.revisions:
             yield f"key {key_id[:16]}: not archived. The thief can do whatever its certificates allow."
             continue
-        last = found.key.revisions[-1]
-        archive = _RECOVERABLE.format(key_id) if found.is_recoverable else "Today's agents CANNOT recover it"
+
+        record = assessed.key.revisions[-1]
+        recoverability = _RECOVERABLE.format(key_id) if assessed.is_recoverable else "Today's agents CANNOT recover it"
         yield (
-            f"key {key_id[:16]} of {last.key_owner} ({last.host}:{last.place}): the thief can decrypt all data "
-            f"that was ever encrypted to it, backups included. Encrypt that data again. {archive}."
+            f"key {key_id[:16]} of {record.key_owner} ({record.host}:{record.place}): the thief can decrypt all data "
+            f"that was ever encrypted to it, backups included. Encrypt that data again. {recoverability}."
         )
 
 
 def list_copies(searches: Mapping[str, Search], key_ids: Collection[str], is_declared: bool) -> list[str]:
     """Where the keys still are."""
-    return [
-        f"{host}:{key.path} (key {key.key_id[:16]})"
-        for host, search in searches.items()
-        for key in search.keys
-        if key.key_id and key.key_id in key_ids and key.is_declared == is_declared
-    ]
+    copies = []
+    for host, search in searches.items():
+        for key in search.keys:
+            if key.key_id and key.key_id in key_ids and key.is_declared == is_declared:
+                copies.append(f"{host}:{key.path} (key {key.key_id[:16]})")
+    return copies
 
 
 def list_unchecked(searches: Mapping[str, Search]) -> Iterator[str]:
     """Key files whose key ID is unknown, and what the searches could not read."""
     for host, search in searches.items():
-        texts = [*(f"{key.path}: encrypted or unreadable" for key in search.keys if not key.key_id), *search.omissions]
-        if texts:
-            yield f"{host}: {'; '.join(texts[:_SHOWN])}" + (
-                f"; and {len(texts) - _SHOWN} more" if texts[_SHOWN:] else ""
-            )
+        problems = [f"{key.path}: encrypted or unreadable" for key in search.keys if not key.key_id]
+        problems.extend(search.omissions)
+        if not problems:
+            continue
+
+        line = f"{host}: {'; '.join(problems[:_SHOWN])}"
+        if len(problems) > _SHOWN:
+            line += f"; and {len(problems) - _SHOWN} more"
+        yield line

@@ -61,8 +61,9 @@ def describe_state(host: str, state: str) -> str:
 
 def find(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
     """Sort the keys that the host has or had."""
-    certified = {each.key_id for each in key_notes.read_certificates(vault, (), host.name)}
+    certified = {certificate.key_id for certificate in key_notes.read_certificates(vault, (), host.name)}
     claimed = certified - set(host.proven)
+
     # The host that proved a shared key may have been retired first.
     provers = signing_register.hosts_of(vault, claimed)
     states = host_states.read_all(vault, provers.values())
@@ -70,15 +71,27 @@ def find(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
     key_ids = {*host.proven, *inherited}
 
     replaced = {(note["key_id"], note["host"]) for note in key_notes.read_replacements(vault, key_ids)}
-    here = {*host.present, *(key_id for key_id, name in replaced if name == host.name)}
+    used_on_host = set(host.present)
+    for key_id, host_name in replaced:
+        if host_name == host.name:
+            used_on_host.add(key_id)
+
     exported, removed = _read_history(vault, host.name)
+    imported = _find_imported(vault, survey, host.name, key_ids - used_on_host - certified)
+    shared = _find_shared(vault, host, key_ids, replaced)
+
     # Of several reasons for one key, the last is shown.
-    reasons = dict.fromkeys(claimed - inherited, "the host has not proven that it has the key")
-    reasons.update(dict.fromkeys((removed - here) & key_ids, "the key was removed from the host earlier"))
-    imported = _find_imported(vault, survey, host.name, key_ids - here - certified)
-    reasons.update(dict.fromkeys(imported, "the key was imported from a PKCS#12 file"))
-    reasons.update(dict.fromkeys(exported & key_ids, "the key was exported or delivered"))
-    reasons.update(dict.fromkeys(_find_shared(vault, host, key_ids, replaced), "other hosts have the key"))
+    key_ids_by_reason = {
+        "the host has not proven that it has the key": claimed - inherited,
+        "the key was removed from the host earlier": (removed - used_on_host) & key_ids,
+        "the key was imported from a PKCS#12 file": imported,
+        "the key was exported or delivered": exported & key_ids,
+        "other hosts have the key": shared,
+    }
+    reasons = {}
+    for reason, outliving_key_ids in key_ids_by_reason.items():
+        for key_id in outliving_key_ids:
+            reasons[key_id] = reason
     return EndingKeys(frozenset(key_ids - reasons.keys()), reasons)
 
 
@@ -110,17 +123,22 @@ def _find_imported(vault: Vault, survey: Survey, host: str, key_ids: Collection[
     imported = set()
     for key_id in key_ids:
         if key_id in survey.keys:
-            locations = [item.place for item in survey.keys[key_id].key.revisions if item.host == host]
+            revisions = survey.keys[key_id].key.revisions
+            locations = [record.place for record in revisions if record.host == host]
         else:
             locations = [signing_register.find_place(vault, key_id)]
-        if locations and all(map(reference.is_stored, locations)):
+        if locations and all(reference.is_stored(location) for location in locations):
             imported.add(key_id)
     return imported
 
 
 def _find_shared(vault: Vault, host: RetiringHost, key_ids: set[str], replaced: set[tuple[str, str]]) -> set[str]:
     in_service = set(host_keys.list_in_service(vault, host.others))
-    held = {(each.key_id, each.host) for each in key_notes.read_certificates(vault, key_ids)} - replaced
-    for name, keys in places.find_everywhere(vault, in_service).items():
-        held.update((key_id, name) for key_id in keys.values())
-    return {key_id for key_id, name in held if name in in_service} & key_ids
+    shared: set[str] = set()
+    for certificate in key_notes.read_certificates(vault, key_ids):
+        if certificate.host in in_service and (certificate.key_id, certificate.host) not in replaced:
+            shared.add(certificate.key_id)
+    for host_name, expected_keys in places.find_everywhere(vault, in_service).items():
+        if host_name in in_service:
+            shared.update(expected_keys.values())
+    return shared & key_ids

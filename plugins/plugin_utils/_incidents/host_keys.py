@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import TypedDict
+from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, RecoveryError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
@@ -30,16 +30,24 @@ _PAGE = 1000
 
 def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
     """The keys that this host has proven to have: by archiving them, registering them, or signing a request."""
-    archived = {
-        key_id for key_id, found in survey.keys.items() if any(item.host == host for item in found.key.revisions)
-    }
+    proven = set()
+    for key_id, assessed in survey.keys.items():
+        if any(record.host == host for record in assessed.key.revisions):
+            proven.add(key_id)
+
     registered = signing_register.hosts_of(vault, _list_names(vault, "signing/"))
-    own = archived | {key_id for key_id, owner in registered.items() if owner == host}
-    for path, content in paging.read_each(vault, map(paths.request, _list_names(vault, "requests/")), _PAGE):
-        with contextlib.suppress(FormatError, RecoveryError):  # the status reports what is not a request
-            request = request_statement.verify(content, path.partition("/")[2])
-            own.update([key_id_of_certificate(request.requester_certificate)] if request.host == host else [])
-    return own
+    for key_id, registering_host in registered.items():
+        if registering_host == host:
+            proven.add(key_id)
+
+    request_paths = map(paths.request, _list_names(vault, "requests/"))
+    for path, content in paging.read_each(vault, request_paths, _PAGE):
+        with contextlib.suppress(FormatError, RecoveryError):  # the status report lists invalid recovery requests
+            request_id = path.partition("/")[2]
+            recovery_request = request_statement.verify(content, request_id)
+            if recovery_request.host == host:
+                proven.add(key_id_of_certificate(recovery_request.requester_certificate))
+    return proven
 
 
 def _list_names(vault: Vault, prefix: str) -> list[str]:
@@ -70,7 +78,8 @@ def release_places(vault: Vault, host: str) -> None:
 
 def list_in_service(vault: Vault, hosts: Iterable[str]) -> list[str]:
     """Those that are neither compromised nor retired."""
-    return sorted(host for host, state in host_states.read_all(vault, hosts).items() if not state.is_out)
+    states = host_states.read_all(vault, hosts)
+    return sorted(host for host, state in states.items() if not state.is_out)
 
 
 class SearchRow(TypedDict, total=False):
@@ -118,21 +127,36 @@ class Search:
         return key_notes.decode_certificates(host, list(self.certificates), key_ids)
 
 
-def read_search(found: object) -> Search:
+def read_search(result: object) -> Search:
     """A result of private_key_info, or a part of one. It never raises: one host must not stop the others."""
-    if not isinstance(found, Mapping) or not found:
+    if not isinstance(result, Mapping) or not result:
         return Search(problem="it was not searched")
-    if not isinstance(found.get("searched"), Mapping):
-        return Search(problem=show(" ".join(str(found.get("msg") or "it did not answer").split()))[:300])
+    if not isinstance(result.get("searched"), Mapping):
+        message = _collapse_whitespace(result.get("msg") or "it did not answer")
+        return Search(problem=show(message)[:300])
+
     try:
-        keys = tuple(
-            FoundKey(str(row["key"]), row["key_id"] and check_digest(row["key_id"]), not row["found"], row)
-            for row in found["results"]
-            if row["exists"]
-        )
-        certificates = tuple(row["content"] for row in found["certificates"])
-        omissions = tuple(map(str, found["not_looked_at"]))
+        keys = tuple(_parse_key_row(row) for row in result["results"] if row["exists"])
+        certificates = tuple(row["content"] for row in result["certificates"])
+        omissions = tuple(map(str, result["not_looked_at"]))
     except (KeyError, TypeError, FormatError):
         return Search(problem="its answer is malformed")
-    problem = None if found["searched"].get("complete") else "its search reached a limit; raise keyops_audit_search"
-    return Search(keys, certificates, omissions, problem, " ".join(str(found.get("failure") or "").split())[:500])
+
+    problem = None
+    if not result["searched"].get("complete"):
+        problem = "its search reached a limit; raise keyops_audit_search"
+    failure = _collapse_whitespace(result.get("failure") or "")
+    return Search(keys, certificates, omissions, problem, failure[:500])
+
+
+def _parse_key_row(row: Any) -> FoundKey:
+    """Convert an unvalidated row of private_key_info; raise KeyError, TypeError or FormatError if it is malformed."""
+    path = str(row["key"])
+    key_id = row["key_id"]
+    if key_id:
+        key_id = check_digest(key_id)
+    return FoundKey(path, key_id, is_declared=not row["found"], row=row)
+
+
+def _collapse_whitespace(message: object) -> str:
+    return " ".join(str(message).split())

@@ -47,23 +47,32 @@ def select(search: Search, host_key_ids: Collection[str], waived: Collection[str
     Args:
         waived: the declared keys that have ``destroy_unarchived``.
     """
-    declared = [key for key in search.keys if key.is_declared]
-    selected = []
+    declared_keys = [key for key in search.keys if key.is_declared]
+    keys_to_remove = []
     for key in search.keys:
-        origin = key if key.is_declared else _find_rotated(key, declared)
+        origin = key if key.is_declared else _find_rotated(key, declared_keys)
         # An export or an imported file is not the host's own, and private_key removes no undeclared keystore.
         if origin is None and key.key_id in host_key_ids and key.row.get("container") != "pkcs12":
-            origin = next((each for each in declared if each.key_id == key.key_id), key)
+            origin = _find_original(key, declared_keys)
         if origin is not None:
-            selected.append(KeyToRemove(key, origin, origin.path in waived))
-    return selected
+            keys_to_remove.append(KeyToRemove(key, origin, origin.path in waived))
+    return keys_to_remove
 
 
-def _find_rotated(key: FoundKey, declared: Sequence[FoundKey]) -> FoundKey | None:
+def _find_original(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey:
+    """Return the key of keyops_keys of which ``key`` is a copy, or else ``key`` itself."""
+    for candidate in declared_keys:
+        if candidate.key_id == key.key_id:
+            return candidate
+    return key
+
+
+def _find_rotated(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey | None:
     """Return the declared key of which this one is the successor or a predecessor."""
-    for candidate in declared:
+    short_key_id = (key.key_id or "")[:16]
+    for candidate in declared_keys:
         name = os.path.basename(candidate.path)
-        if key.path.endswith((f"{name}.next", f"{name}.{(key.key_id or '')[:16]}")):
+        if key.path.endswith((f"{name}.next", f"{name}.{short_key_id}")):
             return candidate
     return None
 
@@ -73,24 +82,33 @@ def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]
 
     They come from the vault's notes of rotations. Their rows are empty, so only private_key checks their removal.
     """
-    on_tokens = {item.key.path: item for item in selected if item.key.is_declared and reference.is_token(item.key.path)}
-    if not on_tokens:
+    token_keys = {}
+    for item in selected:
+        if item.key.is_declared and reference.is_token(item.key.path):
+            token_keys[item.key.path] = item
+    if not token_keys:
         return []
-    notes = [note for note in key_notes.read_replacements(vault, (), host) if note["key"] in on_tokens]
-    key_ids = {note["key_id"] for note in notes}
+
+    rotations = [note for note in key_notes.read_replacements(vault, (), host) if note["key"] in token_keys]
+    key_ids = {rotation["key_id"] for rotation in rotations}
+
     # A rotation destroys a signing key. An archived key that the vault no longer expects here was removed.
     archived = {key_id for key_id, revisions in records.read_valid(vault, key_ids).items() if revisions}
-    gone = signing_register.find_registered(vault, key_ids) | (
-        archived - set(places.find_expected(vault, host).values())
-    )
-    known = gone.union(item.key.key_id or "" for item in selected)
+    destroyed = signing_register.find_registered(vault, key_ids)
+    removed = archived - set(places.find_expected(vault, host).values())
+    already_selected = {item.key.key_id or "" for item in selected}
+    skipped = destroyed | removed | already_selected
+
     old_keys = []
-    for note in notes:
-        if note["key_id"] not in known:
-            item = on_tokens[note["key"]]
-            label = rotation_files.old_of(reference.parse(note["key"]).uri.label, note["key_id"])
-            old = FoundKey(uri.rename(note["key"], label), note["key_id"], is_declared=False, row={})
-            old_keys.append(KeyToRemove(old, item.declared, item.is_waived))
+    for rotation in rotations:
+        key_id = rotation["key_id"]
+        if key_id in skipped:
+            continue
+        location = rotation["key"]
+        current = token_keys[location]
+        old_label = rotation_files.old_of(reference.parse(location).uri.label, key_id)
+        old_key = FoundKey(uri.rename(location, old_label), key_id, is_declared=False, row={})
+        old_keys.append(KeyToRemove(old_key, current.declared, current.is_waived))
     return old_keys
 
 
@@ -98,10 +116,10 @@ def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
     """Describe the archived keys among these that today's agents cannot recover, each with its remedy."""
     lines = []
     for key_id in sorted(survey.keys.keys() & key_ids):
-        found = survey.keys[key_id]
-        if found.needs_attention:
-            cause = explanations.explain_obstacle(found, survey.roster)
-            lines.append(f"{explanations.name_key(found.key)} (key {key_id[:16]}): {cause.text}. {cause.remedy}")
+        assessed = survey.keys[key_id]
+        if assessed.needs_attention:
+            cause = explanations.explain_obstacle(assessed, survey.roster)
+            lines.append(f"{explanations.name_key(assessed.key)} (key {key_id[:16]}): {cause.text}. {cause.remedy}")
     return lines
 
 
@@ -125,7 +143,9 @@ def require_recoverable(
         if not item.key.key_id:
             remedy = "Give its passphrase in keyops_keys; or move the file away, and keep it: it may be the only copy"
             refusals.append(NotArchivedRefused(f"{show(item.key.path)}: it cannot be read. {remedy}"))
-    refusals += [NotArchivedRefused(show(line.removesuffix("."))) for line in unrecoverable]
+    for line in unrecoverable:
+        refusals.append(NotArchivedRefused(show(line.removesuffix("."))))
+
     if refusals:
         raise NotArchivedRefused(f"Nothing was changed. {removal_check.join_refusals(refusals)}")
 
@@ -134,11 +154,14 @@ def _make_removal(item: KeyToRemove) -> Removal:
     # A copy is described by the declared key, whose usage and certificate the search knows.
     described = item.declared if item.declared.key_id == item.key.key_id else item.key
     receipt = described.evidence.get("receipt")
+    sealed_key = None
+    if isinstance(receipt, Mapping):
+        sealed_key = str(receipt.get("sealed_key"))
     return Removal(
         key=item.key.path,
         key_id=str(item.key.key_id),
         reason=described.reason_to_keep,
-        sealed_key=str(receipt.get("sealed_key")) if isinstance(receipt, Mapping) else None,
+        sealed_key=sealed_key,
         is_signing_key=described.row.get("usage") in SIGNING,
         is_waived=item.is_waived,
     )

@@ -66,35 +66,44 @@ class Revocations:
 
     def list_left(self) -> list[str]:
         """What keeps the run from succeeding."""
+        if not self.by_hand:
+            return []
         remedy = "then give their serial numbers as keyops_revoked_by_hand"
-        return [f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}."] if self.by_hand else []
+        return [f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}."]
 
 
 def read_certificates(
-    vault: Vault, survey: Survey, key_ids: Collection[str], more: Iterable[KnownCertificate]
+    vault: Vault, survey: Survey, key_ids: Collection[str], additional: Iterable[KnownCertificate]
 ) -> list[Certificate]:
     """Those of these keys in the vault's notes and records, and among ``more``."""
-    revisions = (item for key_id in key_ids if key_id in survey.keys for item in survey.keys[key_id].key.revisions)
-    known = (each.der for each in (*key_notes.read_certificates(vault, key_ids), *more))
-    found = []
+    known = [*key_notes.read_certificates(vault, key_ids), *additional]
+    candidates = {certificate.der for certificate in known}
+    for key_id in key_ids:
+        if key_id in survey.keys:
+            for record in survey.keys[key_id].key.revisions:
+                candidates.update(record.certificates)
+
+    certificates = []
     now = times.write_time(times.now())
-    for der in sorted({*known, *(der for item in revisions for der in item.certificates)}):
+    for der in sorted(candidates):
         try:
             facts = certificate_reading.read_tolerantly(der, "")
-            shown = describe.describe_certificate(facts)
+            description = describe.describe_certificate(facts)
         except FormatError:
             continue  # no client would accept it either
-        if facts.key_id in key_ids and (shown["not_after"] or now) >= now:
-            found.append(Certificate(canonical.hash_bytes(der), facts.key_id, der, shown))
-    return found
+        not_after = description["not_after"]
+        has_expired = not_after and not_after < now
+        if facts.key_id in key_ids and not has_expired:
+            certificates.append(Certificate(canonical.hash_bytes(der), facts.key_id, der, description))
+    return certificates
 
 
 def compare(
     vault: Vault,
     certificates: Sequence[Certificate],
     outcomes: Sequence[Mapping[str, Any]],
-    by_hand: Iterable[str],
-    held: Collection[str] = (),
+    manual_serials: Iterable[str],
+    keys_in_use: Collection[str] = (),
 ) -> Revocations:
     """Sort the certificates.
 
@@ -106,35 +115,40 @@ def compare(
     Raises:
         OptionError: a serial number is that of none of them.
     """
-    serials = {_normalize(text) for text in by_hand}
-    for serial in sorted(serials - {_normalize(each.shown["serial"]) for each in certificates}):
+    serials = {_normalize(serial) for serial in manual_serials}
+    known_serials = {_normalize(certificate.shown["serial"]) for certificate in certificates}
+    unknown_serials = serials - known_serials
+    if unknown_serials:
+        serial = min(unknown_serials)
         raise OptionError(f"revoked_by_hand: no valid certificate of these keys has the serial number {serial}")
-    rows = {row.get("digest"): row for row in outcomes}
+
+    outcomes_by_digest = {outcome.get("digest"): outcome for outcome in outcomes}
+    recorded = key_notes.find_revoked(vault, (certificate.digest for certificate in certificates))
     result = Revocations()
-    revoked = key_notes.find_revoked(vault, (each.digest for each in certificates))
-    for each in certificates:
-        row = rows.get(each.digest, {})
-        by = (
-            "issuer"
-            if row.get("state") == "revoked"
-            else "operator"
-            if _normalize(each.shown["serial"]) in serials
-            else None
-        )
-        if by and each.digest not in revoked:
-            result.new[each.digest] = by
-        if by or each.digest in revoked:
-            result.done.append(each.text)
-        elif each.shown["self_signed"]:
-            result.self_signed.append(each.text)
-        elif each.key_id in held:
-            result.waiting.append(each.text)
+    for certificate in certificates:
+        outcome = outcomes_by_digest.get(certificate.digest, {})
+        if certificate.digest in recorded:
+            result.done.append(certificate.text)
+        elif outcome.get("state") == "revoked":
+            result.new[certificate.digest] = "issuer"
+            result.done.append(certificate.text)
+        elif _normalize(certificate.shown["serial"]) in serials:
+            result.new[certificate.digest] = "operator"
+            result.done.append(certificate.text)
+        elif certificate.shown["self_signed"]:
+            result.self_signed.append(certificate.text)
+        elif certificate.key_id in keys_in_use:
+            result.waiting.append(certificate.text)
         else:
-            result.to_revoke.append(pem.write("CERTIFICATE", each.der).decode())
-            problem = row.get("problem") if row.get("state") == "failed" else "no issuer of the inventory can revoke it"
-            result.by_hand.append(f"{each.text}: {problem}")
+            result.to_revoke.append(pem.write("CERTIFICATE", certificate.der).decode())
+            if outcome.get("state") == "failed":
+                problem = outcome.get("problem")
+            else:
+                problem = "no issuer of the inventory can revoke it"
+            result.by_hand.append(f"{certificate.text}: {problem}")
     return result
 
 
 def _normalize(serial: str) -> str:
-    return serial.lower().replace(":", "").replace(" ", "").removeprefix("0x").lstrip("0")
+    digits = serial.lower().replace(":", "").replace(" ", "")
+    return digits.removeprefix("0x").lstrip("0")

@@ -31,27 +31,31 @@ _PAGE = 200
 
 def make_objects(reasons: Mapping[str, str]) -> dict[str, bytes]:
     """Return the notes for these reasons, by path; ``reasons`` is by key ID."""
-    return {
-        paths.alarm(key_id): notes.dump(_FORMAT, key_id=key_id, reason=reason[:_LONGEST_REASON])
-        for key_id, reason in reasons.items()
-    }
+    objects = {}
+    for key_id, reason in reasons.items():
+        objects[paths.alarm(key_id)] = notes.dump(_FORMAT, key_id=key_id, reason=reason[:_LONGEST_REASON])
+    return objects
 
 
 def add(vault: Vault, reasons: Mapping[str, str]) -> bool:
     """Note an alarm for each key ID that has none yet, and return whether any was new."""
     objects = make_objects(reasons)
     existing = vault.exists(objects)
-    new = {path: content for path, content in objects.items() if path not in existing}
-    return bool(new) and bool(vault.create(new))
+    new_objects = {path: content for path, content in objects.items() if path not in existing}
+    if not new_objects:
+        return False
+    created = vault.create(new_objects)
+    return bool(created)
 
 
 def read(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     """Return the reason of the first alarm of each of these keys that has one."""
-    names = {paths.alarm(key_id): key_id for key_id in key_ids}
+    key_ids_by_path = {paths.alarm(key_id): key_id for key_id in key_ids}
     reasons = {}
-    for path, content in vault.read(names).items():
+    for path, content in vault.read(key_ids_by_path).items():
         note = notes.load(content, _FORMAT, ("key_id", "reason"))
-        reasons[names[path]] = show(note["reason"]) if note else "the note of its alarm is damaged"
+        key_id = key_ids_by_path[path]
+        reasons[key_id] = show(note["reason"]) if note else "the note of its alarm is damaged"
     return reasons
 
 
@@ -64,13 +68,17 @@ def add_logged(vault: Vault, reasons: Mapping[str, str]) -> bool:
 
 def read_with_log(vault: Vault, key_ids: Collection[str]) -> dict[str, str]:
     """Return the same as ``read``, and search the log unless the playbook agents has noted its alarms."""
-    noted = read(vault, [*key_ids, _COMPLETE])
-    if noted.pop(_COMPLETE, None) is not None:
-        return noted
-    contents = (content for _path, content in paging.walk_objects(vault, paths.EVENTS, _PAGE))
-    candidates = (content for content in contents if may_be_alarm(content))
+    stored = read(vault, [*key_ids, _COMPLETE])
+    if _COMPLETE in stored:
+        del stored[_COMPLETE]
+        return stored
+
+    events = paging.walk_objects(vault, paths.EVENTS, _PAGE)
+    candidates = (content for _path, content in events if may_be_alarm(content))
     logged = find_in_events(event_statement.parse_all(candidates))
-    return {**{key_id: logged[key_id] for key_id in key_ids if key_id in logged}, **noted}
+    reasons = {key_id: logged[key_id] for key_id in key_ids if key_id in logged}
+    reasons.update(stored)
+    return reasons
 
 
 def may_be_alarm(content: bytes) -> bool:
@@ -80,7 +88,9 @@ def may_be_alarm(content: bytes) -> bool:
 
 def read_all(vault: Vault) -> dict[str, str]:
     """Return the reasons of all alarms. On a server, this needs the duty auditor or migrator."""
-    return read(vault, (path.rpartition("/")[2] for path in paging.walk_paths(vault, paths.alarm(""))))
+    alarm_paths = paging.walk_paths(vault, paths.alarm(""))
+    key_ids = (path.rpartition("/")[2] for path in alarm_paths)
+    return read(vault, key_ids)
 
 
 def find_in_events(events: Iterable[Event]) -> dict[str, str]:

@@ -56,18 +56,18 @@ class HostState:
 
 def read_all(vault: Vault, hosts: Iterable[str]) -> dict[str, HostState]:
     """By host."""
-    names = {notes.hash_host(host): host for host in hosts}
-    series = numbered.read(vault, paths.host_state, names)
-    return {names[name]: _fold(found) for name, found in series.items()}
+    hosts_by_digest = {notes.hash_host(host): host for host in hosts}
+    reports = numbered.read(vault, paths.host_state, hosts_by_digest)
+    return {hosts_by_digest[digest]: _fold(contents) for digest, contents in reports.items()}
 
 
 def _fold(contents: Iterable[bytes]) -> HostState:
-    last = HostState()
+    current = HostState()
     for content in contents:
-        note = _parse(content)
-        is_compromised = note.state == COMPROMISED or (note.state == RETIRED and last.is_compromised)
-        last = replace(note, is_compromised=is_compromised)
-    return last
+        report = _parse(content)
+        is_compromised = report.state == COMPROMISED or (report.state == RETIRED and current.is_compromised)
+        current = replace(report, is_compromised=is_compromised)
+    return current
 
 
 def read(vault: Vault, host: str) -> HostState:
@@ -90,10 +90,10 @@ def add(vault: Vault, host: str, state: str, reason: str) -> None:
 
 def require_in_service(vault: Vault | None, host: str) -> HostState:
     """The host's state; raises HostRefused if it is compromised or retired."""
-    found = read(vault, host) if vault else HostState()
-    if found.is_out:
+    current = read(vault, host) if vault else HostState()
+    if current.is_out:
+        remedy = _REMEDIES[current.state].format(show(host))
         raise HostRefused(
-            f"{show(host)} is {found.state} since {found.created[:10]} ({show(found.reason)}). "
-            + _REMEDIES[found.state].format(show(host))
+            f"{show(host)} is {current.state} since {current.created[:10]} ({show(current.reason)}). {remedy}"
         )
-    return found
+    return current

@@ -10,7 +10,6 @@ or a revocation: they only say which certificates a selected key has, and where 
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
@@ -25,8 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _CERTIFICATE = "keyops-certificate/1"
 _REPLACED = "keyops-replacement/1"
 _REVOKED = "keyops-revocation/1"
-#: Digits of key ID and host digest in names, which let a listing select notes without reading them.
-_KEY, _HOST = 24, 16
+#: The digits of the key ID and of the host's digest in object names, so that a listing selects objects without reads.
+_KEY = 24
+_HOST = 16
 _LARGEST = 64 * 1024
 
 
@@ -44,54 +44,71 @@ def _name(key_id: str, host: str) -> str:
 
 
 def _select(vault: Vault, prefix: str, key_ids: Iterable[str], host: str | None) -> Iterator[str]:
-    keys = {key_id[:_KEY] for key_id in key_ids}
-    own = notes.hash_host(host)[:_HOST] if host else None
+    key_parts = {key_id[:_KEY] for key_id in key_ids}
+    host_part = notes.hash_host(host)[:_HOST] if host else None
     for path in paging.walk_paths(vault, prefix):
         name = path.removeprefix(prefix)
-        if name[:_KEY] in keys or name[_KEY : _KEY + _HOST] == own:
+        if name[:_KEY] in key_parts or name[_KEY : _KEY + _HOST] == host_part:
             yield path
 
 
 def parse_certificate(host: str, der: bytes) -> KnownCertificate | None:
     """None for what is not a certificate."""
-    with contextlib.suppress(FormatError):
-        return KnownCertificate(key_id_of_certificate(der), host, der) if len(der) <= _LARGEST else None
-    return None
+    if len(der) > _LARGEST:
+        return None
+    try:
+        return KnownCertificate(key_id_of_certificate(der), host, der)
+    except FormatError:
+        return None
+
+
+def _decode_certificate(host: str, text: str) -> KnownCertificate | None:
+    """Return a host's base64 certificate with its key ID, or None if it is malformed or too large."""
+    try:
+        der = canonical.decode(text)
+    except FormatError:
+        return None
+    return parse_certificate(host, der)
 
 
 def decode_certificates(host: str, texts: object, key_ids: Collection[str | None]) -> list[KnownCertificate]:
     """Those of a host's base64 texts that are certificates of these keys."""
-    found = []
-    for text in texts if isinstance(texts, list) else ():
-        with contextlib.suppress(FormatError):
-            found.append(parse_certificate(host, canonical.decode(text)) if isinstance(text, str) else None)
-    return [each for each in found if each and each.key_id in key_ids]
+    if not isinstance(texts, list):
+        return []
+    certificates = []
+    for text in texts:
+        if not isinstance(text, str):
+            continue
+        certificate = _decode_certificate(host, text)
+        if certificate and certificate.key_id in key_ids:
+            certificates.append(certificate)
+    return certificates
 
 
 def add_certificates(vault: Vault, certificates: Iterable[KnownCertificate]) -> None:
     """Note those that are new."""
-    named = {
-        paths.KNOWN_CERTIFICATES + _name(each.key_id, each.host) + canonical.hash_bytes(each.der)[:_KEY]: each
-        for each in certificates
-    }
-    new = named.keys() - vault.exists(named)
-    vault.create(
-        {
-            path: notes.dump(_CERTIFICATE, host=named[path].host, certificate=canonical.encode(named[path].der))
-            for path in new
-        }
-    )
+    certificates_by_path = {}
+    for certificate in certificates:
+        name = _name(certificate.key_id, certificate.host) + canonical.hash_bytes(certificate.der)[:_KEY]
+        certificates_by_path[paths.KNOWN_CERTIFICATES + name] = certificate
+
+    new_paths = certificates_by_path.keys() - vault.exists(certificates_by_path)
+    objects = {}
+    for path in new_paths:
+        certificate = certificates_by_path[path]
+        objects[path] = notes.dump(_CERTIFICATE, host=certificate.host, certificate=canonical.encode(certificate.der))
+    vault.create(objects)
 
 
 def read_certificates(vault: Vault, key_ids: Collection[str], host: str | None = None) -> list[KnownCertificate]:
     """The certificates of these keys, and all that this host has had."""
-    found = []
-    for note in notes.read(
-        vault, _select(vault, paths.KNOWN_CERTIFICATES, key_ids, host), _CERTIFICATE, ("host", "certificate")
-    ):
-        with contextlib.suppress(FormatError):
-            found.append(parse_certificate(note["host"], canonical.decode(note["certificate"])))
-    return [each for each in found if each and (each.key_id in key_ids or each.host == host)]
+    note_paths = _select(vault, paths.KNOWN_CERTIFICATES, key_ids, host)
+    certificates = []
+    for note in notes.read(vault, note_paths, _CERTIFICATE, ("host", "certificate")):
+        certificate = _decode_certificate(note["host"], note["certificate"])
+        if certificate and (certificate.key_id in key_ids or certificate.host == host):
+            certificates.append(certificate)
+    return certificates
 
 
 def locate_replacement(key_id: str, host: str) -> str:
@@ -111,10 +128,9 @@ def add_replacements(vault: Vault, host: str, rows: Iterable[key_rotation.Row]) 
 
 def read_replacements(vault: Vault, key_ids: Collection[str], host: str | None = None) -> list[dict[str, str]]:
     """``key_id``, ``host``, ``key`` and ``successor`` of each rotation of one of these keys, or on this host."""
-    found = notes.read(
-        vault, _select(vault, paths.REPLACED_KEYS, key_ids, host), _REPLACED, ("key_id", "host", "key", "successor")
-    )
-    return [note for note in found if note["key_id"] in key_ids or note["host"] == host]
+    note_paths = _select(vault, paths.REPLACED_KEYS, key_ids, host)
+    rotations = notes.read(vault, note_paths, _REPLACED, ("key_id", "host", "key", "successor"))
+    return [rotation for rotation in rotations if rotation["key_id"] in key_ids or rotation["host"] == host]
 
 
 def is_kept_for_reading(key: str, key_id: str) -> bool:
@@ -124,21 +140,28 @@ def is_kept_for_reading(key: str, key_id: str) -> bool:
 
 def warn_of_returned(vault: Vault, host: str, keys: Mapping[str, str]) -> list[str]:
     """A warning for each key that a rotation on this host has replaced; ``keys`` has key IDs by path."""
-    names = {
-        locate_replacement(key_id, host): key for key, key_id in keys.items() if not is_kept_for_reading(key, key_id)
-    }
-    return [
-        f"{names[path]}: this key was replaced by a rotation and has reappeared, probably from a backup. Replace it "
-        f"again with the playbook rotate and -e keyops_rotate_key_ids={keys[names[path]]}"
-        for path in sorted(vault.exists(names))
-    ]
+    locations_by_path = {}
+    for location, key_id in keys.items():
+        if not is_kept_for_reading(location, key_id):
+            locations_by_path[locate_replacement(key_id, host)] = location
+
+    warnings = []
+    for path in sorted(vault.exists(locations_by_path)):
+        location = locations_by_path[path]
+        warnings.append(
+            f"{location}: this key was replaced by a rotation and has reappeared, probably from a backup. Replace it "
+            f"again with the playbook rotate and -e keyops_rotate_key_ids={keys[location]}"
+        )
+    return warnings
 
 
 def find_revoked(vault: Vault, digests: Iterable[str]) -> set[str]:
     """Those of these certificates that were revoked."""
-    return {path.removeprefix(paths.REVOKED) for path in vault.exists(paths.REVOKED + digest for digest in digests)}
+    existing = vault.exists(paths.REVOKED + digest for digest in digests)
+    return {path.removeprefix(paths.REVOKED) for path in existing}
 
 
-def add_revocations(vault: Vault, by: Mapping[str, str]) -> None:
+def add_revocations(vault: Vault, revokers: Mapping[str, str]) -> None:
     """Note certificates as revoked; ``by`` has ``issuer`` or ``operator`` by digest."""
-    vault.create({paths.REVOKED + digest: notes.dump(_REVOKED, by=who) for digest, who in by.items()})
+    objects = {paths.REVOKED + digest: notes.dump(_REVOKED, by=revoker) for digest, revoker in revokers.items()}
+    vault.create(objects)

@@ -23,15 +23,19 @@ def dump(version: str, **members: str) -> bytes:
 
 def load(content: bytes, version: str, members: Iterable[str]) -> dict[str, str] | None:
     """None for an object that is not such a note."""
+    member_types = dict.fromkeys(("created", *members), str)
     try:
-        return canonical.load_object(content, version, dict.fromkeys(("created", *members), str))
+        return canonical.load_object(content, version, member_types)
     except FormatError:
         return None
 
 
-def read(vault: Vault, names: Iterable[str], version: str, members: Iterable[str]) -> Iterator[dict[str, str]]:
+def read(vault: Vault, paths: Iterable[str], version: str, members: Iterable[str]) -> Iterator[dict[str, str]]:
     """The notes among these objects."""
-    return filter(None, (load(content, version, members) for dummy, content in paging.read_each(vault, names, _PAGE)))
+    for _path, content in paging.read_each(vault, paths, _PAGE):
+        note = load(content, version, members)
+        if note:
+            yield note
 
 
 def hash_host(host: str) -> str:

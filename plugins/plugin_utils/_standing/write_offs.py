@@ -33,12 +33,15 @@ def add(vault: Vault, keys: Mapping[str, Sequence[Record]], reason: str) -> None
 def read(vault: Vault, keys: Mapping[str, Sequence[Record]]) -> dict[str, str]:
     """Return the reason for each of these keys that has a write-off."""
     try:
-        series = numbered.read(vault, partial(_locate, keys), keys)
-    except VaultForbidden:  # the policies of the first release do not cover write-offs
+        notes_by_key_id = numbered.read(vault, partial(_locate, keys), keys)
+    except VaultForbidden:  # the server policies of the first release do not cover write-offs
         return {}
+
     reasons = {}
-    for key_id, contents in series.items():
-        note = notes.load(contents[-1], _FORMAT, ("key_id", "reason")) if contents else None
+    for key_id, contents in notes_by_key_id.items():
+        if not contents:
+            continue
+        note = notes.load(contents[-1], _FORMAT, ("key_id", "reason"))
         if note and note["reason"]:
             reasons[key_id] = show(note["reason"])
     return reasons
@@ -50,4 +53,5 @@ def _dump(key_id: str, reason: str, _number: int) -> bytes:
 
 def _locate(keys: Mapping[str, Sequence[Record]], key_id: str, number: int) -> str:
     revisions = keys[key_id]
-    return paths.write_off(key_id, revisions[-1].sealed_key if revisions else "0", number)
+    sealed_key = revisions[-1].sealed_key if revisions else "0"
+    return paths.write_off(key_id, sealed_key, number)

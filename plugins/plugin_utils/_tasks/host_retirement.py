@@ -41,33 +41,37 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of host_retirement."""
     params = task.params
-    host = task.params["host"]
+    host = params["host"]
     check_reason(params["reason"])
     event_log.require_open(task.vault)
     known_heads.require_current(task.vault, [])
     if task.check_mode:
         task = replace(task, vault=PredictedVault(task.vault, {}))
+
     known_state = host_states.read(task.vault, host)
     state = known_state.state
     if params["rebuilt"]:
         return _return_to_service(task, state)
+
     survey = read_survey(task.vault, params["recovery_groups"])
-    own = host_keys.list_proven(task.vault, survey, host)
-    host_keys.require_known(host, task.hosts, bool(own or state), "host")
+    proven = host_keys.list_proven(task.vault, survey, host)
+    host_keys.require_known(host, task.hosts, bool(proven or state), "host")
     search = _read_search(params, known_state)
-    if params["found"] is not None and task.host == host and not params["finish"]:
-        task.call(
-            protocol.CHECK_VAULT, None, found=None
-        )  # the first call of a task compares the vault with the receipts
-    keys_to_remove = retiring_keys.select(search, own, params["expendable"])  # 1
+    was_searched = params["found"] is not None
+    if was_searched and task.host == host and not params["finish"]:
+        # The first call of a task compares the vault with the host's receipts.
+        task.call(protocol.CHECK_VAULT, None, found=None)
+
+    keys_to_remove = retiring_keys.select(search, proven, params["expendable"])  # 1
     keys_to_remove += retiring_keys.list_old_token_keys(task.vault, host, keys_to_remove)
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
-    unrecoverable = retiring_keys.list_unrecoverable(survey, own - present)
-    if params["found"] is not None:  # 2
-        # Once the retirement is recorded, the keys that are gone have passed this check, or were waived.
-        unchecked = [] if state == host_states.RETIRED else unrecoverable
-        retiring_keys.require_recoverable(task.vault, params["recovery_groups"], keys_to_remove, unchecked)
-    retiring = ending_keys.RetiringHost(host, own, present, set(task.hosts) - {host})
+    unrecoverable = retiring_keys.list_unrecoverable(survey, proven - present)
+    if was_searched:  # 2
+        # Once the retirement is recorded, the keys that were removed have passed this check, or were waived.
+        blocking = [] if state == host_states.RETIRED else unrecoverable
+        retiring_keys.require_recoverable(task.vault, params["recovery_groups"], keys_to_remove, blocking)
+
+    retiring = ending_keys.RetiringHost(host, proven, present, set(task.hosts) - {host})
     keys = ending_keys.find(task.vault, survey, retiring)
     revoked = _revoke(task, survey, keys.ending, search)  # 3
     changed = bool(revoked.new)
@@ -76,10 +80,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         changed = True
     if params["finish"]:  # 5
         changed |= _remove_state(task)
+
     removed = {item.key for item in keys_to_remove}
+    removed_paths = [item.key.path for item in keys_to_remove]
+    remaining_paths = [key.path for key in search.keys if key not in removed]
     sections = [
-        ("Would be removed" if task.check_mode else "Removed", [item.key.path for item in keys_to_remove]),
-        ("Other keys, which stay on the host", [key.path for key in search.keys if key not in removed]),
+        ("Would be removed" if task.check_mode else "Removed", removed_paths),
+        ("Other keys, which stay on the host", remaining_paths),
         *revoked.list_sections(task.check_mode),
         ("Not revoked", _list_outliving(task.vault, survey, keys.outliving)),
         ("NOT recoverable", unrecoverable),
@@ -133,19 +140,27 @@ def _revoke(
     vault = task.vault
     key_notes.add_certificates(vault, search.list_certificates(task.params["host"], key_ids))
     certificates = revocations.read_certificates(vault, survey, key_ids, ())
-    found = revocations.compare(vault, certificates, task.params["revoked"], task.params["revoked_by_hand"])
-    if found.new and not task.check_mode:
-        revoked = [(each.key_id, f"revoked: {each.text}") for each in certificates if each.digest in found.new]
-        task.log.write(ending_keys.ACTION, "success", revoked)
-        key_notes.add_revocations(vault, found.new)
-    return found
+    status = revocations.compare(vault, certificates, task.params["revoked"], task.params["revoked_by_hand"])
+
+    if status.new and not task.check_mode:
+        event_keys = []
+        for certificate in certificates:
+            if certificate.digest in status.new:
+                event_keys.append((certificate.key_id, f"revoked: {certificate.text}"))
+        task.log.write(ending_keys.ACTION, "success", event_keys)
+        key_notes.add_revocations(vault, status.new)
+    return status
 
 
 def _list_outliving(vault: Vault, survey: Survey, reasons: Mapping[str, str]) -> list[str]:
     """Describe the valid certificates of the keys that outlive the host."""
     certificates = revocations.read_certificates(vault, survey, reasons.keys(), ())
-    revoked = key_notes.find_revoked(vault, (each.digest for each in certificates))
-    return [f"{each.text}: {reasons[each.key_id]}" for each in certificates if each.digest not in revoked]
+    revoked = key_notes.find_revoked(vault, (certificate.digest for certificate in certificates))
+    lines = []
+    for certificate in certificates:
+        if certificate.digest not in revoked:
+            lines.append(f"{certificate.text}: {reasons[certificate.key_id]}")
+    return lines
 
 
 def _remove_state(task: ControllerTask[protocol.Options]) -> bool:

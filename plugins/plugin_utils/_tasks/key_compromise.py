@@ -59,29 +59,44 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if task.check_mode:
         task = replace(task, vault=PredictedVault(task.vault, {}))
     survey = read_survey(task.vault, params["recovery_groups"])
-    given = _read_certificate(params["certificate"])
-    _refuse_successor(task, given)
-    named = {*(check_id(key_id, "key_ids") for key_id in params["key_ids"]), *(each.key_id for each in given)}
-    of_host, changed = _isolate_host(task, survey, named) if params["host"] else (set(), False)  # 1, 2
+
+    given_certificates = _read_certificate(params["certificate"])
+    _refuse_successor(task, given_certificates)
+    named_key_ids = {check_id(key_id, "key_ids") for key_id in params["key_ids"]}
+    for certificate in given_certificates:
+        named_key_ids.add(certificate.key_id)
+
+    host_key_ids: set[str] = set()
+    changed = False
+    if params["host"]:
+        host_key_ids, changed = _isolate_host(task, survey, named_key_ids)  # 1, 2
+
     fleet = host_keys.list_in_service(task.vault, params["fleet"])
-    searches = (
-        {} if params["found"] is None else {host: host_keys.read_search(params["found"].get(host)) for host in fleet}
-    )
-    unknown = _find_unknown(task, survey, named, given, searches)
-    key_ids = (named - unknown) | of_host
-    changed |= _ban(task, key_ids, of_host)
-    seen = [each for host, search in searches.items() for each in search.list_certificates(host, key_ids)]
-    key_notes.add_certificates(task.vault, [*given, *seen])  # 3
+    searches = {}
+    if params["found"] is not None:
+        for host in fleet:
+            searches[host] = host_keys.read_search(params["found"].get(host))
+
+    unknown = _find_unknown(task, survey, named_key_ids, given_certificates, searches)
+    key_ids = (named_key_ids - unknown) | host_key_ids
+    changed |= _ban(task, key_ids, host_key_ids)
+
+    certificates = list(given_certificates)
+    for host, search in searches.items():
+        certificates += search.list_certificates(host, key_ids)
+    key_notes.add_certificates(task.vault, certificates)  # 3
+
     revoked = _revoke(task, survey, key_ids, searches)  # 4
-    left = [*_list_left(task, survey, key_ids, unknown, searches), *revoked.list_left()]
-    lines = _write_report(task, survey, key_ids, searches, revoked, left)
+    remaining_steps = _list_left(task, survey, key_ids, unknown, searches)
+    remaining_steps += revoked.list_left()
+    lines = _write_report(task, survey, key_ids, searches, revoked, remaining_steps)
     return {
         "changed": changed or bool(revoked.new),
         "key_ids": sorted(key_ids | unknown),
         "recoverable": sorted(_find_recoverable(survey, key_ids)),
         "fleet": fleet,
         "to_revoke": revoked.to_revoke,
-        "left": left,
+        "left": remaining_steps,
         "lines": lines,
     }
 
@@ -101,30 +116,38 @@ def _read_certificate(path: str | None) -> list[KnownCertificate]:
     if not path:
         return []
     try:
-        parts = certificate_reading.parse(safe_files.read_file(os.path.abspath(path), follow_links=True), path)
+        content = safe_files.read_file(os.path.abspath(path), follow_links=True)
+        parts = certificate_reading.parse(content, path)
     except FormatError as error:
         raise OptionError(f"certificate: {error}") from error
-    found = [each for each in parts if each.kind == certificate_parts.CERTIFICATE]
-    chosen = found if len(found) == 1 else [each for each in found if not each.is_authority]
-    if len(chosen) != 1:
+
+    certificates = [part for part in parts if part.kind == certificate_parts.CERTIFICATE]
+    candidates = certificates
+    if len(certificates) > 1:
+        candidates = [certificate for certificate in certificates if not certificate.is_authority]
+    if len(candidates) != 1:
         raise OptionError(
-            f"certificate: {path} has {len(found)} certificates; specify a file with only the certificate of the "
-            "stolen key"
+            f"certificate: {path} has {len(certificates)} certificates; specify a file with only the certificate of "
+            "the stolen key"
         )
-    return [KnownCertificate(chosen[0].key_id, "", chosen[0].der)]
+    return [KnownCertificate(candidates[0].key_id, "", candidates[0].der)]
 
 
-def _refuse_successor(task: ControllerTask[protocol.Options], given: list[KnownCertificate]) -> None:
+def _refuse_successor(task: ControllerTask[protocol.Options], given_certificates: list[KnownCertificate]) -> None:
     """The file may be the one in service, which an earlier run has replaced. Its new key is not stolen."""
-    if not given or given[0].key_id in (banned := bans.list_all(task.vault)):
+    if not given_certificates:
         return
-    for note in key_notes.read_replacements(task.vault, banned):
-        if note["successor"] == given[0].key_id:
+    key_id = given_certificates[0].key_id
+    banned = bans.list_all(task.vault)
+    if key_id in banned:
+        return
+
+    for rotation in key_notes.read_replacements(task.vault, banned):
+        if rotation["successor"] == key_id:
             raise OptionError(
                 f"certificate: {task.params['certificate']} belongs to the key that replaced a stolen key, so nothing "
-                f"was banned. To continue with the stolen key, use -e keyops_compromised_keys={note['key_id']} "
-                "instead. "
-                f"Only if the new key is stolen too, use -e keyops_compromised_keys={given[0].key_id}"
+                f"was banned. To continue with the stolen key, use -e keyops_compromised_keys={rotation['key_id']} "
+                f"instead. Only if the new key is stolen too, use -e keyops_compromised_keys={key_id}"
             )
 
 
@@ -133,37 +156,49 @@ def _log(task: ControllerTask[protocol.Options], keys: Collection[tuple[str, str
         task.log.write("compromise", "alarm", keys, detail)
 
 
-def _isolate_host(task: ControllerTask[protocol.Options], survey: Survey, named: set[str]) -> tuple[set[str], bool]:
+def _isolate_host(
+    task: ControllerTask[protocol.Options], survey: Survey, named_key_ids: set[str]
+) -> tuple[set[str], bool]:
     """The host's keys, and whether its state has changed."""
     host = cast(str, task.params["host"])  # run calls this only with a host
     reason = task.params["reason"]
+    is_rebuilt = task.params["rebuilt"]
     vault = task.vault
-    before = host_states.read(vault, host)
-    keys = bans.list_of_host(vault, host)
-    if task.params["rebuilt"] and before.state not in (host_states.COMPROMISED, host_states.REBUILT):
+    previous = host_states.read(vault, host)
+    key_ids = bans.list_of_host(vault, host)
+
+    if is_rebuilt and previous.state not in (host_states.COMPROMISED, host_states.REBUILT):
         raise OptionError(f"rebuilt: {host} was not reported as compromised; run this without it first")
-    if before.state == host_states.REBUILT:
-        if task.params["rebuilt"]:
-            # Its new keys are not part of this.
-            return keys | bans.find(vault, host_keys.list_proven(vault, survey, host)), False
-        if before.reason == reason:
+    if previous.state == host_states.REBUILT:
+        if is_rebuilt:
+            # The keys that the host got after it was rebuilt are not part of this incident.
+            proven = host_keys.list_proven(vault, survey, host)
+            return key_ids | bans.find(vault, proven), False
+        if previous.reason == reason:
             raise OptionError(
                 f"host: {host} has since been rebuilt. Add rebuilt to continue; for a new incident, give another reason"
             )
-    keys |= host_keys.list_proven(vault, survey, host)
-    host_keys.require_known(host, task.hosts, bool(keys or before.state), "host")
-    state = (
-        host_states.REBUILT if task.params["rebuilt"] else before.state if before.is_out else host_states.COMPROMISED
-    )
-    if state == host_states.REBUILT:
-        if undecided := _list_undecided(task, keys | named):
+
+    key_ids |= host_keys.list_proven(vault, survey, host)
+    host_keys.require_known(host, task.hosts, bool(key_ids or previous.state), "host")
+    if is_rebuilt:
+        state = host_states.REBUILT
+        undecided = _list_undecided(task, key_ids | named_key_ids)
+        if undecided:
             raise OptionError(f"rebuilt: {_DECIDE.format(', '.join(undecided))}")
-        _ban(task, keys, keys)  # a run that was killed may not have banned them
-    if state != before.state:
+        _ban(task, key_ids, key_ids)  # an interrupted run may not have banned them
+    elif previous.is_out:
+        state = previous.state
+    else:
+        state = host_states.COMPROMISED
+
+    changed = state != previous.state
+    if changed:
         _log(task, [], f"host {host} is {state}: {reason}")
-        host_states.add(vault, host, state, before.reason if state == host_states.REBUILT else reason)
+        incident_reason = previous.reason if is_rebuilt else reason
+        host_states.add(vault, host, state, incident_reason)
     host_keys.release_places(vault, host)
-    return keys, state != before.state
+    return key_ids, changed
 
 
 def _list_undecided(task: ControllerTask[protocol.Options], key_ids: set[str]) -> list[str]:
@@ -171,7 +206,7 @@ def _list_undecided(task: ControllerTask[protocol.Options], key_ids: set[str]) -
     host = task.params["host"]
     if not host or host_states.read(task.vault, host).state == host_states.REBUILT:
         return []
-    claimed = {each.key_id for each in key_notes.read_certificates(task.vault, (), host)}
+    claimed = {certificate.key_id for certificate in key_notes.read_certificates(task.vault, (), host)}
     claimed -= {*key_ids, *task.params["spared"]}
     return sorted(claimed - bans.find(task.vault, claimed))
 
@@ -179,44 +214,59 @@ def _list_undecided(task: ControllerTask[protocol.Options], key_ids: set[str]) -
 def _find_unknown(
     task: ControllerTask[protocol.Options],
     survey: Survey,
-    named: set[str],
-    given: list[KnownCertificate],
+    named_key_ids: set[str],
+    given_certificates: list[KnownCertificate],
     searches: Mapping[str, Search],
 ) -> set[str]:
-    unknown = (
-        named - survey.keys.keys() - bans.find(task.vault, named) - signing_register.find_registered(task.vault, named)
-    )
+    unknown = named_key_ids - survey.keys.keys()
+    unknown -= bans.find(task.vault, named_key_ids)
+    unknown -= signing_register.find_registered(task.vault, named_key_ids)
     if unknown:
-        unknown -= {each.key_id for each in (*given, *key_notes.read_certificates(task.vault, unknown))}
-        unknown -= {note["key_id"] for note in key_notes.read_replacements(task.vault, unknown)}
-    return unknown - {key.key_id for search in searches.values() for key in search.keys}
+        certificates = given_certificates + key_notes.read_certificates(task.vault, unknown)
+        unknown -= {certificate.key_id for certificate in certificates}
+        rotations = key_notes.read_replacements(task.vault, unknown)
+        unknown -= {rotation["key_id"] for rotation in rotations}
+
+    for search in searches.values():
+        unknown -= {key.key_id for key in search.keys}
+    return unknown
 
 
-def _ban(task: ControllerTask[protocol.Options], key_ids: set[str], of_host: Collection[str]) -> bool:
-    new = sorted(key_ids - bans.find(task.vault, key_ids))
-    if new:
-        _log(task, [(key_id, "banned") for key_id in new], task.params["reason"])
-        host = task.params["host"] or ""
-        hosts = {key_id: host if key_id in of_host else "" for key_id in new}
-        bans.add(task.vault, hosts, task.params["reason"])
-    return bool(new)
+def _ban(task: ControllerTask[protocol.Options], key_ids: set[str], host_key_ids: Collection[str]) -> bool:
+    new_key_ids = sorted(key_ids - bans.find(task.vault, key_ids))
+    if not new_key_ids:
+        return False
+
+    _log(task, [(key_id, "banned") for key_id in new_key_ids], task.params["reason"])
+    host = task.params["host"] or ""
+    hosts = {}
+    for key_id in new_key_ids:
+        hosts[key_id] = host if key_id in host_key_ids else ""
+    bans.add(task.vault, hosts, task.params["reason"])
+    return True
 
 
 def _revoke(
     task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], searches: Mapping[str, Search]
 ) -> revocations.Revocations:
-    in_use = {key.key_id or "" for search in searches.values() for key in search.keys if key.is_declared}
-    held = () if task.params["revoke_first"] or task.check_mode else in_use
+    params = task.params
+    keys_in_use = set()
+    if not params["revoke_first"] and not task.check_mode:
+        for search in searches.values():
+            for key in search.keys:
+                if key.is_declared:
+                    keys_in_use.add(key.key_id or "")
+
     certificates = revocations.read_certificates(task.vault, survey, key_ids, ())
-    found = revocations.compare(task.vault, certificates, task.params["revoked"], task.params["revoked_by_hand"], held)
-    if found.new:
-        _log(
-            task,
-            [(each.key_id, f"revoked: {each.text}") for each in certificates if each.digest in found.new],
-            task.params["reason"],
-        )
-        key_notes.add_revocations(task.vault, found.new)
-    return found
+    status = revocations.compare(task.vault, certificates, params["revoked"], params["revoked_by_hand"], keys_in_use)
+    if status.new:
+        event_keys = []
+        for certificate in certificates:
+            if certificate.digest in status.new:
+                event_keys.append((certificate.key_id, f"revoked: {certificate.text}"))
+        _log(task, event_keys, params["reason"])
+        key_notes.add_revocations(task.vault, status.new)
+    return status
 
 
 def _list_left(
@@ -226,33 +276,37 @@ def _list_left(
     unknown: set[str],
     searches: Mapping[str, Search],
 ) -> list[str]:
+    unreached_hosts = [name for name, search in searches.items() if search.problem]
+    failed_hosts = [name for name, search in searches.items() if search.failure]
+    compromised_agents = []
+    for agent in survey.roster.agents:
+        has_stolen_key = agent.agent_id in key_ids or agent.signer_id in key_ids
+        if has_stolen_key and not agent.is_lost:
+            compromised_agents.append(agent.name)
+
+    keys_to_keep = _find_only_copies(survey, key_ids, searches)
+    copies_in_use = compromise_report.list_copies(searches, key_ids, is_declared=True)
+    copies_to_remove = compromise_report.list_copies(searches, key_ids - keys_to_keep, is_declared=False)
+    copies_to_keep = compromise_report.list_copies(searches, keys_to_keep, is_declared=False)
+    undecided = _list_undecided(task, key_ids)
+
     host = task.params["host"]
-    unreached = [name for name, search in searches.items() if search.problem]
-    agents = [
-        each.name for each in survey.roster.agents if {each.agent_id, each.signer_id} & key_ids and not each.is_lost
-    ]
-    only_copies = _find_only_copies(survey, key_ids, searches)
+    hosts_to_rebuild = []
+    if host and host_states.read(task.vault, host).state == host_states.COMPROMISED:
+        hosts_to_rebuild.append(host)
+
     steps = (
         (sorted(unknown), "Correct the key ID {}, which neither the vault nor a host has, or give its certificate."),
-        (_list_undecided(task, key_ids), _DECIDE),
-        (unreached, "Make {} reachable, and run this again with that host included."),
-        (
-            compromise_report.list_copies(searches, key_ids, True),
-            "Fix what prevented the rotation of {}, and run this again.",
-        ),
-        (
-            compromise_report.list_copies(searches, key_ids - only_copies, False),
-            "Remove {}, or add it to keyops_keys, and run this again.",
-        ),
-        (compromise_report.list_copies(searches, only_copies, False), _ONLY_COPY),
-        ([name for name, search in searches.items() if search.failure], "Fix the failure on {}, and run this again."),
-        (agents, "Report the recovery agent {} as lost (docs/reference/agents.md)."),
-        (
-            [host] if host and host_states.read(task.vault, host).state == host_states.COMPROMISED else [],
-            "Rebuild {} and run this again with keyops_rebuilt=true, or retire it.",
-        ),
+        (undecided, _DECIDE),
+        (unreached_hosts, "Make {} reachable, and run this again with that host included."),
+        (copies_in_use, "Fix what prevented the rotation of {}, and run this again."),
+        (copies_to_remove, "Remove {}, or add it to keyops_keys, and run this again."),
+        (copies_to_keep, _ONLY_COPY),
+        (failed_hosts, "Fix the failure on {}, and run this again."),
+        (compromised_agents, "Report the recovery agent {} as lost (docs/reference/agents.md)."),
+        (hosts_to_rebuild, "Rebuild {} and run this again with keyops_rebuilt=true, or retire it."),
     )
-    return [text.format(", ".join(names)) for names, text in steps if names]
+    return [template.format(", ".join(names)) for names, template in steps if names]
 
 
 def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, Search]) -> set[str]:
@@ -268,8 +322,11 @@ def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, 
 def _find_recoverable(survey: Survey, key_ids: set[str]) -> set[str]:
     """Return the keys that today's agents can recover, without counting agents whom the vault records as absent."""
     roster = survey.roster.exclude_absent()
-    archived = key_ids & survey.keys.keys()
-    return {key_id for key_id in archived if assessment.assess(survey.keys[key_id].key, roster).is_recoverable}
+    recoverable = set()
+    for key_id in key_ids & survey.keys.keys():
+        if assessment.assess(survey.keys[key_id].key, roster).is_recoverable:
+            recoverable.add(key_id)
+    return recoverable
 
 
 def _write_report(
@@ -278,36 +335,44 @@ def _write_report(
     key_ids: set[str],
     searches: Mapping[str, Search],
     revoked: revocations.Revocations,
-    left: list[str],
+    remaining_steps: list[str],
 ) -> list[str]:
     host = task.params["host"]
     check_mode = task.check_mode
-    in_use = compromise_report.list_copies(searches, key_ids, True)
-    notes = key_notes.read_replacements(task.vault, key_ids)
-    replaced = [f"{note['host']}:{note['key']} (key {note['key_id'][:16]})" for note in notes]
-    lines = compromise_report.write_lines(
-        [
-            ("Reason", [task.params["reason"]]),
-            ("Would be banned" if check_mode else "Banned", sorted(key_ids)),
-            (
-                f"NOT banned: {host} used them, but the vault does not record them as its keys",
-                _list_undecided(task, key_ids),
-            ),
-            ("WARNING", host_keys.warn_of_unknown(task.vault, host, key_ids) if host else []),
-            ("Void", [f"the recovery requests that {host} has made so far"] if host else []),
-            ("Replaced", [place for place in replaced if place not in in_use]),
-            ("Would be replaced" if check_mode else "NOT replaced", in_use),
-            ("Failures", [f"{name}: {search.failure}" for name, search in searches.items() if search.failure]),
-            ("Other copies", compromise_report.list_copies(searches, key_ids, False)),
-            *revoked.list_sections(check_mode),
-            ("Hosts not reached", [f"{name}: {search.problem}" for name, search in searches.items() if search.problem]),
-            ("Not checked", list(compromise_report.list_unchecked(searches))),
-            ("Exposed", list(compromise_report.list_exposed(survey, key_ids))),
-            ("Left to do", [] if check_mode else left or ["Nothing."]),
-        ]
-    )
+    copies_in_use = compromise_report.list_copies(searches, key_ids, is_declared=True)
+    replaced = []
+    for rotation in key_notes.read_replacements(task.vault, key_ids):
+        description = f"{rotation['host']}:{rotation['key']} (key {rotation['key_id'][:16]})"
+        if description not in copies_in_use:
+            replaced.append(description)
+
+    undecided = _list_undecided(task, key_ids)
+    failures = [f"{name}: {search.failure}" for name, search in searches.items() if search.failure]
+    unreached = [f"{name}: {search.problem}" for name, search in searches.items() if search.problem]
+
+    sections: list[compromise_report.Section] = [
+        ("Reason", [task.params["reason"]]),
+        ("Would be banned" if check_mode else "Banned", sorted(key_ids)),
+        (f"NOT banned: {host} used them, but the vault does not record them as its keys", undecided),
+    ]
+    if host:
+        sections.append(("WARNING", host_keys.warn_of_unknown(task.vault, host, key_ids)))
+        sections.append(("Void", [f"the recovery requests that {host} has made so far"]))
+    sections += [
+        ("Replaced", replaced),
+        ("Would be replaced" if check_mode else "NOT replaced", copies_in_use),
+        ("Failures", failures),
+        ("Other copies", compromise_report.list_copies(searches, key_ids, is_declared=False)),
+        *revoked.list_sections(check_mode),
+        ("Hosts not reached", unreached),
+        ("Not checked", list(compromise_report.list_unchecked(searches))),
+        ("Exposed", list(compromise_report.list_exposed(survey, key_ids))),
+    ]
+    if not check_mode:
+        sections.append(("Left to do", remaining_steps or ["Nothing."]))
+    lines = compromise_report.write_lines(sections)
+
     if task.params["dest"] and not check_mode:
-        safe_files.replace(
-            safe_files.NewFile(os.path.abspath(task.params["dest"]), "".join(f"{line}\n" for line in lines).encode())
-        )
+        content = "".join(f"{line}\n" for line in lines).encode()
+        safe_files.replace(safe_files.NewFile(os.path.abspath(task.params["dest"]), content))
     return lines

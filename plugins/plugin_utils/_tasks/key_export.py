@@ -17,7 +17,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -46,15 +46,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 
-if TYPE_CHECKING:  # few owners have a post-quantum key
+if TYPE_CHECKING:  # both are imported lazily below
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Rule
 
 VERSION = "keyops-delivery/1"
 LAYERED_VERSION = "keyops-delivery/2"
 _SIGNING = signing_register.SIGNING_USAGES
 _UNTOLD = {"dest": str, "format": str, "key_ids": list, "digest": str, "message": str}
 _FACTS = {"dest": str, "format": str, "key_id": str, "usage": str}
-#: Characters of a path.
 _LONGEST = 4096
 
 
@@ -64,27 +64,33 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         password_to = item["password_to"]
         if password_to and password_to.get("vault") and (task.vault is None or not task.params["key_owner"]):
             raise OptionError("password_to.vault: it needs vault: and key_owner:")
-    layers = _read_layers(task.params["exports"])
+
+    kem_recipients = _read_layers(task.params["exports"])
     rules = _read_rules(task)
-    signing = [
-        usage for usage in _SIGNING if usage in rules and rules[usage].enforced and rules[usage].value == "token"
-    ]
-    request = protocol.ExportRequest(signing=signing)
+    signing_usages = _list_exportable_signing_usages(rules)
+    request = protocol.ExportRequest(signing=signing_usages)
+
     if task.vault is None:
-        warnings = _judge(task, rules, signing) if rules else []
-        return add_warnings(task.call(protocol.EXPORT, request).raw, warnings)
+        warnings = []
+        if rules:
+            warnings = _judge(task, rules, signing_usages)
+        reply = task.call(protocol.EXPORT, request)
+        return add_warnings(reply.raw, warnings)
+
     if not task.check_mode:
         task.vault.require_writable()
     with task.log.refusals_recorded("export", []):
-        warnings = _judge(task, rules, signing)  # 1, 2
+        warnings = _judge(task, rules, signing_usages)  # 1, 2
         reply = task.call(protocol.EXPORT, request)  # 3
+
     result = add_warnings(reply.raw, warnings)
     if not task.check_mode:
-        _tell(task, _check(reply), result, layers)  # 4
+        unrecorded = _check(reply)
+        _tell(task, unrecorded, result, kem_recipients)  # 4
     return result
 
 
-def _read_rules(task: ControllerTask[protocol.Options]) -> dict[str, Any]:
+def _read_rules(task: ControllerTask[protocol.Options]) -> dict[str, Rule]:
     """The rule ``export`` of each usage for which the policy has one."""
     if task.policy is None:
         return {}
@@ -92,42 +98,68 @@ def _read_rules(task: ControllerTask[protocol.Options]) -> dict[str, Any]:
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 
     policy = policy_loading.load_policy(task.policy)
-    named = {usage: policy.rule_for(usage).get("export") for usage in USAGES}
-    return {usage: rule for usage, rule in named.items() if rule is not None}
+    rules = {}
+    for usage in USAGES:
+        rule = policy.rule_for(usage).get("export")
+        if rule is not None:
+            rules[usage] = rule
+    return rules
 
 
-def _judge(task: ControllerTask[protocol.Options], rules: dict[str, Any], signing: list[str]) -> list[str]:
+def _list_exportable_signing_usages(rules: Mapping[str, Rule]) -> list[str]:
+    """Return the signing usages for which the policy enforces ``export: token``."""
+    usages = []
+    for usage in _SIGNING:
+        rule = rules.get(usage)
+        if rule is not None and rule.enforced and rule.value == "token":
+            usages.append(usage)
+    return usages
+
+
+def _judge(task: ControllerTask[protocol.Options], rules: dict[str, Rule], signing_usages: list[str]) -> list[str]:
     """Warnings; raises the refusal of the first key that the policy or the vault does not let out."""
-    rows = _read_facts(task.call(protocol.FACTS, protocol.ExportRequest(signing=signing)))
-    warnings = [text for row in rows for text in _list_advised_against(rules.get(row["usage"] or ""), row)]
+    reply = task.call(protocol.FACTS, protocol.ExportRequest(signing=signing_usages))
+    rows = _read_facts(reply)
+    warnings = []
+    for row in rows:
+        rule = rules.get(row["usage"] or "")
+        warnings += _list_advised_against(rule, row)
     if task.vault is None:
         return warnings
+
     key_ids = sorted({row["key_id"] for row in rows})
     host_states.require_in_service(task.vault, task.host)
     banned = bans.find(task.vault, key_ids)
-    bans.refuse(task.vault, {f"a key for {row['dest']}": row["key_id"] for row in rows if row["key_id"] in banned})
-    registered = signing_register.usages_of(task.vault, key_ids)
+    banned_keys = {f"a key for {row['dest']}": row["key_id"] for row in rows if row["key_id"] in banned}
+    bans.refuse(task.vault, banned_keys)
+
+    registered_usages = signing_register.usages_of(task.vault, key_ids)
     frozen = freezes.find_frozen(task.vault, key_ids)
     for row in rows:
-        if row["key_id"] in frozen:
-            raise FrozenRefused(f"key {row['key_id'][:16]}... is frozen: {frozen[row['key_id']].reason}")
-        if row["usage"] not in signing:
-            judge_against_vault(row["key_id"], row["key_id"] in registered, None)
-        elif registered.get(row["key_id"], row["usage"]) != row["usage"]:
+        key_id = row["key_id"]
+        usage = row["usage"]
+        if key_id in frozen:
+            raise FrozenRefused(f"key {key_id[:16]}... is frozen: {frozen[key_id].reason}")
+        if usage not in signing_usages:
+            judge_against_vault(key_id, key_id in registered_usages, None)
+        elif key_id in registered_usages and registered_usages[key_id] != usage:
             raise UsageConflictRefused(
-                f"key {row['key_id'][:16]}...: the host says {row['usage']}, and the vault's signing register "
-                f"{registered[row['key_id']] or 'has an entry not signed by the key'}; it is not exported"
+                f"key {key_id[:16]}...: the host says {usage}, and the vault's signing register "
+                f"{registered_usages[key_id] or 'has an entry not signed by the key'}; it is not exported"
             )
     return warnings
 
 
-def _list_advised_against(rule: Any, row: protocol.FactsRow) -> list[str]:
+def _list_advised_against(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
     """What the rule of a key's usage only advises against; raises PolicyRefused for what it forbids."""
-    if rule is None or rule.value == "allowed" or (rule.value == "token" and row["format"] == "token"):
+    if rule is None or rule.value == "allowed":
         return []
-    allowed = "must not be exported" if rule.value == "never" else "may be exported only into a token"
+    if rule.value == "token" and row["format"] == "token":
+        return []
+
+    restriction = "must not be exported" if rule.value == "never" else "may be exported only into a token"
     message = (
-        f"{row['dest']}: a key of this usage {allowed} (rule usages.{row['usage']}.export: "
+        f"{row['dest']}: a key of this usage {restriction} (rule usages.{row['usage']}.export: "
         f"{rule.value}; set by {rule.origin}; source: {rule.source})"
     )
     if rule.enforced:
@@ -143,8 +175,10 @@ def _read_facts(reply: HostReply[None, protocol.FactsRow]) -> list[protocol.Fact
     """
     with checked_form("its keys"):
         for row in reply.results:
-            usage = {"usage": ""} if isinstance(row, dict) and row.get("usage", "") is None else {}
-            canonical.check_fields({**row, **usage} if usage else row, _FACTS, "a key")
+            fields: object = row
+            if isinstance(row, dict) and row.get("usage", "") is None:
+                fields = {**row, "usage": ""}
+            canonical.check_fields(fields, _FACTS, "a key")
             check_digest(row["key_id"])
     return list(reply.results)
 
@@ -157,8 +191,10 @@ def _check(reply: HostReply[protocol.ExportReply, protocol.Row]) -> list[protoco
     """
     with checked_form("its exports"):
         canonical.check_fields(reply.relay, {"untold": list}, "the reply")
-        if not all(isinstance(row, dict) and isinstance(row.get("dest"), str) for row in reply.results):
-            raise FormatError("a row of results has no dest")
+        for row in reply.results:
+            if not isinstance(row, dict) or not isinstance(row.get("dest"), str):
+                raise FormatError("a row of results has no dest")
+
         for export in reply.relay["untold"]:
             canonical.check_fields(export, _UNTOLD, "an export")
             canonical.decode(export["message"])
@@ -174,71 +210,100 @@ def _read_layers(exports: Iterable[protocol.ExportItem]) -> dict[str, KemRecipie
     recipients = {}
     for item in exports:
         password_to = item["password_to"]
-        text = password_to.get("post_quantum_certificate") if password_to else None
-        if text:
-            where = f"{item['dest']}: password_to.post_quantum_certificate"
-            recipients[item["dest"]] = stored_shares.read_recipient(text, where, times.now())
+        certificate = password_to.get("post_quantum_certificate") if password_to else None
+        if certificate:
+            option = f"{item['dest']}: password_to.post_quantum_certificate"
+            recipients[item["dest"]] = stored_shares.read_recipient(certificate, option, times.now())
     return recipients
 
 
 def _tell(
     task: ControllerTask[protocol.Options],
-    untold: list[protocol.UnrecordedExport],
+    unrecorded: list[protocol.UnrecordedExport],
     result: TaskResult,
-    layers: Mapping[str, KemRecipient],
+    kem_recipients: Mapping[str, KemRecipient],
 ) -> None:
     """Write the events, put messages with passwords into the vault, and have the host note that.
 
     What an ended run left untold is among them, so there is an event too many at most, and never an export without one.
     """
-    if not untold:
+    if not unrecorded:
         return
     owner = task.params["key_owner"] or ""
-    messages = [export for export in untold if export["message"]]
-    if messages and not owner:
+    with_password = [export for export in unrecorded if export["message"]]
+    if with_password and not owner:
         raise OptionError(
             "key_owner: is required, because the password of an earlier export has yet to be stored in the vault"
         )
+
     detail = f"key owner {owner}" if owner else ""
-    keys = [(key_id, f"{export['format']} {export['dest']}") for export in untold for key_id in export["key_ids"]]
-    task.log.write("export", "success", host_claims.list_event_keys(task.vault, task.host, keys), detail)
-    if messages:
-        keys = [(key_id, f"password of {export['dest']}") for export in messages for key_id in export["key_ids"]]
-        task.log.write("deliver", "success", host_claims.list_event_keys(task.vault, task.host, keys), detail)
-        task.vault.create({_make_path(owner, each): _make_object(task, owner, each, layers) for each in messages})
-    destinations = list(dict.fromkeys(export["dest"] for export in untold))
-    task.call(protocol.CLOSE, protocol.CloseRequest(told=destinations))
+    exported_keys = []
+    for export in unrecorded:
+        for key_id in export["key_ids"]:
+            exported_keys.append((key_id, f"{export['format']} {export['dest']}"))
+    task.log.write("export", "success", host_claims.list_event_keys(task.vault, task.host, exported_keys), detail)
+    if with_password:
+        _deliver_passwords(task, owner, with_password, kem_recipients, detail)
+
+    unique_destinations = list(dict.fromkeys(export["dest"] for export in unrecorded))
+    task.call(protocol.CLOSE, protocol.CloseRequest(told=unique_destinations))
+
     result["changed"] = True
-    names = {export["dest"]: _make_path(owner, export) for export in messages}
+    password_paths = {export["dest"]: _make_path(owner, export) for export in with_password}
     rows: list[protocol.Row] = result["results"]
     for row in rows:
-        if row["dest"] in names:
-            row["password_object"] = names[row["dest"]]
+        if row["dest"] in password_paths:
+            row["password_object"] = password_paths[row["dest"]]
+
+
+def _deliver_passwords(
+    task: ControllerTask[protocol.Options],
+    owner: str,
+    exports: list[protocol.UnrecordedExport],
+    kem_recipients: Mapping[str, KemRecipient],
+    event_detail: str,
+) -> None:
+    """Log the delivery of the exports' encrypted passwords, and then store them in the vault for the key owner."""
+    keys = []
+    for export in exports:
+        for key_id in export["key_ids"]:
+            keys.append((key_id, f"password of {export['dest']}"))
+    task.log.write("deliver", "success", host_claims.list_event_keys(task.vault, task.host, keys), event_detail)
+
+    objects = {}
+    for export in exports:
+        path = _make_path(owner, export)
+        objects[path] = _make_object(task, owner, export, kem_recipients)
+    task.vault.create(objects)
 
 
 def _make_path(owner: str, export: protocol.UnrecordedExport) -> str:
-    return paths.delivery(
-        canonical.hash_bytes(owner.encode("utf-8")), canonical.hash_bytes(canonical.decode(export["message"]))
-    )
+    owner_digest = canonical.hash_bytes(owner.encode("utf-8"))
+    message_digest = canonical.hash_bytes(canonical.decode(export["message"]))
+    return paths.delivery(owner_digest, message_digest)
 
 
 def _make_object(
     task: ControllerTask[protocol.Options],
     owner: str,
     export: protocol.UnrecordedExport,
-    layers: Mapping[str, KemRecipient],
+    kem_recipients: Mapping[str, KemRecipient],
 ) -> bytes:
-    facts = {
+    delivery = {
         "dest": export["dest"],
         "digest": export["digest"],
         "key_ids": export["key_ids"],
         "message": export["message"],
+        "key_owner": owner,
+        "host": task.host,
+        "created": times.write_time(times.now()),
+        "format": VERSION,
     }
-    facts.update(key_owner=owner, host=task.host, created=times.write_time(times.now()), format=VERSION)
-    if export["dest"] in layers:
+    if export["dest"] in kem_recipients:
         # Not at the top: few owners have such a key.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 
-        message = post_quantum_layer.add_layer(canonical.decode(export["message"]), layers[export["dest"]])
-        facts.update(format=LAYERED_VERSION, message=canonical.encode(message))
-    return canonical.dumps(facts)
+        message = post_quantum_layer.add_layer(canonical.decode(export["message"]), kem_recipients[export["dest"]])
+        delivery["format"] = LAYERED_VERSION
+        delivery["message"] = canonical.encode(message)
+    return canonical.dumps(delivery)
