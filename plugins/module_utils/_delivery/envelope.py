@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A file in an encrypted envelope for its owner: bare CMS, or a mail that has it as its attachment.
+"""Encrypt a file to its owner's certificate, as bare CMS or as the attachment of an S/MIME mail.
 
-- ``cms``: AuthEnvelopedData, AES-256-GCM, as everything that this collection seals. ``openssl cms`` opens it.
-- ``eml``: S/MIME (RFC 8551) with EnvelopedData, AES-256-CBC, and RSA PKCS#1 v1.5 or ECDH: what mail programs open. Most
-  of them know neither GCM nor OAEP. What is inside has a password and a MAC of its own, so the envelope without
-  authentication reveals nothing and can change nothing that would not be noticed.
+- ``cms``: AuthEnvelopedData with AES-256-GCM, like everything that this collection seals. ``openssl cms`` decrypts it.
+- ``eml``: S/MIME (RFC 8551) with EnvelopedData, AES-256-CBC, and RSA PKCS#1 v1.5 or ECDH, because most mail programs
+  support neither GCM nor OAEP. The attachment has its own password and MAC, so the unauthenticated envelope reveals
+  nothing and allows no undetected change.
 
-The header of the mail is not encrypted: it names no key.
+The mail's header is not encrypted, and names no key.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}")
 
 @dataclass(frozen=True)
 class Mail:
-    """The header of a mail: sender and recipient may be empty, ``name`` is the attachment's file name."""
+    """The header of a mail. Sender and recipient may be empty; ``name`` is the attachment's file name."""
 
     sender: str
     recipient: str
@@ -50,26 +50,26 @@ class Mail:
 
 
 def check_mail(mail: Mail) -> None:
-    """Raise OptionError for what would not stay in its line of the header."""
+    """Raise OptionError unless each header field is short, printable ASCII, so that it stays on its own line."""
     for option, text in (("from", mail.sender), ("to", mail.recipient), ("subject", mail.subject)):
         if not _PRINTABLE.fullmatch(text) or len(text) > 200:
             raise OptionError(f"encrypt_to.{option}: it must be at most 200 printable ASCII characters")
 
 
 def as_cms(content: bytes, certificate: bytes) -> bytes:
-    """DER of the content, sealed.
+    """Encrypt content to a DER certificate, and return the DER CMS message.
 
     Raises:
-        FormatError: nothing can be sealed to the certificate.
+        FormatError: The certificate is not suitable for encryption.
     """
     return cms_seal.seal_to_certificate(content, certificate)
 
 
 def as_mail(content: bytes, certificate: bytes, mail: Mail, media_type: str) -> bytes:
-    """The mail: a MIME part with the content as its attachment, enveloped.
+    """Return an S/MIME mail that is encrypted to a DER certificate, and has the content as its attachment.
 
     Raises:
-        FormatError: as ``as_cms``.
+        FormatError: The certificate is not suitable for encryption.
     """
     file_name = mail.name if _NAME.fullmatch(mail.name) else "key.p12"
     attachment_lines = [
@@ -98,7 +98,7 @@ def as_mail(content: bytes, certificate: bytes, mail: Mail, media_type: str) -> 
 
 
 def _encode_enveloped(content: bytes, certificate: bytes) -> bytes:
-    """DER ContentInfo with EnvelopedData (RFC 5652 section 6.1)."""
+    """Encrypt content to a certificate, and return a DER ContentInfo with EnvelopedData (RFC 5652 section 6.1)."""
     recipient = cms_parts.read_certificate_recipient(certificate)
     content_key = os.urandom(32)
     iv = os.urandom(16)
@@ -126,5 +126,6 @@ def _encode_enveloped(content: bytes, certificate: bytes) -> bytes:
 
 
 def _write_lines(content: bytes) -> str:
+    """Encode content as base64 in CRLF-separated lines of 64 characters."""
     text = base64.b64encode(content).decode("ascii")
     return "\r\n".join(text[start : start + 64] for start in range(0, len(text), 64))

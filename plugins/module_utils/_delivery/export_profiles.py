@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The profiles of exported files: how keys and certificates are encrypted, and how the whole is protected.
+"""The profiles of exported files: how keys and certificates are encrypted, and which MAC protects the file.
 
 - ``modern``: PBES2, PBKDF2 with HMAC-SHA-256, 600,000 iterations, AES-256-CBC; MAC with SHA-256, the classic one of
   PKCS#12 or PBMAC1 (RFC 9879).
-- ``windows``: the same algorithms with the classic MAC and fewer iterations, the form in which Windows 10 (1709) and
-  Server 2019 and later write PKCS#12 themselves ("AES256-SHA256").
-- ``legacy``: PKCS#12's own triple DES and a MAC with SHA-1, for what takes nothing else. Only by name.
+- ``windows``: The same algorithms with the classic MAC and fewer iterations, as Windows 10 (1709), Server 2019 and
+  later write PKCS#12 ("AES256-SHA256").
+- ``legacy``: PKCS#12 triple DES and a MAC with SHA-1, for programs that support nothing else. Never a default.
 """
 
 from __future__ import annotations
@@ -37,13 +37,11 @@ _DEFAULT_PRF = "sha1"
 
 @dataclass(frozen=True)
 class Profile:
-    """One profile.
+    """The algorithms that protect an exported file.
 
     Attributes:
-        name: as in the option.
-        scheme: how contents are encrypted, as ``scheme_of`` tells it.
-        iterations: of every derivation, the MAC's too.
-        mac_hash: of the MAC.
+        scheme: The encryption scheme, as ``scheme_of`` names it.
+        iterations: For every key derivation, including the MAC's.
     """
 
     name: str
@@ -61,14 +59,14 @@ PROFILES = {
 
 @dataclass(frozen=True)
 class Scheme:
-    """How something is encrypted: in words, and with how many iterations (0 where that is not known)."""
+    """The name of a password-based encryption scheme, and its iteration count (0 if unknown)."""
 
     text: str
     iterations: int = 0
 
 
 def scheme_of(algorithm: bytes) -> Scheme:
-    """What a DER AlgorithmIdentifier of password-based encryption says; ``unknown`` for what is not known here."""
+    """Return the password-based encryption scheme in a DER AlgorithmIdentifier; ``unknown`` if it is not recognized."""
     try:
         return _make_scheme(der.read_sequence(algorithm))
     except (FormatError, IndexError, KeyError):
@@ -98,11 +96,11 @@ def _make_scheme(fields: list[der.Element]) -> Scheme:
 
 
 def profile_of(schemes: list[Scheme], mac_hash: str | None) -> str:
-    """The profile in which a file was written, or ``other``.
+    """Return the name of the export profile that matches a file's algorithms, or ``other``.
 
     Args:
-        schemes: of everything that is encrypted in it.
-        mac_hash: of its MAC; None for a format without one.
+        schemes: The schemes of all encrypted parts of the file.
+        mac_hash: None for a format without a MAC.
     """
     for profile in PROFILES.values():
         expected = Scheme(profile.scheme, profile.iterations)

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Passwords of exported files: what one may be, how one is made, and the message in which its owner gets it.
+"""Validate and generate the passwords of exported files, and encrypt them to the key owner.
 
-A generated password leaves this process in one form only: sealed to the owner's certificate or public key.
+A generated password leaves this process only encrypted to the owner's certificate or public key.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import string
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_seal
 
-#: Without I, L, O, U, 0 and 1: it is read from a screen, and typed.
+#: I, L, O, U, 0 and 1 are left out, because the password is read from a screen and typed.
 _ALPHABET = "".join(sorted(set(string.ascii_uppercase + string.digits) - set("ILOU01")))
 #: 5 groups of 5 characters have 122 bits.
 _GROUPS = 5
@@ -24,7 +24,7 @@ _SHORTEST = 8
 
 
 def check(password: str) -> None:
-    """Raise OptionError for a password that tools read differently, or that is too short."""
+    """Raise OptionError if a password is too short, or has characters that tools interpret differently."""
     is_printable_ascii = all(" " <= character <= "~" for character in password)
     if not is_printable_ascii or password != password.strip():
         raise OptionError(
@@ -39,7 +39,7 @@ def check(password: str) -> None:
 
 
 def generate() -> str:
-    """A new password that can be typed."""
+    """Return a random password that is easy to type."""
     groups = []
     for _group in range(_GROUPS):
         characters = [secrets.choice(_ALPHABET) for _position in range(_SIZE)]
@@ -48,15 +48,18 @@ def generate() -> str:
 
 
 def seal_message(password: str, path: str, digest: str, recipient: bytes, option: str) -> bytes:
-    """The sealed message (CMS, DER): the password is its first line, so that tools take it from the file as it is.
+    """Encrypt a file's password to a recipient, and return the DER CMS message.
+
+    The password is the first line of the plaintext, so that tools can use that as a password file.
 
     Args:
-        place, digest: of the file that the password opens.
-        recipient: DER certificate or SubjectPublicKeyInfo.
-        option: for messages.
+        path: The file that the password protects.
+        digest: The SHA-256 digest of that file.
+        recipient: A DER certificate or SubjectPublicKeyInfo.
+        option: The option to name in an error.
 
     Raises:
-        OptionError: nothing can be sealed to it.
+        OptionError: The recipient's key is not suitable for encryption.
     """
     text = f"{password}\nopens: {path}\nsha256: {digest}\n"
     try:

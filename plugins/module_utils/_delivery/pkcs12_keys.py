@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The private keys in a PKCS#12 file, and which of them a key reference means.
+"""Read the private keys in a PKCS#12 file, and select the one that a key reference names.
 
-A file with one key needs nothing more than its path. Of several, ``#`` behind the path names one: by its friendly name,
-or by the first digits of its key ID. Nothing is chosen by its place in the file, which programs change.
+The path is enough for a file with one key. Otherwise ``#`` after the path selects a key by its friendly name or the
+first digits of its key ID; never by its position in the file, which programs change.
 
-Invariant: all certificates in the file are read, or the file is an error: one that stayed closed may let a key sign.
+Invariant: every certificate in the file is read, or the file is refused: an unread one might allow a key to sign.
 """
 
 from __future__ import annotations
@@ -27,16 +27,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Pri
 
 CONTAINER = "pkcs12"
 _KEY_ID = re.compile(r"[0-9a-f]{8,64}")
-#: In a message.
+#: In an error message.
 _MOST_NAMED = 10
 
 
 def is_encrypted(data: bytes) -> bool:
-    """Whether something in the PKCS#12 file is encrypted.
-
-    Raises:
-        KeyUnreadable: it is damaged.
-    """
+    """Return whether any part of a PKCS#12 file is encrypted; raise KeyUnreadable if it is damaged."""
     try:
         return pkcs12.read(data).closed > 0
     except FormatError as error:
@@ -45,12 +41,11 @@ def is_encrypted(data: bytes) -> bool:
 
 @dataclass(frozen=True)
 class Bundle:
-    """What a PKCS#12 file holds.
+    """The keys and DER certificates in a PKCS#12 file.
 
     Attributes:
-        keys: by key ID, each with its friendly name or an empty text.
-        certificates: DER of all of them.
-        hides_type: only cryptography could decrypt its key, which drops the key's exact type and its usage attribute.
+        keys: By key ID, the friendly name (which may be empty) and the key.
+        hides_type: Only cryptography could decrypt the key, which drops its exact type and its usage attribute.
     """
 
     keys: dict[str, tuple[str, PrivateKey]] = field(repr=False)
@@ -58,7 +53,7 @@ class Bundle:
     hides_type: bool = False
 
     def require_type(self) -> None:
-        """Raise KeyUnreadable if a key that may only sign (RSASSA-PSS, a Windows mark) would look like any other."""
+        """Raise KeyUnreadable if decryption may have dropped a restriction to signing (RSASSA-PSS, or by Windows)."""
         if self.hides_type:
             raise KeyUnreadable(
                 "its private key is encrypted with a legacy cipher (RC2 or RC4), so its key usage cannot be checked; "
@@ -66,14 +61,14 @@ class Bundle:
             )
 
     def key(self, name: str, path: str) -> PrivateKey:
-        """The key that is meant.
+        """Return the private key with this friendly name or key ID prefix.
 
         Args:
-            name: what stands behind ``#`` in the reference; may be empty when there is one key.
-            path: of the file, for the message.
+            name: The text after ``#`` in the key reference; may be empty if there is one key.
+            path: The file's path, for the error message.
 
         Raises:
-            KeyUnreadable: there is none, or it could be several; the message lists them.
+            KeyUnreadable: No key matches, or several do; the message lists the keys.
         """
         matches = self._find_matches(name)
         if len(matches) == 1:
@@ -94,7 +89,7 @@ class Bundle:
         return [key for key_id, (friendly_name, key) in self.keys.items() if _fits(name, key_id, friendly_name)]
 
     def _name_of(self, key_id: str) -> str:
-        """Its friendly name where that means no other key, and can be typed."""
+        """Return a key's friendly name if it is unique and can be typed, or else a prefix of its key ID."""
         name = self.keys[key_id][0]
         if name and name.isprintable() and len(name) <= 100 and len(self._find_matches(name)) == 1:
             return name
@@ -102,11 +97,11 @@ class Bundle:
 
 
 def read(data: bytes, passphrase: str | None) -> Bundle:
-    """What the file holds.
+    """Decrypt a PKCS#12 file, and return its keys and certificates.
 
     Raises:
-        WrongPassphrase: it is missing, or does not open the file.
-        KeyUnreadable: the file is damaged, or something in it stays closed.
+        WrongPassphrase: The passphrase is missing or wrong.
+        KeyUnreadable: The file is damaged, or a part of it cannot be decrypted.
     """
     try:
         decrypted = pkcs12_open.read_whole(data, passphrase or "")
@@ -125,6 +120,7 @@ def read(data: bytes, passphrase: str | None) -> Bundle:
 
 
 def _fits(name: str, key_id: str, friendly_name: str) -> bool:
+    """Return whether ``name`` is empty, a prefix of the key ID, or the friendly name."""
     if not name:
         return True
     if _KEY_ID.fullmatch(name.lower()) and key_id.startswith(name.lower()):

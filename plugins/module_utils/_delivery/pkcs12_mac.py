@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The integrity check of PKCS#12: the classic MAC (RFC 7292 section 5.1) and PBMAC1 (RFC 9879), made and compared.
+"""Compute and verify the MAC of a PKCS#12 file: the classic MAC (RFC 7292 section 5.1) or PBMAC1 (RFC 9879).
 
-The work that a file asks for is bounded before any of it is done.
+A file's iteration count is checked before any key is derived.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ _NULL = der.write(der.NULL)
 
 @dataclass(frozen=True)
 class Mac:
-    """What protects a file: ``hmac`` or ``pbmac1``, its hash function and iterations."""
+    """The parameters of a MAC; ``kind`` is ``hmac`` or ``pbmac1``."""
 
     kind: str
     hash: str
@@ -53,7 +53,7 @@ class Mac:
 
 
 def make(content: bytes, password: str, mac: Mac) -> bytes:
-    """The DER MacData of an AuthenticatedSafe."""
+    """Return the DER MacData for an AuthenticatedSafe."""
     salt = secrets.token_bytes(_SALT_SIZE)
     if mac.kind == PBMAC1:
         return _compute_pbmac1(content, password, mac, salt)
@@ -73,16 +73,16 @@ def _compute_pbmac1(content: bytes, password: str, mac: Mac, salt: bytes) -> byt
     )
     derivation = _encode_sequence(der.oid(_PBKDF2), parameters)
     algorithm = _encode_sequence(der.oid(_PBMAC1), _encode_sequence(derivation, hmac_algorithm))
-    # RFC 9879 section 4: these two mean nothing here.
+    # RFC 9879 section 4: the salt and iterations of MacData are ignored.
     return _encode_mac_data(algorithm, hmac.digest(key, content, mac.hash), b"NOT USED", 1)
 
 
 def check(mac_data: der.Element, content: bytes, password: str) -> Mac:
-    """What a file's MacData is, which fits the content.
+    """Verify the MacData of a PKCS#12 file, and return its parameters.
 
     Raises:
-        WrongPassphrase: it does not fit: the password is another one, or the file was altered.
-        FormatError: it is malformed, of a kind that is not known, or asks for unreasonable work.
+        WrongPassphrase: The password is wrong, or the file was altered.
+        FormatError: The MacData is malformed, is unsupported, or has too many iterations.
     """
     fields = mac_data.expect(der.SEQUENCE).children()
     digest_info = fields[0].expect(der.SEQUENCE).children() if len(fields) in (2, 3) else []
@@ -107,6 +107,7 @@ def check(mac_data: der.Element, content: bytes, password: str) -> Mac:
 
 
 def _read_classic(oid: str, fields: list[der.Element], password: str) -> tuple[Mac, Iterable[bytes]]:
+    """Return the parameters of a classic MAC, and lazily its key for each encoding of the password."""
     if oid not in _HASHES:
         raise FormatError("the PKCS#12 file's MAC algorithm is unsupported")
     iterations = fields[2].integer() if len(fields) == 3 else 1
@@ -123,6 +124,7 @@ def _read_classic(oid: str, fields: list[der.Element], password: str) -> tuple[M
 
 
 def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, Iterable[bytes]]:
+    """Return the parameters of a PBMAC1, and its key."""
     parts = [part.expect(der.SEQUENCE).children() for part in algorithm[1].expect(der.SEQUENCE).children()]
     if len(parts) != 2:
         raise FormatError("the PKCS#12 file's MAC uses an unsupported key derivation")

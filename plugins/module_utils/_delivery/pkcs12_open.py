@@ -2,12 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""PKCS#12 read whole with its password, whoever wrote it: what keys and certificates are in it, and how it is
-protected.
+"""Decrypt a whole PKCS#12 file from any program, and describe its keys, certificates and protection.
 
-Unlike the search of a host (pkcs12.py), this wants everything: a MAC must fit, and nothing may stay closed. No
-part is opened before the MAC has shown that whoever made the file knew the password; without one, the time is bounded.
-On a host without Cryptodome, RC2 and RC4 are left to cryptography, after their work was found to be bounded.
+Unlike the search of a host (pkcs12.py), this requires that a MAC verifies and that every part is decrypted. No part is
+decrypted before the MAC has shown that the file's author knew the password; without a MAC, the time is limited.
+On a host without Cryptodome, cryptography decrypts RC2 and RC4, after their iteration counts have been checked.
 """
 
 from __future__ import annotations
@@ -41,14 +40,14 @@ except ImportError as error:
     note_missing_library(error)
 
 _DATA = "1.2.840.113549.1.7.1"
-#: Of all parts together.
+#: For all parts together.
 _MOST_ITERATIONS = 20_000_000
 _MOST_SECONDS = 20
 
 
 @dataclass(frozen=True)
 class Stored:
-    """A key in a file: its key ID, its friendly name and the digest of its certificate, or None."""
+    """A key in a PKCS#12 file; ``certificate`` is a digest."""
 
     key_id: str
     friendly_name: str | None
@@ -57,14 +56,13 @@ class Stored:
 
 @dataclass(frozen=True)
 class Opened:
-    """What a file holds; public facts only.
+    """The public facts of a PKCS#12 file.
 
     Attributes:
-        keys: in the order of their key IDs.
-        chain: digests of certificates that belong to none of the keys, sorted.
-        profile: its name, or ``other``.
-        mac: of pkcs12_mac.
-        windows_provider: the one that its keys name, or None.
+        keys: Sorted by key ID.
+        chain: The sorted digests of the other certificates.
+        profile: The name of the export profile, or ``other``.
+        windows_provider: The provider that all keys name, or None.
     """
 
     keys: tuple[Stored, ...]
@@ -76,13 +74,11 @@ class Opened:
 
 @dataclass(frozen=True)
 class Whole:
-    """Everything in a file, private keys too.
+    """A completely decrypted PKCS#12 file, including its private keys.
 
     Attributes:
-        contents: of which nothing stayed closed.
-        schemes: how its parts are encrypted.
-        mac: None when it has none.
-        is_key_rewritten: the library opened the key, which drops what the key itself says of its usage.
+        schemes: The encryption schemes of its parts.
+        is_key_rewritten: cryptography decrypted the key, which drops the usage that is stored in the key.
     """
 
     contents: pkcs12.Contents = field(repr=False)
@@ -92,11 +88,11 @@ class Whole:
 
 
 def read(data: bytes, password: str) -> Opened:
-    """What the file holds.
+    """Verify and decrypt a PKCS#12 file, and return its public facts.
 
     Raises:
-        WrongPassphrase: the password does not open it.
-        KeyUnreadable: it is no PKCS#12 file, is damaged, has no MAC, or asks for unreasonable work.
+        WrongPassphrase: The password is wrong.
+        KeyUnreadable: The file is not valid PKCS#12, has no MAC, or has too many iterations.
     """
     decrypted = read_whole(data, password)
     if decrypted.mac is None:
@@ -112,10 +108,11 @@ def read(data: bytes, password: str) -> Opened:
 
 
 def read_whole(data: bytes, password: str) -> Whole:
-    """Everything in the file, whether it has a MAC or not.
+    """Decrypt every part of a PKCS#12 file, and verify its MAC if it has one.
 
     Raises:
-        WrongPassphrase, KeyUnreadable: as ``read``.
+        WrongPassphrase: The password is wrong.
+        KeyUnreadable: The file is not valid PKCS#12, or has too many iterations.
     """
     if data[:1] != b"\x30":
         hint = "a PEM file, " if pem.looks_like_pem(data) else ""
@@ -126,6 +123,7 @@ def read_whole(data: bytes, password: str) -> Whole:
 
 @contextlib.contextmanager
 def _format_errors() -> Iterator[None]:
+    """Translate parsing errors into KeyUnreadable."""
     try:
         yield
     except FormatError as error:
@@ -143,7 +141,7 @@ def _read(data: bytes, password: str) -> Whole:
     if len(fields) == 3:
         mac = pkcs12_mac.check(fields[2], authenticated_safe, password)
 
-    # Without a MAC, anybody can have written it, and asked for any work.
+    # Without a MAC, an attacker may have written the file, with any number of iterations.
     deadline = time.monotonic() + _MOST_SECONDS
     contents = pkcs12.read(data, password, lambda: mac is not None or time.monotonic() < deadline)
     schemes = [export_profiles.scheme_of(algorithm) for algorithm in contents.algorithms]
@@ -167,7 +165,7 @@ def _read(data: bytes, password: str) -> Whole:
 
 
 def _read_authenticated_content(element: der.Element) -> bytes:
-    """The content that the MAC is made of: a ContentInfo of the type data."""
+    """Return the bytes that the MAC covers, from a ContentInfo of the type data."""
     kind, content = element.expect(der.SEQUENCE).children()[:2]
     if der.read_dotted(kind) != _DATA or content.tag != 0xA0:
         raise FormatError("it is protected by a certificate, which is unsupported")
@@ -175,10 +173,10 @@ def _read_authenticated_content(element: der.Element) -> bytes:
 
 
 def _open_by_library(data: bytes, password: str, contents: pkcs12.Contents, schemes: list[Scheme]) -> pkcs12.Contents:
-    """For old files of one key; cryptography reads no more than one.
+    """Decrypt a PKCS#12 file that uses RC2 or RC4 with cryptography, which reads only one key.
 
     Raises:
-        WrongPassphrase: it does not open them either.
+        WrongPassphrase: cryptography cannot decrypt the file either.
     """
     has_legacy_cipher = any(scheme.text.startswith(("rc2", "rc4")) for scheme in schemes)
     if not has_legacy_cipher or len(contents.keys) > 1:
@@ -203,7 +201,10 @@ def _open_by_library(data: bytes, password: str, contents: pkcs12.Contents, sche
 
 
 def _describe_contents(contents: pkcs12.Contents) -> tuple[tuple[Stored, ...], tuple[str, ...]]:
-    """Certificates belong to the key whose public half they have, whatever the attributes say."""
+    """Return the keys in a PKCS#12 file, and the digests of the other certificates.
+
+    Certificates are matched to keys by their public key, regardless of the bag attributes.
+    """
     certified_key_ids = [_key_id_of(certificate) for certificate in contents.certificates]
     key_ids = [key_id_of(key) for key in contents.keys]
 
@@ -224,11 +225,12 @@ def _describe_contents(contents: pkcs12.Contents) -> tuple[tuple[Stored, ...], t
 
 
 def key_id_of(key: bytes) -> str:
-    """The key ID of a DER PrivateKeyInfo."""
+    """Return the key ID of a DER PrivateKeyInfo."""
     return _compute_digest(pkcs8.read_public_half(pkcs8.parse(key)))
 
 
 def _key_id_of(certificate: bytes) -> str:
+    """Return the key ID of a DER certificate, or an empty string if it is malformed."""
     with contextlib.suppress(FormatError):
         return _compute_digest(cms_parts.read_certificate_parts(certificate)[2])
     return ""
@@ -239,7 +241,7 @@ def _compute_digest(data: bytes) -> str:
 
 
 def read_friendly_name(attributes: dict[str, bytes]) -> str | None:
-    """The name that a key or certificate has in its file, or None."""
+    """Return the friendlyName among a PKCS#12 bag's attributes, or None."""
     return _read_text(attributes, pkcs12_write.FRIENDLY_NAME)
 
 

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""PKCS#12 (RFC 7292) written: several keys, each with its certificate, and the certificates above them.
+"""Write PKCS#12 (RFC 7292) with several keys, their certificates and the CA certificates.
 
-cryptography writes one key per file, so the structure is made here, with its ciphers. The key bags go unencrypted
-around their shrouded keys, the certificates into one encrypted part, as OpenSSL, NSS and Windows do. A key and its
-certificate have the same localKeyID (the first 20 bytes of the key ID) and friendly name; certificates of authorities
-have neither."""
+cryptography writes only one key per file, so the structure is built here, with its ciphers. As in OpenSSL, NSS and
+Windows, the shrouded key bags are in an unencrypted part, and the certificates in one encrypted part. A key and its
+certificate have the same localKeyID (the first 20 bytes of the key ID) and friendly name; CA certificates have neither.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ BMP_STRING = 0x1E
 
 @dataclass(frozen=True)
 class Entry:
-    """A key with what goes with it: its DER certificate, or None, its name, and its Windows provider."""
+    """A private key with its DER certificate and its bag attributes."""
 
     key: PrivateKey = field(repr=False)
     certificate: bytes | None
@@ -59,13 +59,12 @@ def write(
     mac: Mac,
     others: Sequence[tuple[bytes, Mapping[str, bytes]]] = (),
 ) -> bytes:
-    """The DER PFX.
+    """Return a DER PKCS#12 file (PFX) with these keys and certificates.
 
     Args:
-        entries: the keys.
-        chain: DER of further certificates.
-        password: ASCII, because tools disagree about everything else.
-        others: further certificates with the attributes that they were read with, such as Java's trusted entries.
+        chain: DER CA certificates.
+        password: Must be ASCII, because tools encode other characters differently.
+        others: Further certificates with their bag attributes, such as Java's trusted entries.
     """
     certificate_bags = []
     for entry in entries:
@@ -93,7 +92,7 @@ def write(
 
 
 def encrypt(content: bytes, password: str, profile: Profile) -> bytes:
-    """DER {AlgorithmIdentifier, OCTET STRING}: an EncryptedPrivateKeyInfo, when the content is a PrivateKeyInfo."""
+    """Encrypt content with a password, and return it in the DER structure of an EncryptedPrivateKeyInfo."""
     if profile.scheme != "3des":
         return pbes2.encrypt(content, password, profile.iterations)
 
@@ -112,7 +111,7 @@ def encrypt(content: bytes, password: str, profile: Profile) -> bytes:
 
 
 def _encode_encrypted_data(content: bytes, password: str, profile: Profile) -> bytes:
-    """ContentInfo with EncryptedData (RFC 5652 section 8)."""
+    """Encrypt content, and return a ContentInfo with EncryptedData (RFC 5652 section 8)."""
     algorithm, encrypted = der.read_sequence(encrypt(content, password, profile))
     inner = _encode_sequence(der.oid(_DATA), algorithm.whole, der.write(0x80, encrypted.body))
     return _encode_content_info(_ENCRYPTED, _encode_sequence(der.write_integer(0), inner))
@@ -141,6 +140,7 @@ def _encode_attributes(entry: Entry, of_key: bool = False) -> bytes:
 
 
 def _encode_set(attributes: Iterable[tuple[str, bytes]]) -> bytes:
+    """Return the body of a DER SET OF attributes, which is sorted by their encodings."""
     encoded = [_encode_sequence(der.oid(oid), der.write(der.SET, value)) for oid, value in attributes]
     return b"".join(sorted(encoded))
 

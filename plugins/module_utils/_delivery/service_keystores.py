@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A PKCS#12 keystore in which one key lives, as Java services read it.
+"""Read and rewrite a PKCS#12 keystore with one private key, as Java services use it.
 
-Rewriting one keeps the key's alias, the trusted certificates and the generation of its ciphers. A keystore with
-anything that would be lost, such as a second key or a secret, is refused.
+Rewriting keeps the key's alias, the trusted certificates and the generation of the ciphers. A keystore with anything
+that would be lost, such as a second key or a secret, is refused.
 """
 
 from __future__ import annotations
@@ -45,10 +45,10 @@ class Keystore:
     """The contents of a keystore.
 
     Attributes:
-        alias: of the key; Java calls the first key without one ``1``.
-        certificates: DER of the key's certificate, then of its chain.
-        others: all other certificates, with their attributes.
-        profile: of export_profiles.py. ``windows`` has the ciphers and iterations of keytool since Java 11.0.12.
+        alias: The key's alias; Java calls the first key without one ``1``.
+        certificates: The key's DER certificate, followed by its chain.
+        others: All other certificates, with their attributes.
+        profile: The export profile. ``windows`` has the ciphers and iterations of keytool since Java 11.0.12.
     """
 
     key: PrivateKey = field(repr=False)
@@ -60,11 +60,11 @@ class Keystore:
 
 @functools.lru_cache(maxsize=8)
 def read(content: bytes, passphrase: str | None) -> Keystore:
-    """Decrypt a keystore.
+    """Decrypt a PKCS#12 keystore.
 
     Raises:
-        WrongPassphrase: its password is missing or wrong.
-        KeyUnreadable: it is damaged, or could not be rewritten whole.
+        WrongPassphrase: The password is missing or wrong.
+        KeyUnreadable: The keystore is damaged, or could not be rewritten without loss.
     """
     if not passphrase:
         raise WrongPassphrase("it is a PKCS#12 keystore; give its password as passphrase")
@@ -94,7 +94,7 @@ def read(content: bytes, passphrase: str | None) -> Keystore:
 
 
 def _split(key: PrivateKey, bags: list[_Other]) -> tuple[tuple[bytes, ...], tuple[_Other, ...]]:
-    """The key's certificate with its chain, and the rest."""
+    """Remove the key's certificate and its chain from ``bags``; return that chain, and the remaining bags."""
     untrusted = [bag for bag in bags if _TRUSTED not in bag[1]]
     matches = [bag for bag in untrusted if certificate_reading.read_tolerantly(bag[0], "").key_id == key.facts.key_id]
     chain: list[bytes] = []
@@ -120,14 +120,14 @@ def _read_names(der: bytes) -> tuple[x509.Name, x509.Name]:
 
 
 def check_password(passphrase: str | None) -> str:
-    """Raise OptionError unless Java would accept it for a keystore."""
+    """Return the passphrase, or raise OptionError if Java would not accept it for a keystore."""
     if not passphrase or not (passphrase.isascii() and passphrase.isprintable()):
         raise OptionError("passphrase: a PKCS#12 keystore requires a password of printable ASCII characters")
     return passphrase
 
 
 def write(store: Keystore, certificates: Sequence[bytes], passphrase: str | None) -> bytes:
-    """The keystore with these certificates for its key, the key's own first."""
+    """Encode a keystore as PKCS#12; ``certificates`` are the key's new certificate and its chain."""
     profile = PROFILES[store.profile]
     key_certificate = certificates[0] if certificates else None
     entry = pkcs12_write.Entry(store.key, key_certificate, store.alias)

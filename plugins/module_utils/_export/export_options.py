@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What key_export is asked for: its options, checked before anything is read.
+"""Validate the options of key_export before any key is read.
 
-A key on a token is not exported: it goes from there into another token by recovery alone.
+A key on a token cannot be exported; only a recovery moves it to another token.
 """
 
 from __future__ import annotations
@@ -44,7 +44,12 @@ except ImportError as error:
 
 @dataclass(frozen=True)
 class Handover:
-    """How a generated password reaches its owner: DER of whom it is sealed to, and the file, or None for the vault."""
+    """The delivery of a generated password to the key owner.
+
+    Attributes:
+        recipient: The DER certificate or public key to which the password is encrypted.
+        dest: The path of the encrypted password message, or None to store it in the vault.
+    """
 
     recipient: bytes = field(repr=False)
     dest: str | None = None
@@ -52,12 +57,13 @@ class Handover:
 
 @dataclass(frozen=True)
 class Wish:
-    """One item of ``exports``, as far as its options say it.
+    """One validated item of ``exports``.
 
     Attributes:
-        item: the options.
-        dest: path of the file, or the URI of the key on a token.
-        sealed_to: DER of the owner's transport certificate, or None.
+        item: The item's options.
+        dest: The path of the file, or the URI of the key on a token.
+        handover: The delivery of the generated password, or None if no password is generated.
+        sealed_to: The owner's DER certificate to which the whole file is encrypted, or None.
     """
 
     item: ExportItem = field(repr=False)
@@ -71,7 +77,7 @@ class Wish:
 
     @property
     def password(self) -> str:
-        """The option ``password``, which is set for a file without ``handover``."""
+        """The option ``password``, which is set for every file whose password is not generated."""
         return cast(str, self.item["password"])
 
     @property
@@ -81,7 +87,7 @@ class Wish:
 
     @property
     def mail(self) -> envelope.Mail:
-        """The header of the mail that it goes into."""
+        """The header of the S/MIME mail that has the exported file as its attachment."""
         options = self.encrypt_to
         stem = os.path.splitext(os.path.basename(self.dest))[0]
         extension = ".pem" if self.format == "pkcs8" else ".p12"
@@ -89,15 +95,15 @@ class Wish:
 
     @property
     def opens_here(self) -> bool:
-        """Whether what is written can be opened again with what the task gives."""
+        """Whether the task's password is sufficient to decrypt the exported file."""
         return self.handover is None and self.sealed_to is None
 
 
 def read_wishes(items: Sequence[ExportItem]) -> list[Wish]:
-    """Every item's options.
+    """Validate the items of the option ``exports``, and check that no output overwrites an input or another output.
 
     Raises:
-        OptionError, KeyReferenceError: an option is wrong; the message names it.
+        OptionError, KeyReferenceError: An option is invalid; the message names it.
     """
     specs = [_read_wish(item) for item in items]
 
@@ -120,11 +126,13 @@ def read_wishes(items: Sequence[ExportItem]) -> list[Wish]:
 
 
 def _files_of(key: KeyItem) -> list[str]:
+    """Return the paths of a key's file, its certificate and its chain."""
     paths = [key["key"], key["certificate"], *key["chain"]]
     return [path for path in paths if path]
 
 
 def _read_wish(item: ExportItem) -> Wish:
+    """Validate one item of the option ``exports``."""
     if not item["keys"]:
         raise OptionError("keys: name at least one key")
     for key in item["keys"]:
@@ -161,6 +169,7 @@ def _read_wish(item: ExportItem) -> Wish:
 
 
 def _read_token_wish(item: ExportItem) -> Wish:
+    """Validate an item of the option ``exports`` whose destination is a PKCS#11 token."""
     for option in ("password", "password_to", "encrypt_to", "owner", "group"):
         if item[option] is not None:
             raise OptionError(f"{option}: it does not apply to a key on a token; leave it out")
@@ -171,6 +180,7 @@ def _read_token_wish(item: ExportItem) -> Wish:
 
 
 def _check_provider(item: ExportItem) -> None:
+    """Raise OptionError unless ``windows_provider`` is unset, or a valid provider name for a PKCS#12 file."""
     provider = item["windows_provider"]
     if provider is None:
         return
@@ -181,6 +191,7 @@ def _check_provider(item: ExportItem) -> None:
 
 
 def _check_pkcs8(item: ExportItem) -> None:
+    """Raise OptionError if the export's options do not apply to a PKCS#8 file."""
     if len(item["keys"]) != 1:
         raise OptionError("keys: a PKCS#8 file holds one key; give format: pkcs12 for several")
     if item["profile"] == "windows":
@@ -188,6 +199,7 @@ def _check_pkcs8(item: ExportItem) -> None:
 
 
 def _read_path(text: str, option: str) -> str:
+    """Return the normalized path in an option, or raise an OptionError that names the option."""
     try:
         return reference.parse_path(text).path
     except KeyReferenceError as error:
@@ -195,6 +207,7 @@ def _read_path(text: str, option: str) -> str:
 
 
 def _read_handover(item: ExportItem) -> Handover | None:
+    """Validate the password options, and return how to deliver a generated password; None if the task gives one."""
     password_to = item["password_to"]
     if (item["password"] is None) == (password_to is None):
         raise OptionError("password: give either password, or password_to to have one generated")
@@ -217,12 +230,14 @@ def _read_handover(item: ExportItem) -> Handover | None:
 
 
 def _read_certificate(text: str, option: str) -> bytes:
+    """Return a recipient's PEM certificate as DER, and check that it allows encryption. It may have expired."""
     certificate = sealing_certificates.read_certificate(text, option, None)
     sealing_certificates.check_encrypts(certificate, option)
     return certificate
 
 
 def _read_public_key(text: str) -> bytes:
+    """Return a recipient's PEM public key as DER, or raise OptionError if it is not suitable for encryption."""
     if pem.names_private_key(text):
         raise OptionError("password_to.public_key: holds a private key; replace that key, because it was disclosed")
     try:
@@ -238,12 +253,13 @@ def _read_public_key(text: str) -> bytes:
 
 
 def require_writable(spec: Wish) -> None:
-    """Before anything is written: the folders of a wish are there, and the certificates that it is sealed to are valid.
+    """Check that an export's files can be created, and that its recipients' certificates are valid now.
 
-    What was sealed to a certificate that has expired since stays as it is.
+    This is called only for an export that will be written, so an existing file that is encrypted to a certificate that
+    has since expired stays as it is.
 
     Raises:
-        FileError, OptionError: it cannot be written; the message names the option.
+        FileError, OptionError: The export cannot be written; the message names the option.
     """
     recipients = (("encrypt_to", spec.item["encrypt_to"]), ("password_to", spec.item["password_to"]))
     for option, recipient in recipients:

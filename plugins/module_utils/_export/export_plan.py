@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What key_export will do for each wish: existing files are compared with what is wanted, before anything is written.
+"""Plan each export of key_export by comparing the existing files with the desired state, before anything is written.
 
-An existing file is opened, or known from this host's own notes. One that holds a key which would be lost, that does
-not open, or that is not known is left alone, unless forced.
+An existing file is either decrypted, or identified by this host's export history. Without ``force``, a file is not
+replaced if it holds a key that would be lost, cannot be decrypted, or is unknown.
 """
 
 from __future__ import annotations
@@ -41,16 +41,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 
 @dataclass(frozen=True)
 class Plan:
-    """What will be done for one wish.
+    """The planned action for one export.
 
     Attributes:
-        action: ``created``, ``replaced``, ``adjusted`` (mode or owner), ``kept``, or ``delivered``: it was, and the key
-            has left this host since.
-        existing, message: the existing files.
-        before: public facts of what exists, or None.
-        facts: of what will be there.
-        known: this host's notes about the destination.
-        warnings: for the user.
+        action: ``created``, ``replaced``, ``adjusted`` (only mode or owner), ``kept``, or ``delivered`` (the key was
+            exported earlier, and has since been removed from this host).
+        facts: The public facts of the export after the action.
+        before: The public facts of the existing file, or None.
+        existing: The existing file at the destination.
+        message: The existing file with the encrypted password.
+        known: The export history of the destination, oldest first.
     """
 
     wish: Wish
@@ -65,19 +65,20 @@ class Plan:
 
     @property
     def writes(self) -> bool:
+        """Whether the keys will be written to the destination."""
         return self.action in ("created", "replaced")
 
 
 def plan(spec: Wish, sources: Sequence[Source], history: tuple[Made, ...], tokens: Any) -> Plan:
-    """What will be done for one wish.
+    """Decide whether to create, replace or keep one export.
 
     Args:
-        wish, sources: what is wanted, of which keys.
-        known: this host's notes about the destination.
-        on_tokens: what _export/export_tokens.py opened; used for wishes of format ``token``.
+        sources: The keys to export.
+        history: The earlier exports to the destination.
+        tokens: The open tokens (export_tokens.py); used only for the format ``token``.
 
     Raises:
-        KeyExists, KeyNotFound, WrongPassphrase, KeyUnreadable, FileError: it cannot be done without a loss.
+        KeyExists, KeyNotFound, WrongPassphrase, KeyUnreadable, FileError: The export is impossible without a loss.
     """
     facts = facts_of(spec, sources)
     planned = Plan(spec, sources, "created", facts, known=history, warnings=_warn_of_bare_keys(spec, sources))
@@ -110,6 +111,7 @@ def plan(spec: Wish, sources: Sequence[Source], history: tuple[Made, ...], token
 
 
 def _warn_of_bare_keys(spec: Wish, sources: Sequence[Source]) -> tuple[str, ...]:
+    """Return a warning if a PKCS#12 file would have keys without a certificate."""
     paths = [source.item["key"] for source in sources if source.facts and source.certificate is None]
     if spec.format != "pkcs12" or not paths:
         return ()
@@ -118,10 +120,10 @@ def _warn_of_bare_keys(spec: Wish, sources: Sequence[Source]) -> tuple[str, ...]
 
 
 def _plan_delivered(planned: Plan, removed_sources: Sequence[Source]) -> Plan:
-    """A key that has left this host was delivered, if what is wanted is what was made.
+    """Plan to keep an earlier export whose keys have since been removed from this host.
 
     Raises:
-        KeyNotFound: something else is wanted of it.
+        KeyNotFound: The requested export differs from the last one, and cannot be written without the keys.
     """
     newest = planned.known[-1]
     desired_key_ids = {source.key_id for source in planned.sources}
@@ -163,10 +165,10 @@ def _list_differing_settings(recorded: ExportFacts, desired: ExportFacts) -> lis
 
 
 def _read_message(spec: Wish, history: tuple[Made, ...]) -> ExistingFile | None:
-    """What lies where the message with the password goes.
+    """Return the existing file that the encrypted password message will replace, or None.
 
     Raises:
-        KeyExists: it is something else.
+        KeyExists: The file is a private key or, without ``force``, not an earlier password message for this export.
     """
     if not spec.handover or spec.handover.dest is None:
         return None
@@ -187,7 +189,7 @@ def _read_message(spec: Wish, history: tuple[Made, ...]) -> ExistingFile | None:
 
 
 def _require_no_working_key(path: str, existing: ExistingFile) -> None:
-    """Raise KeyExists when the file is a private key in a form that no export has: not even force replaces that."""
+    """Raise KeyExists if the file is a private key in a format that no export has. Even ``force`` keeps such a file."""
     labels = {piece.label for piece in pem.split(existing.content)}
     is_key_file = False
     if labels:
@@ -204,7 +206,7 @@ def _require_no_working_key(path: str, existing: ExistingFile) -> None:
 
 
 def _require_no_unknown_key(path: str, existing: ExistingFile, spec: Wish, history: tuple[Made, ...]) -> None:
-    """Raise KeyExists if ``force`` would replace an encrypted key file that is not shown to be an export."""
+    """Raise KeyExists if ``force`` would replace an encrypted key file that is not known to be an export."""
     if not spec.item["force"]:
         return
     exported_digests = {export.digest for export in history}
@@ -227,10 +229,13 @@ def _require_no_unknown_key(path: str, existing: ExistingFile, spec: Wish, histo
 
 
 def _read_facts(spec: Wish, existing: ExistingFile, history: tuple[Made, ...]) -> ExportFacts | None:
-    """Public facts of the existing file; None when they cannot be known and it is to be replaced by force.
+    """Return the public facts of the file at the destination, from its content or from the export history.
+
+    Returns:
+        None if the file's content is unknown and ``force`` is set.
 
     Raises:
-        KeyExists, WrongPassphrase, KeyUnreadable: it cannot be known.
+        KeyExists, WrongPassphrase, KeyUnreadable: The file's content is unknown, and ``force`` is not set.
     """
     if not spec.opens_here:
         digest = canonical.hash_bytes(existing.content)
@@ -257,6 +262,7 @@ def _read_facts(spec: Wish, existing: ExistingFile, history: tuple[Made, ...]) -
 
 
 def _open(spec: Wish, content: bytes) -> ExportFacts:
+    """Decrypt an exported file with the task's password, and return its public facts."""
     if spec.format == "pkcs8":
         return _describe_pkcs8(spec, content)
     return _describe_pkcs12(spec, content)
@@ -311,7 +317,7 @@ def _describe_pkcs12(spec: Wish, content: bytes) -> ExportFacts:
 
 
 def _require_nothing_lost(spec: Wish, sources: Sequence[Source], before: ExportFacts | None) -> None:
-    """Raise KeyExists when the file holds a key that would not be in the new one."""
+    """Raise KeyExists if the existing file holds a key that the new file would lack, unless ``force`` is set."""
     if before is None or spec.item["force"]:
         return
     desired_key_ids = {source.key_id for source in sources}

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The keys that key_export is asked for, judged before any is used, and the public facts of what they are to become.
+"""Read the keys that key_export is to export, check them all before any is used, and describe the desired exports.
 
-- A key that may not be archived is not exported either, for the same reasons (_usage/eligibility.py), but a signing key
-  whose usage the policy names, into a token.
-- A certificate that is not the key's is refused. Those of the chain count as evidence about the key, so that a file
-  that was exported here hides nothing (_usage/folder_certificates.py).
+- A key that may not be archived may not be exported, for the same reasons (_usage/eligibility.py). The exception is a
+  signing key that is moved to a token, if the policy allows that for its usage.
+- A certificate of another key is refused. The certificates of the chain count as usage evidence for the key, so that a
+  file that was exported here hides no evidence (_usage/folder_certificates.py).
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class ExportedKeyFacts(TypedDict):
 
 
 class ProviderFact(TypedDict, total=False):
-    """Present if the file names a Windows provider."""
+    """The member that is present only if the file names a Windows cryptographic provider."""
 
     windows_provider: str
 
@@ -73,16 +73,17 @@ class ExportFacts(ProviderFact):
 
 @dataclass(frozen=True)
 class Source:
-    """A key that is to be exported.
+    """A key to export.
 
     Attributes:
-        item: its options.
-        facts: None for one that is not there (any more).
-        key_id: of the key, known or remembered; None in check mode for one that the same run would have made.
-        usage: that it was judged to have.
-        certificate: DER, or None.
-        chain: DER of the certificates above it.
-        friendly_name: given, or made of the certificate's subject.
+        item: The key's options.
+        facts: The key's public facts, or None if its file does not exist.
+        key_id: From the key, or else from the export history. None for a key that the same run would have generated
+            without check mode.
+        usage: The usage that the evidence shows.
+        certificate: The key's DER certificate, or None.
+        chain: The DER certificates of its CAs.
+        friendly_name: From the options, the certificate's common name or the file name.
     """
 
     item: KeyItem = field(repr=False)
@@ -101,18 +102,20 @@ def read_sources(
     signing_usages: Sequence[str],
     check_mode: bool,
 ) -> tuple[list[list[Source]], list[str]]:
-    """The keys of every wish, judged; and warnings about what could not be looked at.
+    """Read the keys of all exports, and check that they may be exported.
 
     Args:
-        wishes: in their order.
-        known: what was exported to each destination.
-        state_dir: where this host's receipts are.
-        allowed: signing usages that the policy lets go into tokens.
-        check: whether a key that is not there may be one that the same check run would have made.
+        histories: For each export, the earlier exports to its destination.
+        state_dir: The directory with this host's receipts.
+        signing_usages: The signing usages that the policy allows to be exported to a token.
+        check_mode: Whether to accept a missing key, because the same run might have generated it.
+
+    Returns:
+        The keys of each export, and warnings about files that could not be examined for usage evidence.
 
     Raises:
-        ArchiveRefusal: of the class that archiving would raise.
-        KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, FormatError: a key or certificate cannot be used.
+        ArchiveRefusal: A key may not be exported. The class is the one that archiving would raise.
+        KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, FormatError: A key or certificate cannot be used.
     """
     spec_items = []
     for spec in specs:
@@ -160,6 +163,7 @@ def _find_place(item: KeyItem) -> tuple[str, str | None]:
 def _make_subject(
     item: KeyItem, facts_by_file: dict[tuple[str, str | None], KeyFacts | None]
 ) -> evidences.Subject | None:
+    """Describe a key for the search for its usage evidence, or return None if its file does not exist."""
     path, passphrase = _find_place(item)
     facts = facts_by_file[path, passphrase]
     if facts is None:
@@ -170,6 +174,7 @@ def _make_subject(
 
 
 def _judge(spec: Wish, item: KeyItem, evidence: Evidence, signing_usages: Sequence[str]) -> Source:
+    """Check that a key may be exported, and return it with its usage, certificate and chain."""
     facts = evidence.facts
     if spec.format == "pkcs12" and _algorithms.can_only_agree(facts.algorithm):
         raise AlgorithmError(
@@ -203,10 +208,10 @@ def _judge(spec: Wish, item: KeyItem, evidence: Evidence, signing_usages: Sequen
 
 
 def _find_signing_usage(spec: Wish, item: KeyItem, evidence: Evidence, signing_usages: Sequence[str]) -> str | None:
-    """The usage of a signing key that may go into a token, or None.
+    """Return the key's signing usage if the export is to a token and the policy allows it; otherwise None.
 
     Raises:
-        ArchiveRefusal: of the class that _usage/signing_evidence.py tells.
+        ArchiveRefusal: The evidence contradicts that usage (_usage/signing_evidence.py).
     """
     usage = evidence.facts.bound_usage or item["usage"]
     if spec.format != "token" or usage not in signing_usages or usage not in usages.SIGNING:
@@ -217,12 +222,17 @@ def _find_signing_usage(spec: Wish, item: KeyItem, evidence: Evidence, signing_u
 
 
 def _read_chain(item: KeyItem) -> tuple[CertificateFacts, ...]:
+    """Return the certificates in the files of the option ``chain``."""
     parts = evidences.read_named(item["chain"])
     return tuple(part for part in parts if part.kind == certificate_parts.CERTIFICATE)
 
 
 def _recall(item: KeyItem, history: tuple[_exports.Made, ...], check_mode: bool) -> Source:
-    """A key that is not there: exported before, or to be made by the same check run."""
+    """Describe a key whose file does not exist, with its key ID from the last export.
+
+    Raises:
+        KeyNotFound: The last export did not have the key. Not in check mode, where the run might have generated it.
+    """
     if history:
         for key in history[-1].keys:
             if key["key"] == item["key"]:
@@ -233,7 +243,7 @@ def _recall(item: KeyItem, history: tuple[_exports.Made, ...], check_mode: bool)
 
 
 def _add_names(sources: Sequence[Source]) -> list[Source]:
-    """With friendly names, each only once: some tools keep one key per name."""
+    """Return the keys of one export with unique friendly names, because some tools keep only one key per name."""
     key_ids = [source.key_id for source in sources if source.key_id]
     if len(set(key_ids)) != len(key_ids):
         raise OptionError("keys: the same key is named twice")
@@ -257,6 +267,7 @@ def _add_names(sources: Sequence[Source]) -> list[Source]:
 
 
 def _make_default_name(source: Source) -> str:
+    """Return a key's default friendly name: its certificate's common name, or else its file name without extension."""
     name = os.path.splitext(os.path.basename(source.item["key"]))[0]
     if source.certificate:
         subject = x509.load_der_x509_certificate(source.certificate).subject
@@ -268,7 +279,7 @@ def _make_default_name(source: Source) -> str:
 
 
 def facts_of(spec: Wish, sources: Sequence[Source]) -> ExportFacts:
-    """The public facts by which what exists is compared with what is wanted; JSON."""
+    """Return the public facts of the desired export as JSON values, for comparison with an existing file."""
     keys = [_describe_key(spec, source) for source in sources]
     facts: ExportFacts = {
         "format": spec.format,
@@ -319,12 +330,12 @@ def read_noted_facts(export: _exports.Made) -> ExportFacts:
 
 
 def describe_provider(provider: str | None) -> ProviderFact:
-    """The fact about the Windows provider; absent without one, as in the notes of earlier releases."""
+    """Return ``{"windows_provider": provider}``, or no member without a provider, as earlier releases stored it."""
     return {"windows_provider": provider} if provider else {}
 
 
 def name_mac(spec: Wish) -> str | None:
-    """The MAC as results say it: ``hmac-sha256``, ``hmac-sha1``, ``pbmac1-sha256``; None for other formats."""
+    """Return the name of a PKCS#12 export's MAC, such as ``hmac-sha1`` or ``pbmac1-sha256``; None for other formats."""
     if spec.format != "pkcs12":
         return None
     return f"{spec.mac}-{spec.profile.mac_hash}"

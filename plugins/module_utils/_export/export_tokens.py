@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys that are brought into their owner's token: the part of key_export.py that works with tokens.
+"""Import exported keys into their owners' PKCS#11 tokens.
 
-- A key that the token has already is looked at: it must be this key (it answers a challenge or signs), with the
-  attributes of its usage. Then nothing is written.
-- A signing key goes only to a token that keeps what such a key relies on, as when one is made there.
-- What a killed run left, public halves and certificates without their private key, is taken away first.
+- If the token already has the key, nothing is written. That key must prove its identity by answering a challenge or
+  signing, and must have the attributes of its usage.
+- A signing key is imported only into a token that enforces its protections, as for a key that is generated there.
+- Public keys and certificates that an interrupted run left without their private key are removed first.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usa
 
 
 class _NotedFacts(TypedDict, total=False):
-    """Present if the key has left this host, so that only the notes describe it."""
+    """The member that is present if the key was removed from this host, so that only the history describes it."""
 
     facts: ExportFacts
 
@@ -66,7 +66,7 @@ class TokenPlan(_NotedFacts):
 
 
 class Cards:
-    """The owners' tokens, open."""
+    """The open tokens that are the destinations of exports."""
 
     def __init__(self, tokens: OpenTokens, state_dir: str | None) -> None:
         self._tokens = tokens
@@ -75,12 +75,12 @@ class Cards:
             token.objects = objects.survey(token.session)
 
     def plan(self, spec: Wish, source: Source, history: tuple[Made, ...]) -> TokenPlan:
-        """What is to be done: ``action`` and ``before`` of export's plan.
+        """Decide whether the key must be imported into the token, and check that it can be.
 
         Raises:
-            KeyExists: the label, or the ID, belongs to another key; or the token has the key under another label.
-            KeyUnreadable: what the token has is not the key.
-            KeyExists: the token has it with other attributes than its usage needs.
+            KeyExists: The label or object ID belongs to another key, or the token has this key under another label
+                or with other attributes than its usage requires.
+            KeyUnreadable: The private key on the token does not match its public key.
         """
         with named(spec.dest):
             token = self._token_of(spec)
@@ -97,6 +97,7 @@ class Cards:
             return {"action": "created"}
 
     def _compare(self, spec: Wish, source: Source, key: objects.TokenObject, history: tuple[Made, ...]) -> TokenPlan:
+        """Plan to keep a key that the token already has, after checking its label, identity and attributes."""
         label = reference.parse(spec.dest).uri.label
         if label not in (None, key.label):
             raise KeyExists(f"the token already has this key; refer to it as object={key.label}")
@@ -119,6 +120,7 @@ class Cards:
         return planned
 
     def _plan_absent(self, source: Source, _history: tuple[Made, ...]) -> TokenPlan:
+        """Raise KeyNotFound for a key that neither host nor token has, unless check mode skipped its generation."""
         if source.key_id is None:  # check mode
             return {"action": "created"}
         raise KeyNotFound(
@@ -127,6 +129,7 @@ class Cards:
         )
 
     def _require_free(self, spec: Wish, source: Source, token: OpenToken) -> None:
+        """Raise KeyExists if another private key on the token has the label or object ID for the new key."""
         label = _choose_label(spec, source)
         object_id = _make_object_id(spec, source).hex()
         for key in token.objects:
@@ -141,6 +144,7 @@ class Cards:
                 )
 
     def _require_safe(self, spec: Wish, token: OpenToken) -> None:
+        """Raise UnsafeTokenRefused if the token fails a test of key protection that is not in ``accept_findings``."""
         store_findings = self._state_dir is not None
         findings = probed.read_findings(
             token.session, token.library, token.facts, self._state_dir or "", store_findings
@@ -156,10 +160,10 @@ class Cards:
             )
 
     def write(self, spec: Wish, source: Source, key: PrivateKey) -> None:
-        """Bring the key in, and see that it works there.
+        """Import a private key into its destination token, and verify that it works there.
 
         Raises:
-            TokenError: the token refuses, or made it otherwise; nothing is left of it.
+            TokenError: The token refused the key, or stored it with other attributes. Nothing of the key remains on it.
         """
         token = self._token_of(spec)
         object_id = _make_object_id(spec, source)
@@ -195,24 +199,25 @@ class Cards:
 
 
 def _choose_label(spec: Wish, source: Source) -> str:
-    """That of the URI, or else the name of the key's file without its ending."""
+    """Return the label in the destination's PKCS#11 URI, or else the key's file name up to its first dot."""
     file_name = os.path.basename(str(source.item["key"]))
     return reference.parse(spec.dest).uri.label or file_name.partition(".")[0]
 
 
 def _make_object_id(spec: Wish, source: Source) -> bytes:
+    """Return the object ID in the destination's PKCS#11 URI, or else the first 20 bytes of the key ID."""
     return reference.parse(spec.dest).uri.object_id or bytes.fromhex(str(source.key_id))[:20]
 
 
 @contextlib.contextmanager
 def opened(specs: Sequence[Wish], state_dir: str | None) -> Iterator[Cards | None]:
-    """The tokens of these wishes; None when there are none.
+    """Log in to the destination tokens of these exports, and yield them; yield None if there are no exports.
 
     Args:
-        lock_in: the state folder, when something will be written.
+        state_dir: The directory for the tokens' locks, or None if nothing will be written.
 
     Raises:
-        OptionError, TokenError, WrongPin: naming the destination.
+        OptionError, TokenError, WrongPin: A token cannot be used; the message names the destination.
     """
     if not specs:
         yield None

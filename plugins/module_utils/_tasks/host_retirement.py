@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Removes the state directory of a host whose keys are gone. Only files with our own names are removed."""
+"""Remove the state directory of a retired host. Only files with names that this collection uses are removed."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _REQUESTER = ("requester.key", "requester.pem")
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
-    """See the module's docstring."""
+    """Remove this collection's state files from a retired host, and warn about any other files that remain."""
     if task.step == protocol.CHECK_VAULT.name:  # _vault_match.py has already done this step's work
         return FlowResult(False, [])
 

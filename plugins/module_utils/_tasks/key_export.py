@@ -2,18 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Export keys for their owner: password-protected files, sealed ones, and keys brought into the owner's own token.
+"""Export keys for their owners: to password-protected files, optionally encrypted to the owner, or to tokens.
 
-This is the one place where a private key leaves its file on purpose (delivery.md), and it leaves under a password:
+Only this module deliberately copies a private key out of its file (delivery.md), and a file always has a password:
 
-1. Everything is read, judged (export_sources.py) and compared (export_plan.py) before anything is written;
-   one error, and nothing is.
-2. What exists and would be lost is left alone, unless forced.
-3. The note comes first, then the message with a generated password, then the file: whatever a kill leaves, the next run
-   goes on. A generated password is never in a result, in a relay or in a note; only sealed to its owner.
+1. Everything is read, validated (export_sources.py) and compared (export_plan.py) before anything is written. After
+   any error, nothing is written.
+2. Without ``force``, no existing content that would be lost is replaced.
+3. The export history is written first, then the message with a generated password, and then the file, so the next run
+   can continue after any interruption. Results, relays and the history contain a generated password only encrypted to
+   its owner.
 
-Steps: ``facts`` tells key IDs and usages for the controller to compare with the vault, and writes nothing. ``close``
-notes of which exports the vault has the event, and the message with the password.
+The step ``facts`` writes nothing, and returns key IDs and usages for the controller to check against the vault. The
+step ``close`` records in the history that the vault has the exports' events and password messages.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ _CHANGING_ACTIONS = ("created", "replaced", "adjusted")
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """See the module's docstring."""
+    """Export private keys to files or tokens, or run the step that the controller needs before or after that."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     if task.step == protocol.CLOSE.name:
         return _close(state_dir, task.read_relay(protocol.CLOSE)["told"])
@@ -100,6 +101,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _list_facts(
     specs: Sequence[Wish], sources_by_export: Sequence[Sequence[Source]]
 ) -> FlowResult[None, protocol.FactsRow]:
+    """Return the key ID, usage and destination of each key to export that exists on this host."""
     rows = []
     for spec, sources in zip(specs, sources_by_export):
         for source in sources:
@@ -109,23 +111,26 @@ def _list_facts(
 
 
 def _find_known_key(spec: Wish, source: Source) -> protocol.FactsRow:
+    """Return the destination, format, key ID and usage of one key to export."""
     return {"dest": spec.dest, "format": spec.format, "key_id": str(source.key_id), "usage": source.usage}
 
 
 def _open_tokens(
     task: HostTask[protocol.Options], specs: Sequence[Wish], state_dir: str
 ) -> contextlib.AbstractContextManager[Any]:
+    """Return a context manager that yields the open destination tokens, or None if all exports are files."""
     token_specs = [spec for spec in specs if spec.format == "token"]
     if not token_specs:
         return contextlib.nullcontext()
 
-    # Not at the top: a host that writes files loads nothing of tokens.
+    # Imported lazily, so that a host that only writes files loads no PKCS#11 code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_tokens
 
     return export_tokens.opened(token_specs, None if task.check_mode else state_dir)
 
 
 def _close(state_dir: str, destinations: Sequence[str]) -> FlowResult[None, None]:
+    """Mark the exports to these destinations as recorded in the vault, and drop their pending password messages."""
     for dest in destinations:
         history = _exports.read(state_dir, dest)
         updated = tuple(replace(export, pending="", told=True) for export in history)
@@ -134,6 +139,7 @@ def _close(state_dir: str, destinations: Sequence[str]) -> FlowResult[None, None
 
 
 def _find_unrecorded(specs: Sequence[Wish], state_dir: str) -> list[protocol.UnrecordedExport]:
+    """Return the exports to these destinations that are not in the vault's event log yet."""
     unrecorded = []
     for spec in specs:
         for export in _exports.read(state_dir, spec.dest):
@@ -150,6 +156,7 @@ def _find_unrecorded(specs: Sequence[Wish], state_dir: str) -> list[protocol.Unr
 
 
 def _carry_out(plan: Plan, state_dir: str, tokens: Any) -> Made | None:
+    """Apply the plan for one export, and return the newest entry of its export history, if there is one."""
     spec = plan.wish
     if plan.action == "adjusted" and plan.existing:
         safe_files.set_attributes(plan.existing, spec.mode, spec.item["owner"], spec.item["group"])
@@ -184,7 +191,7 @@ def _carry_out(plan: Plan, state_dir: str, tokens: Any) -> Made | None:
 
 
 def _load(source: Source) -> PrivateKey:
-    """The key, fully checked, and still the one that was judged."""
+    """Load and fully validate a private key, and check that it is still the key that was approved for export."""
     path = reference.parse_path(source.item["key"]).path
     key, _library_key = load_sound(path, source.item["passphrase"])
     if key.facts.key_id != source.key_id:
@@ -193,11 +200,13 @@ def _load(source: Source) -> PrivateKey:
 
 
 def _describe(plan: Plan, digest: str) -> Made:
+    """Return the export history's entry for a new export; ``digest`` is that of its file, or empty for a token."""
     keys = [{"key": source.item["key"], "key_id": str(source.key_id)} for source in plan.sources]
     return Made(digest, dict(plan.facts), keys, created=times.write_time(times.now()))
 
 
 def _protect(plan: Plan, keys: Sequence[PrivateKey], password: str) -> bytes:
+    """Return the content of a password-protected PKCS#8 or PKCS#12 file with these keys."""
     spec = plan.wish
     if spec.format == "pkcs8":
         encrypted_key = pkcs12_write.encrypt(keys[0].pkcs8, password, spec.profile)
@@ -212,6 +221,7 @@ def _protect(plan: Plan, keys: Sequence[PrivateKey], password: str) -> bytes:
 
 
 def _seal(spec: Wish, content: bytes) -> bytes:
+    """Encrypt an exported file to its owner as CMS or S/MIME; return it unchanged without ``encrypt_to``."""
     if spec.sealed_to is None:
         return content
     try:
@@ -223,7 +233,7 @@ def _seal(spec: Wish, content: bytes) -> bytes:
 
 
 def _write(spec: Wish, path: str, content: bytes, existing: ExistingFile | None) -> None:
-    """Write a file in the place of what was seen there, or of nothing."""
+    """Replace the file ``existing``, or create a new file; fail if another process has written to the path."""
     protection = choose_next_protection(existing, spec.mode, spec.item["owner"], spec.item["group"])
     file = NewFile(path, content, **protection, inherits=True)
     if existing is not None:
@@ -239,6 +249,7 @@ def _write(spec: Wish, path: str, content: bytes, existing: ExistingFile | None)
 
 
 def _make_row(plan: Plan, version: Made | None) -> protocol.Row:
+    """Return the item of the module's ``results`` for one export."""
     spec = plan.wish
     keys = []
     for source in plan.sources:
@@ -264,6 +275,7 @@ def _make_row(plan: Plan, version: Made | None) -> protocol.Row:
 
 
 def _digest_of(plan: Plan, version: Made | None) -> str | None:
+    """Return the SHA-256 digest of the exported file; None for a token, or a file that check mode did not write."""
     if not plan.writes and plan.existing is not None:
         return hashlib.sha256(plan.existing.content).hexdigest()
     if version and version.digest:
@@ -272,6 +284,7 @@ def _digest_of(plan: Plan, version: Made | None) -> str | None:
 
 
 def _diff(plans: Sequence[Plan]) -> list[Diff]:
+    """Return Ansible's diff of the public facts of each export that changes."""
     diffs: list[Diff] = []
     for plan in plans:
         if plan.action not in _CHANGING_ACTIONS:
@@ -289,12 +302,14 @@ def _diff(plans: Sequence[Plan]) -> list[Diff]:
 
 
 def _predict_mode(plan: Plan) -> int:
+    """Return the permission bits that the exported file will have."""
     spec = plan.wish
     protection = choose_next_protection(plan.existing, spec.mode, spec.item["owner"], spec.item["group"])
     return protection["mode"]
 
 
 def _diff_side(plan: Plan, facts: ExportFacts | None, mode: int | None) -> Mapping[str, object]:
+    """Return the ``before`` or ``after`` of an export's diff: its public facts and its file mode."""
     if facts is None:
         if plan.existing:
             return {"unknown content": canonical.hash_bytes(plan.existing.content)}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Tells which keys this host has exported, and whether they are still here, by the notes that key_export keeps."""
+"""Report from the export history of key_export which keys this host has exported, and whether it still has them."""
 
 from __future__ import annotations
 
@@ -15,13 +15,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """One row per item of ``keys``."""
+    """Report for each key whether it is on this host, was exported and then removed, or is missing."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     rows = [_look(item["key"], item["exported_to"], state_dir) for item in task.params["keys"]]
     return FlowResult(False, rows)
 
 
 def _look(key: str, destinations: list[str], state_dir: str) -> protocol.Row:
+    """Return a key's state: ``present``, ``delivered`` (exported to all destinations, then removed) or ``missing``."""
     path = reference.parse_path(key).path
     exported_key_ids = []
     for dest in destinations:
@@ -39,7 +40,7 @@ def _look(key: str, destinations: list[str], state_dir: str) -> protocol.Row:
 
 
 def _find_key_id(path: str, dest: str, state_dir: str) -> str | None:
-    """Key ID of the key of this path in what was exported last to this destination, or None."""
+    """Return the ID of the key that the last export to ``dest`` read from ``path``, or None."""
     if not reference.is_token(dest):
         dest = reference.parse_path(dest).path
     history = _exports.read(state_dir, dest)

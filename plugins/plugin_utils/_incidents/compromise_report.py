@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The report of a compromise, in sections of lines."""
+"""Build the lines of the report about a compromise."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _RECOVERABLE = (
 
 
 def check_destination(path: str) -> None:
-    """Raise an error unless the path is free or has an earlier report: a mistyped path must not cost a key."""
+    """Raise an error if the path has a nonempty file that is not a report, so that a typo cannot overwrite a key."""
     safe_files.check_target(path)
     existing = safe_files.read_existing(path, _LARGEST_REPORT)
     if existing is not None and existing.content and not existing.content.startswith(_BEGINNING):
@@ -35,7 +35,7 @@ def check_destination(path: str) -> None:
 
 
 def write_lines(sections: Iterable[Section]) -> list[str]:
-    """The sections that have lines; hosts' texts in them are escaped."""
+    """Return the lines of a report, without its empty sections. They are escaped, because hosts supply some text."""
     report = []
     for heading, lines in sections:
         if not lines:
@@ -47,7 +47,7 @@ def write_lines(sections: Iterable[Section]) -> list[str]:
 
 
 def list_exposed(survey: Survey, key_ids: Collection[str]) -> Iterator[str]:
-    """What the thief can do with each key."""
+    """Yield a line for each stolen key that describes what the thief can do with it."""
     for key_id in sorted(key_ids):
         assessed = survey.keys.get(key_id)
         if assessed is None or not assessed.key.revisions:
@@ -63,7 +63,11 @@ def list_exposed(survey: Survey, key_ids: Collection[str]) -> Iterator[str]:
 
 
 def list_copies(searches: Mapping[str, Search], key_ids: Collection[str], is_declared: bool) -> list[str]:
-    """Where the keys still are."""
+    """Return the host and path of each copy of these keys that the searches of the hosts found.
+
+    Args:
+        is_declared: Whether to list the copies that are in keyops_keys, or those that are not.
+    """
     copies = []
     for host, search in searches.items():
         for key in search.keys:
@@ -73,7 +77,7 @@ def list_copies(searches: Mapping[str, Search], key_ids: Collection[str], is_dec
 
 
 def list_unchecked(searches: Mapping[str, Search]) -> Iterator[str]:
-    """Key files whose key ID is unknown, and what the searches could not read."""
+    """Yield a line for each host with key files that could not be identified, or paths that were not searched."""
     for host, search in searches.items():
         problems = [f"{key.path}: encrypted or unreadable" for key in search.keys if not key.key_id]
         problems.extend(search.omissions)

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Decides which keys end with a host, so that its retirement revokes their certificates and no others.
+"""Decide which keys are retired with a host, so that its retirement revokes their certificates and no others.
 
-A host has proven to have every key that it generated or imported, but an enrolment station or an import host has held
-other people's keys. A key outlives the host if it was exported, was imported from a PKCS#12 file, had left the host
-before the retirement, or is also on a host in service.
+A host has proven possession of every key that it generated or imported, but an enrolment station or an import host has
+held other people's keys. A key outlives the host if it was exported, was imported from a PKCS#12 file, was removed from
+the host before the retirement, or is also on a host in service.
 """
 
 from __future__ import annotations
@@ -25,19 +25,19 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: The action of the events of a retirement.
+#: The action under which a retirement is logged.
 ACTION = "retire_host"
 _PAGE = 200
 
 
 @dataclass(frozen=True)
 class RetiringHost:
-    """What is known about the host.
+    """A host that is being retired.
 
     Attributes:
-        proven: the IDs of the keys that it has proven to have had.
-        present: the IDs of the keys that the retirement removes from it.
-        others: the other hosts of the inventory.
+        proven: The IDs of the keys whose possession the host has ever proven.
+        present: The IDs of the keys that the retirement removes from the host.
+        others: The other hosts of the inventory.
     """
 
     name: str
@@ -48,23 +48,28 @@ class RetiringHost:
 
 @dataclass(frozen=True)
 class EndingKeys:
-    """The IDs of the keys that end with the host, and by key ID why each other key of it does not."""
+    """The keys of a retiring host.
+
+    Attributes:
+        ending: The IDs of the keys that are retired with the host.
+        outliving: By key ID, the reason why each other key stays in use.
+    """
 
     ending: frozenset[str]
     outliving: Mapping[str, str]
 
 
 def describe_state(host: str, state: str) -> str:
-    """Return how the event about a host's new state begins."""
+    """Return the prefix of the event detail that logs a host's new state, such as ``retired``."""
     return f"host {host} is {state}: "
 
 
 def find(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
-    """Sort the keys that the host has or had."""
+    """Divide a retiring host's present and past keys into those that are retired with it and those that stay in use."""
     certified = {certificate.key_id for certificate in key_notes.read_certificates(vault, (), host.name)}
     claimed = certified - set(host.proven)
 
-    # The host that proved a shared key may have been retired first.
+    # The host that proved possession of a shared key may have been retired first.
     provers = signing_register.hosts_of(vault, claimed)
     states = host_states.read_all(vault, provers.values())
     inherited = {key_id for key_id, prover in provers.items() if states[prover].state == host_states.RETIRED}
@@ -96,7 +101,7 @@ def find(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
 
 
 def _read_history(vault: Vault, host: str) -> tuple[set[str], set[str]]:
-    """Return the keys that any host has exported, and those that this host removed while it was in service."""
+    """Return from the event log the keys that any host has exported, and those that this host removed in service."""
     exported: set[str] = set()
     removed: set[str] = set()
     is_retired = False
@@ -115,11 +120,13 @@ def _read_history(vault: Vault, host: str) -> tuple[set[str], set[str]]:
 
 
 def _walk_events(vault: Vault) -> Iterable[Event]:
+    """Iterate over the events in the vault's log that record a success."""
     contents = (content for _path, content in paging.walk_objects(vault, paths.EVENTS, _PAGE))
     return (event for event in event_statement.parse_all(contents) if event.outcome == "success")
 
 
 def _find_imported(vault: Vault, survey: Survey, host: str, key_ids: Collection[str]) -> set[str]:
+    """Return the IDs of the given keys that the host has had only in PKCS#12 files."""
     imported = set()
     for key_id in key_ids:
         if key_id in survey.keys:
@@ -133,6 +140,11 @@ def _find_imported(vault: Vault, survey: Survey, host: str, key_ids: Collection[
 
 
 def _find_shared(vault: Vault, host: RetiringHost, key_ids: set[str], replaced: set[tuple[str, str]]) -> set[str]:
+    """Return the IDs of the given keys that another host in service also has.
+
+    Args:
+        replaced: The key ID and host of each key that a rotation has replaced.
+    """
     in_service = set(host_keys.list_in_service(vault, host.others))
     shared: set[str] = set()
     for certificate in key_notes.read_certificates(vault, key_ids):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which keys are a host's: by the vault, and by what a search of the host has found."""
+"""Determine a host's keys from the vault, and from a search of the host's files."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ _PAGE = 1000
 
 
 def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
-    """The keys that this host has proven to have: by archiving them, registering them, or signing a request."""
+    """Return the IDs of the keys whose possession a host has proven.
+
+    A host proves possession by archiving a key, registering it as a signing key, or signing a recovery request with it.
+    """
     proven = set()
     for key_id, assessed in survey.keys.items():
         if any(record.host == host for record in assessed.key.revisions):
@@ -51,11 +54,12 @@ def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
 
 
 def _list_names(vault: Vault, prefix: str) -> list[str]:
+    """Return the names of the vault objects directly under a top-level prefix."""
     return [path.removeprefix(prefix) for path in paging.walk_paths(vault, prefix) if path.count("/") == 1]
 
 
 def require_known(host: str, inventory: Collection[str], is_in_vault: bool, option: str) -> None:
-    """Raise OptionError for a name that is probably mistyped."""
+    """Raise OptionError if neither the inventory nor the vault has the host, whose name is then probably mistyped."""
     if host not in inventory and not is_in_vault:
         raise OptionError(f"{option}: neither the inventory nor the vault has {host!r}{suggest(host, inventory)}")
 
@@ -71,13 +75,13 @@ def warn_of_unknown(vault: Vault, host: str, key_ids: Collection[str]) -> list[s
 
 
 def release_places(vault: Vault, host: str) -> None:
-    """Note that no archived key belongs on the host any more, so that none counts as lost."""
+    """Record in the vault that no archived key is expected on the host any more, so that none counts as lost."""
     expected = places.find_expected(vault, host)
     places.note(vault, host, dict.fromkeys(expected, ""), expected)
 
 
 def list_in_service(vault: Vault, hosts: Iterable[str]) -> list[str]:
-    """Those that are neither compromised nor retired."""
+    """Return the given hosts that are neither compromised nor retired, sorted."""
     states = host_states.read_all(vault, hosts)
     return sorted(host for host, state in states.items() if not state.is_out)
 
@@ -92,7 +96,12 @@ class SearchRow(TypedDict, total=False):
 
 @dataclass(frozen=True)
 class FoundKey:
-    """A key file on a host. ``is_declared`` if keyops_keys has it; ``row`` is that of private_key_info."""
+    """A key file on a host.
+
+    Attributes:
+        is_declared: Whether the key is in keyops_keys.
+        row: The key's row in the result of private_key_info.
+    """
 
     path: str
     key_id: str | None
@@ -101,20 +110,27 @@ class FoundKey:
 
     @property
     def evidence(self) -> Mapping[str, object]:
-        """Return the row's evidence; empty if it has none."""
+        """The usage evidence that the host reported for the key; empty if there is none."""
         evidence = self.row.get("evidence")
         return evidence if isinstance(evidence, Mapping) else {}
 
     @property
     def reason_to_keep(self) -> str | None:
-        """Return why the key may have encrypted data, as the host has evaluated it; None if it has only signed."""
+        """The host's reason to assume that data is encrypted to the key; None if the key has only signed."""
         reason = self.evidence.get("may_have_encrypted", "the search did not examine its usage")
         return None if reason is None else str(reason)
 
 
 @dataclass(frozen=True)
 class Search:
-    """What a host has said. With a ``problem`` there may be more; ``failure`` is that of replacing its keys."""
+    """A host's report of its keys and certificates.
+
+    Attributes:
+        certificates: The DER certificates in base64.
+        omissions: A message for each path that was not searched.
+        problem: Why the search is incomplete, or None.
+        failure: The error from replacing the host's keys, or an empty string.
+    """
 
     keys: tuple[FoundKey, ...] = ()
     certificates: tuple[str, ...] = ()
@@ -123,12 +139,15 @@ class Search:
     failure: str = ""
 
     def list_certificates(self, host: str, key_ids: Collection[str]) -> list[KnownCertificate]:
-        """Those of these keys."""
+        """Return the certificates of these keys that the search of the host found."""
         return key_notes.decode_certificates(host, list(self.certificates), key_ids)
 
 
 def read_search(result: object) -> Search:
-    """A result of private_key_info, or a part of one. It never raises: one host must not stop the others."""
+    """Parse a host's result of private_key_info, or a part of one.
+
+    An invalid result is reported as ``problem`` and never raises, because one host must not stop the others.
+    """
     if not isinstance(result, Mapping) or not result:
         return Search(problem="it was not searched")
     if not isinstance(result.get("searched"), Mapping):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Selects the keys that a retirement removes from a host, and checks that none of them would be lost."""
+"""Select the keys that a retirement removes from a host, and check that none of them would be lost."""
 
 from __future__ import annotations
 
@@ -29,23 +29,30 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass(frozen=True)
 class KeyToRemove:
-    """A key on the host, and the declared key whose options apply to it; that is itself if there is no other."""
+    """A key that the retirement removes from the host.
+
+    Attributes:
+        declared: The key of keyops_keys whose options apply to it, or the key itself if there is none.
+        is_waived: Whether ``destroy_unarchived`` allows its removal even if it cannot be recovered.
+    """
 
     key: FoundKey
     declared: FoundKey
     is_waived: bool
 
     def make_row(self) -> Row:
-        """Return the row that the filter retired_keys takes."""
+        """Return the key's item of the module's ``results``, which is the input of the filter retired_keys."""
         old = OldKeyRow(key=self.key.path, key_id=self.key.key_id, retire=True, expendable=self.is_waived)
         return {"key": self.declared.path, "old": [old]}
 
 
 def select(search: Search, host_key_ids: Collection[str], waived: Collection[str]) -> list[KeyToRemove]:
-    """Return the host's declared keys, their predecessors and successors, and other files with the host's keys.
+    """Return the keys to remove from a retiring host.
+
+    These are the keys of keyops_keys, their predecessors and successors, and other files with the host's keys.
 
     Args:
-        waived: the declared keys that have ``destroy_unarchived``.
+        waived: The locations of the keys in keyops_keys that have ``destroy_unarchived``.
     """
     declared_keys = [key for key in search.keys if key.is_declared]
     keys_to_remove = []
@@ -68,7 +75,7 @@ def _find_original(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey
 
 
 def _find_rotated(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey | None:
-    """Return the declared key of which this one is the successor or a predecessor."""
+    """Return the key of keyops_keys whose successor or predecessor in a rotation ``key`` is, by its file name."""
     short_key_id = (key.key_id or "")[:16]
     for candidate in declared_keys:
         name = os.path.basename(candidate.path)
@@ -78,9 +85,9 @@ def _find_rotated(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey 
 
 
 def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]) -> list[KeyToRemove]:
-    """Return the predecessors of the declared keys on tokens, which a search of the host's files does not find.
+    """Return the keys that rotations have replaced on the host's tokens, which a search of its files does not find.
 
-    They come from the vault's notes of rotations. Their rows are empty, so only private_key checks their removal.
+    They are taken from the vault's rotation records. Their rows are empty, so only private_key checks their removal.
     """
     token_keys = {}
     for item in selected:
@@ -92,7 +99,7 @@ def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]
     rotations = [note for note in key_notes.read_replacements(vault, (), host) if note["key"] in token_keys]
     key_ids = {rotation["key_id"] for rotation in rotations}
 
-    # A rotation destroys a signing key. An archived key that the vault no longer expects here was removed.
+    # A rotation destroys a signing key. An archived key that the vault no longer expects on the host was removed.
     archived = {key_id for key_id, revisions in records.read_valid(vault, key_ids).items() if revisions}
     destroyed = signing_register.find_registered(vault, key_ids)
     removed = archived - set(places.find_expected(vault, host).values())
@@ -113,7 +120,7 @@ def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]
 
 
 def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
-    """Describe the archived keys among these that today's agents cannot recover, each with its remedy."""
+    """Return a line with cause and remedy for each given archived key that the current agents cannot recover."""
     lines = []
     for key_id in sorted(survey.keys.keys() & key_ids):
         assessed = survey.keys[key_id]
@@ -134,7 +141,7 @@ def require_recoverable(
     private_key repeats this check on the host, where it sees each key's file and certificates.
 
     Args:
-        unrecoverable: the result of ``list_unrecoverable`` for the host's keys that were not found on it. The host may
+        unrecoverable: The result of ``list_unrecoverable`` for the host's keys that were not found on it. The host may
             have a copy that the search has missed.
     """
     removals = [_make_removal(item) for item in keys if item.key.key_id and item.key.row]
@@ -151,6 +158,7 @@ def require_recoverable(
 
 
 def _make_removal(item: KeyToRemove) -> Removal:
+    """Describe a key for the check that its removal loses no encrypted data."""
     # A copy is described by the declared key, whose usage and certificate the search knows.
     described = item.declared if item.declared.key_id == item.key.key_id else item.key
     receipt = described.evidence.get("receipt")

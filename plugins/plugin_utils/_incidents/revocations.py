@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The certificates of keys that go out of use: revoked, to be revoked, or left to a person."""
+"""Track the revocation of the certificates of retired or stolen keys."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass(frozen=True)
 class Certificate:
-    """One that has not expired; ``shown`` is as private_key_info shows it."""
+    """An unexpired certificate; ``shown`` describes it as private_key_info does."""
 
     digest: str
     key_id: str
@@ -33,19 +33,23 @@ class Certificate:
 
     @property
     def text(self) -> str:
-        """What its CA needs to find it."""
+        """A line with the serial number, issuer and subject, by which the CA can find the certificate."""
         issued = f"serial {self.shown['serial']} of {self.shown['issuer']}"
         return f"{issued}, for {self.shown['subject']} (SHA-256 {self.digest[:16]}...)"
 
 
 @dataclass
 class Revocations:
-    """Where they stand.
+    """Certificates, grouped by their revocation status.
 
     Attributes:
-        new: who has revoked each certificate that the vault does not know as revoked yet, by digest.
-        to_revoke: PEM, to be offered to the issuers.
-        done, by_hand, waiting, self_signed: a line for each certificate.
+        new: By digest, who revoked each certificate whose revocation the vault has not recorded yet: ``issuer`` or
+            ``operator``.
+        to_revoke: The PEM certificates to offer to the issuers for revocation.
+        done: A line for each revoked certificate.
+        by_hand: A line for each certificate in ``to_revoke``, in case the operator must have it revoked.
+        waiting: A line for each certificate that is not revoked until its key is replaced.
+        self_signed: A line for each certificate that no CA can revoke.
     """
 
     new: dict[str, str] = field(default_factory=dict)
@@ -56,7 +60,7 @@ class Revocations:
     self_signed: list[str] = field(default_factory=list)
 
     def list_sections(self, check_mode: bool) -> list[tuple[str, list[str]]]:
-        """Headings and lines for a report."""
+        """Return the report's sections about revocations, each as a heading and its lines."""
         return [
             ("Would be revoked" if check_mode else "Revoked", self.done),
             ("To be revoked by hand", self.by_hand),
@@ -65,7 +69,7 @@ class Revocations:
         ]
 
     def list_left(self) -> list[str]:
-        """What keeps the run from succeeding."""
+        """Return the operator's instruction for manual revocations, if any are needed before the run can succeed."""
         if not self.by_hand:
             return []
         remedy = "then give their serial numbers as keyops_revoked_by_hand"
@@ -75,7 +79,7 @@ class Revocations:
 def read_certificates(
     vault: Vault, survey: Survey, key_ids: Collection[str], additional: Iterable[KnownCertificate]
 ) -> list[Certificate]:
-    """Those of these keys in the vault's notes and records, and among ``more``."""
+    """Return the unexpired certificates of these keys that are in the vault or in ``additional``."""
     known = [*key_notes.read_certificates(vault, key_ids), *additional]
     candidates = {certificate.der for certificate in known}
     for key_id in key_ids:
@@ -105,15 +109,15 @@ def compare(
     manual_serials: Iterable[str],
     keys_in_use: Collection[str] = (),
 ) -> Revocations:
-    """Sort the certificates.
+    """Group certificates by their revocation status.
 
     Args:
-        outcomes: the rows of the role certify's revocations.
-        by_hand: serial numbers that the operator has had revoked.
-        held: keys that are still in use.
+        outcomes: The result rows of the revocations by the role certify.
+        manual_serials: The serial numbers of the certificates that the operator has had revoked.
+        keys_in_use: The IDs of the keys whose certificates must not be revoked yet.
 
     Raises:
-        OptionError: a serial number is that of none of them.
+        OptionError: None of the certificates has one of the operator's serial numbers.
     """
     serials = {_normalize(serial) for serial in manual_serials}
     known_serials = {_normalize(certificate.shown["serial"]) for certificate in certificates}
@@ -150,5 +154,6 @@ def compare(
 
 
 def _normalize(serial: str) -> str:
+    """Return a hexadecimal serial number in lower case, without separators, ``0x`` and leading zeros."""
     digits = serial.lower().replace(":", "").replace(" ", "")
     return digits.removeprefix("0x").lstrip("0")

@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Notes that evidence of signing was found for an archived key. Any object under a key's name is an alarm.
+"""Store alarms in the vault: notes that there is evidence of signing for an archived key.
 
-The evidence may be forged, so an alarm blocks nothing. It is shown to everyone who asks for the key or approves its
-recovery. The event log has every alarm too, but finding one there means reading the whole log.
+Any object at a key's alarm path counts as an alarm. The evidence may be forged, so an alarm blocks nothing. It is shown
+to everyone who requests the key or approves its recovery. The event log has every alarm too, but finding one there
+means reading the whole log.
 """
 
 from __future__ import annotations
@@ -21,16 +22,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import pag
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _FORMAT = "keyops-alarm/1"
-#: The actions whose alarms are about signing. That of a compromise is about theft.
+#: The actions whose alarm events are about signing. The alarm event of a compromise is about theft.
 _ACTIONS = ("archive", "freeze", "audit")
 _LONGEST_REASON = 300
-#: A note under this name, which no key has, means that every alarm of the log has its note.
+#: An alarm object for this ID, which no key has, marks that every alarm in the event log also has its own object.
 _COMPLETE = "0"
 _PAGE = 200
 
 
 def make_objects(reasons: Mapping[str, str]) -> dict[str, bytes]:
-    """Return the notes for these reasons, by path; ``reasons`` is by key ID."""
+    """Return, by path, the vault objects that record evidence of signing; ``reasons`` is by key ID."""
     objects = {}
     for key_id, reason in reasons.items():
         objects[paths.alarm(key_id)] = notes.dump(_FORMAT, key_id=key_id, reason=reason[:_LONGEST_REASON])
@@ -38,7 +39,7 @@ def make_objects(reasons: Mapping[str, str]) -> dict[str, bytes]:
 
 
 def add(vault: Vault, reasons: Mapping[str, str]) -> bool:
-    """Note an alarm for each key ID that has none yet, and return whether any was new."""
+    """Store an alarm (evidence of signing) for each key ID that has none yet, and return whether any was new."""
     objects = make_objects(reasons)
     existing = vault.exists(objects)
     new_objects = {path: content for path, content in objects.items() if path not in existing}
@@ -49,7 +50,7 @@ def add(vault: Vault, reasons: Mapping[str, str]) -> bool:
 
 
 def read(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
-    """Return the reason of the first alarm of each of these keys that has one."""
+    """Return, by key ID, the reason of the first alarm (evidence of signing) of each given key that has one."""
     key_ids_by_path = {paths.alarm(key_id): key_id for key_id in key_ids}
     reasons = {}
     for path, content in vault.read(key_ids_by_path).items():
@@ -60,14 +61,20 @@ def read(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
 
 
 def add_logged(vault: Vault, reasons: Mapping[str, str]) -> bool:
-    """Note all alarms of the log, and that this was done. Return whether an alarm was new."""
+    """Store the event log's alarms (evidence of signing) as vault objects, and return whether any was new.
+
+    A marker object then shows readers that they need not search the log.
+    """
     changed = add(vault, reasons)
     add(vault, {_COMPLETE: ""})
     return changed
 
 
 def read_with_log(vault: Vault, key_ids: Collection[str]) -> dict[str, str]:
-    """Return the same as ``read``, and search the log unless the playbook agents has noted its alarms."""
+    """Return, by key ID, the reason of each given key's alarm (evidence of signing), including merely logged alarms.
+
+    The event log is searched only until the playbook agents has stored its alarms as vault objects.
+    """
     stored = read(vault, [*key_ids, _COMPLETE])
     if _COMPLETE in stored:
         del stored[_COMPLETE]
@@ -82,19 +89,28 @@ def read_with_log(vault: Vault, key_ids: Collection[str]) -> dict[str, str]:
 
 
 def may_be_alarm(content: bytes) -> bool:
-    """Return whether a stored event must be parsed to find the alarms. A signed event is base64."""
+    """Return, without parsing it, whether a stored event may have the outcome ``alarm``.
+
+    Any signed event may, because its payload is base64.
+    """
     return content.startswith(b'{"payload":') or b'"outcome":"alarm"' in content
 
 
 def read_all(vault: Vault) -> dict[str, str]:
-    """Return the reasons of all alarms. On a server, this needs the duty auditor or migrator."""
+    """Return, by key ID, the reasons of all alarms (evidence of signing).
+
+    On a vault server, this needs the credential of the duty auditor or migrator.
+    """
     alarm_paths = paging.walk_paths(vault, paths.alarm(""))
     key_ids = (path.rpartition("/")[2] for path in alarm_paths)
     return read(vault, key_ids)
 
 
 def find_in_events(events: Iterable[Event]) -> dict[str, str]:
-    """Return the first alarm of each key in these events. Release 1.0.0 wrote no notes."""
+    """Return, by key ID, the reason of the first event that reports evidence of signing.
+
+    Release 1.0.0 stored alarms only as events.
+    """
     reasons: dict[str, str] = {}
     for event in events:
         if event.outcome != "alarm" or event.action not in _ACTIONS:
@@ -106,7 +122,7 @@ def find_in_events(events: Iterable[Event]) -> dict[str, str]:
 
 
 def list_warnings(reasons: Mapping[str, str]) -> list[str]:
-    """Return a warning for each alarm; ``reasons`` is by key ID."""
+    """Return a warning for each archived key with evidence of signing; ``reasons`` is by key ID."""
     return [
         f"ALARM: there is evidence that the archived key {key_id[:16]}... signs ({reason}). Anyone who recovers it "
         "could forge its owner's signatures"

@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys that are banned for good. Any object under a key's name is a ban, so nobody lifts one by damaging it."""
+"""Store the permanent bans of compromised keys in the vault.
+
+Any object at a key's ban path counts as a ban, so an attacker cannot cancel a ban by damaging it.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ _FORMAT = "keyops-ban/1"
 
 
 def find(vault: Vault | None, key_ids: Iterable[str | None]) -> frozenset[str]:
-    """Those that are banned; none without a vault."""
+    """Return the IDs of the given keys that are banned as compromised; none without a vault."""
     key_ids_by_path = {paths.ban(key_id): key_id for key_id in key_ids if key_id}
     if not vault:
         return frozenset()
@@ -27,20 +30,24 @@ def find(vault: Vault | None, key_ids: Iterable[str | None]) -> frozenset[str]:
 
 
 def list_all(vault: Vault) -> frozenset[str]:
-    """Every banned key."""
+    """Return the IDs of all keys that are banned as compromised."""
     ban_paths = paging.walk_paths(vault, paths.ban(""))
     return frozenset(path.rpartition("/")[2] for path in ban_paths)
 
 
 def list_of_host(vault: Vault, host: str) -> set[str]:
-    """The keys that were banned because this host was compromised."""
+    """Return the IDs of the keys that were banned because this host was compromised."""
     ban_paths = map(paths.ban, list_all(vault))
     ban_notes = notes.read(vault, ban_paths, _FORMAT, ("key_id", "reason", "host"))
     return {note["key_id"] for note in ban_notes if note["host"] == host}
 
 
 def add(vault: Vault, hosts: Mapping[str, str], reason: str) -> None:
-    """Ban keys; ``hosts`` has by key ID the compromised host that it was on, or an empty text."""
+    """Ban compromised keys permanently.
+
+    Args:
+        hosts: By ID of each key to ban, the compromised host that had it, or an empty string.
+    """
     objects = {}
     for key_id, host in hosts.items():
         objects[paths.ban(key_id)] = notes.dump(_FORMAT, key_id=key_id, reason=reason, host=host)
@@ -48,7 +55,7 @@ def add(vault: Vault, hosts: Mapping[str, str], reason: str) -> None:
 
 
 def refuse(vault: Vault | None, keys: Mapping[str, str | None]) -> None:
-    """Raise BannedRefused if one of these is banned; ``keys`` has key IDs by where the keys are."""
+    """Raise BannedRefused if one of the keys is banned as compromised; ``keys`` has the key IDs by key location."""
     banned = find(vault, keys.values())
     descriptions = []
     for location, key_id in keys.items():

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The command lines that messages offer as remedies."""
+"""Build the command lines that messages offer as remedies."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ def write_command(inventory: Iterable[str], playbook: str, *variables: str) -> s
     """Return the shell command that runs a playbook of this collection.
 
     Args:
-        inventory: the sources, as ``-i`` takes them.
-        variables: each as ``-e`` takes it. Words in capitals are for the user to replace.
+        inventory: The inventory sources, as ``-i`` takes them.
+        variables: The extra variables, as ``-e`` takes them. Upper-case values are placeholders for the user.
     """
     arguments = ["ansible-playbook"]
     for source in inventory:

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What operators have said of a host: that it was compromised, retired, or rebuilt since. The last note holds.
+"""Store the operators' reports that a host was compromised, retired or rebuilt. The latest report is in effect.
 
-A compromised or retired host gets no keys and no certificates, and the vault takes nothing from it. Its recovery
-requests from before it was rebuilt stay void.
+A compromised or retired host gets no keys and no certificates, and the vault accepts nothing from it. The recovery
+requests that it created before it was rebuilt stay void.
 """
 
 from __future__ import annotations
@@ -34,9 +34,12 @@ _REMEDIES = {
 
 @dataclass(frozen=True)
 class HostState:
-    """The last note of a host; ``state`` is empty if it has none. A damaged note counts as a compromise.
+    """The latest report about a host. A damaged report counts as a compromise.
 
-    ``is_compromised`` stays true if a compromised host is then retired, until it is rebuilt.
+    Attributes:
+        state: ``compromised``, ``retired`` or ``rebuilt``; empty if there is no report.
+        created: The time of the report.
+        is_compromised: Stays true if a compromised host is then retired, until it is rebuilt.
     """
 
     state: str = ""
@@ -46,22 +49,23 @@ class HostState:
 
     @property
     def is_out(self) -> bool:
-        """Whether the host is out of service."""
+        """Whether the host is compromised or retired."""
         return self.state not in ("", REBUILT)
 
     def voids(self, created: str) -> bool:
-        """Whether a recovery request that the host made at this time is void."""
+        """Return whether the host's compromise or retirement invalidates a recovery request created at this time."""
         return self.is_out or created <= self.created
 
 
 def read_all(vault: Vault, hosts: Iterable[str]) -> dict[str, HostState]:
-    """By host."""
+    """Return, by host, whether it is reported as compromised, retired or rebuilt."""
     hosts_by_digest = {notes.hash_host(host): host for host in hosts}
     reports = numbered.read(vault, paths.host_state, hosts_by_digest)
     return {hosts_by_digest[digest]: _fold(contents) for digest, contents in reports.items()}
 
 
 def _fold(contents: Iterable[bytes]) -> HostState:
+    """Return a host's current state from its stored reports of compromise, retirement and rebuilding, oldest first."""
     current = HostState()
     for content in contents:
         report = _parse(content)
@@ -71,11 +75,12 @@ def _fold(contents: Iterable[bytes]) -> HostState:
 
 
 def read(vault: Vault, host: str) -> HostState:
-    """The state of one host."""
+    """Return whether a host is reported as compromised, retired or rebuilt."""
     return read_all(vault, [host])[host]
 
 
 def _parse(content: bytes) -> HostState:
+    """Parse one stored report of a host's state. A damaged report counts as a compromise."""
     note = notes.load(content, _FORMAT, _MEMBERS)
     if note is None or note["state"] not in (COMPROMISED, RETIRED, REBUILT):
         return HostState(COMPROMISED, "its last note in the vault is damaged")
@@ -83,13 +88,13 @@ def _parse(content: bytes) -> HostState:
 
 
 def add(vault: Vault, host: str, state: str, reason: str) -> None:
-    """Append a note."""
+    """Record in the vault that a host is now compromised, retired or rebuilt."""
     content = notes.dump(_FORMAT, host=host, state=state, reason=reason)
     numbered.add(vault, paths.host_state, {notes.hash_host(host): lambda _number: content})
 
 
 def require_in_service(vault: Vault | None, host: str) -> HostState:
-    """The host's state; raises HostRefused if it is compromised or retired."""
+    """Return the host's state, or raise HostRefused if the host is compromised or retired."""
     current = read(vault, host) if vault else HostState()
     if current.is_out:
         remedy = _REMEDIES[current.state].format(show(host))

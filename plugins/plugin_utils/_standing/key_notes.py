@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the vault knows of keys in use besides their archives: their certificates, their replacement, revocations.
+"""Store facts about keys in the vault, apart from their archive records: certificates, rotations and revocations.
 
-Certificates and replacements are a host's own word, and are noted under its name. Neither ever selects a key for a ban
-or a revocation: they only say which certificates a selected key has, and where else it may be.
+Certificates and rotations are unverified claims of a host, and are stored under its name. They never select a key for a
+ban or a revocation; they only show which certificates a selected key has, and where else it may be.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _LARGEST = 64 * 1024
 
 @dataclass(frozen=True)
 class KnownCertificate:
-    """A certificate that was seen on a host."""
+    """A certificate that was observed on a host."""
 
     key_id: str
     host: str
@@ -40,10 +40,12 @@ class KnownCertificate:
 
 
 def _name(key_id: str, host: str) -> str:
+    """Return the vault object name for a key on a host: prefixes of the key ID and of the host name's digest."""
     return key_id[:_KEY] + notes.hash_host(host)[:_HOST]
 
 
 def _select(vault: Vault, prefix: str, key_ids: Iterable[str], host: str | None) -> Iterator[str]:
+    """Yield the vault paths under a prefix whose names match one of the key IDs or the host."""
     key_parts = {key_id[:_KEY] for key_id in key_ids}
     host_part = notes.hash_host(host)[:_HOST] if host else None
     for path in paging.walk_paths(vault, prefix):
@@ -53,7 +55,7 @@ def _select(vault: Vault, prefix: str, key_ids: Iterable[str], host: str | None)
 
 
 def parse_certificate(host: str, der: bytes) -> KnownCertificate | None:
-    """None for what is not a certificate."""
+    """Return a host's DER certificate with its key ID, or None if it is malformed or too large."""
     if len(der) > _LARGEST:
         return None
     try:
@@ -72,7 +74,7 @@ def _decode_certificate(host: str, text: str) -> KnownCertificate | None:
 
 
 def decode_certificates(host: str, texts: object, key_ids: Collection[str | None]) -> list[KnownCertificate]:
-    """Those of a host's base64 texts that are certificates of these keys."""
+    """Return the certificates of these keys from a host's list of base64 certificates, ignoring malformed input."""
     if not isinstance(texts, list):
         return []
     certificates = []
@@ -86,7 +88,7 @@ def decode_certificates(host: str, texts: object, key_ids: Collection[str | None
 
 
 def add_certificates(vault: Vault, certificates: Iterable[KnownCertificate]) -> None:
-    """Note those that are new."""
+    """Store certificates that were observed on hosts, unless the vault already has them."""
     certificates_by_path = {}
     for certificate in certificates:
         name = _name(certificate.key_id, certificate.host) + canonical.hash_bytes(certificate.der)[:_KEY]
@@ -101,7 +103,7 @@ def add_certificates(vault: Vault, certificates: Iterable[KnownCertificate]) -> 
 
 
 def read_certificates(vault: Vault, key_ids: Collection[str], host: str | None = None) -> list[KnownCertificate]:
-    """The certificates of these keys, and all that this host has had."""
+    """Return the stored certificates of these keys, and all certificates that were ever observed on ``host``."""
     note_paths = _select(vault, paths.KNOWN_CERTIFICATES, key_ids, host)
     certificates = []
     for note in notes.read(vault, note_paths, _CERTIFICATE, ("host", "certificate")):
@@ -112,12 +114,12 @@ def read_certificates(vault: Vault, key_ids: Collection[str], host: str | None =
 
 
 def locate_replacement(key_id: str, host: str) -> str:
-    """The object that exists once a rotation on this host has replaced the key."""
+    """Return the path of the vault object that exists once a rotation on this host has replaced the key."""
     return paths.REPLACED_KEYS + _name(key_id, host)
 
 
 def add_replacements(vault: Vault, host: str, rows: Iterable[key_rotation.Row]) -> None:
-    """Note the changed rows of a switch, which have both key IDs."""
+    """Record in the vault which keys a rotation has replaced on a host. Each row must have the old and new key ID."""
     objects = {}
     for row in rows:
         old_key_id = str(row["old_key_id"])
@@ -127,19 +129,26 @@ def add_replacements(vault: Vault, host: str, rows: Iterable[key_rotation.Row]) 
 
 
 def read_replacements(vault: Vault, key_ids: Collection[str], host: str | None = None) -> list[dict[str, str]]:
-    """``key_id``, ``host``, ``key`` and ``successor`` of each rotation of one of these keys, or on this host."""
+    """Return the recorded rotations that replaced one of these keys, or any key on ``host``.
+
+    Each has ``key_id``, ``host``, ``key`` (the key location) and ``successor`` (the new key's ID).
+    """
     note_paths = _select(vault, paths.REPLACED_KEYS, key_ids, host)
     rotations = notes.read(vault, note_paths, _REPLACED, ("key_id", "host", "key", "successor"))
     return [rotation for rotation in rotations if rotation["key_id"] in key_ids or rotation["host"] == host]
 
 
 def is_kept_for_reading(key: str, key_id: str) -> bool:
-    """Whether the path has the key's ID in it, as that of a predecessor or of a recovered key of a history."""
+    """Return whether a key's location contains its key ID, as for an old key that is kept to decrypt old data."""
     return key_id[:16] in key
 
 
 def warn_of_returned(vault: Vault, host: str, keys: Mapping[str, str]) -> list[str]:
-    """A warning for each key that a rotation on this host has replaced; ``keys`` has key IDs by path."""
+    """Return a warning for each key that is in use again after a rotation on this host replaced it.
+
+    Args:
+        keys: The key IDs by key location.
+    """
     locations_by_path = {}
     for location, key_id in keys.items():
         if not is_kept_for_reading(location, key_id):
@@ -156,12 +165,12 @@ def warn_of_returned(vault: Vault, host: str, keys: Mapping[str, str]) -> list[s
 
 
 def find_revoked(vault: Vault, digests: Iterable[str]) -> set[str]:
-    """Those of these certificates that were revoked."""
+    """Return the given certificate digests that the vault records as revoked."""
     existing = vault.exists(paths.REVOKED + digest for digest in digests)
     return {path.removeprefix(paths.REVOKED) for path in existing}
 
 
 def add_revocations(vault: Vault, revokers: Mapping[str, str]) -> None:
-    """Note certificates as revoked; ``by`` has ``issuer`` or ``operator`` by digest."""
+    """Record certificates as revoked; ``revokers`` has ``issuer`` or ``operator`` by certificate digest."""
     objects = {paths.REVOKED + digest: notes.dump(_REVOKED, by=revoker) for digest, revoker in revokers.items()}
     vault.create(objects)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The form that the notes in this directory share: canonical JSON of texts, with a format and a time."""
+"""Encode and parse notes: small vault objects of canonical JSON with string members, a format and a creation time."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ _PAGE = 1000
 
 
 def dump(version: str, **members: str) -> bytes:
-    """A note that is created now."""
+    """Encode string members as a canonical JSON object, with the format ``version`` and the current time."""
     return canonical.dumps({"format": version, "created": times.write_time(times.now()), **members})
 
 
 def load(content: bytes, version: str, members: Iterable[str]) -> dict[str, str] | None:
-    """None for an object that is not such a note."""
+    """Parse a JSON object of the format ``version`` with these string members, or return None if it is invalid."""
     member_types = dict.fromkeys(("created", *members), str)
     try:
         return canonical.load_object(content, version, member_types)
@@ -31,7 +31,7 @@ def load(content: bytes, version: str, members: Iterable[str]) -> dict[str, str]
 
 
 def read(vault: Vault, paths: Iterable[str], version: str, members: Iterable[str]) -> Iterator[dict[str, str]]:
-    """The notes among these objects."""
+    """Yield the vault objects at these paths that are valid JSON of the format ``version`` with these members."""
     for _path, content in paging.read_each(vault, paths, _PAGE):
         note = load(content, version, members)
         if note:
@@ -39,5 +39,5 @@ def read(vault: Vault, paths: Iterable[str], version: str, members: Iterable[str
 
 
 def hash_host(host: str) -> str:
-    """An inventory name in the name of an object."""
+    """Return the SHA-256 digest of an inventory host name, for use in the names of vault objects."""
     return canonical.hash_bytes(host.encode("utf-8", "surrogatepass"))

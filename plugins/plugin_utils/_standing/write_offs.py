@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Notes that an operator has given up a key that nobody can recover. A write-off destroys nothing.
+"""Store write-offs: an operator's statements that an archived key cannot be recovered. A write-off destroys nothing.
 
-It names the key's latest sealed key, so it ends when the key is archived again. It is ignored, and then ended by
-the playbook agents, if the key can be recovered after all. It never lets a host remove its copy.
+A write-off refers to the key's latest sealed key, so it expires when the key is archived again. If the key can be
+recovered after all, the write-off is ignored, and then cancelled by the playbook agents. It never allows a host to
+remove its copy.
 """
 
 from __future__ import annotations
@@ -25,13 +26,17 @@ _FORMAT = "keyops-write-off/1"
 
 
 def add(vault: Vault, keys: Mapping[str, Sequence[Record]], reason: str) -> None:
-    """Write off keys; ``keys`` has their valid revisions by key ID. An empty reason ends their write-offs."""
+    """Record that archived keys are given up as unrecoverable; an empty reason cancels their write-offs.
+
+    Args:
+        keys: The valid revisions of the archive records, by key ID.
+    """
     contents = {key_id: partial(_dump, key_id, reason) for key_id in keys}
     numbered.add(vault, partial(_locate, keys), contents)
 
 
 def read(vault: Vault, keys: Mapping[str, Sequence[Record]]) -> dict[str, str]:
-    """Return the reason for each of these keys that has a write-off."""
+    """Return, by key ID, the operator's reason for each given key that is written off as unrecoverable."""
     try:
         notes_by_key_id = numbered.read(vault, partial(_locate, keys), keys)
     except VaultForbidden:  # the server policies of the first release do not cover write-offs
@@ -48,10 +53,12 @@ def read(vault: Vault, keys: Mapping[str, Sequence[Record]]) -> dict[str, str]:
 
 
 def _dump(key_id: str, reason: str, _number: int) -> bytes:
+    """Encode the vault object that records a key as given up, with the operator's reason."""
     return notes.dump(_FORMAT, key_id=key_id, reason=reason)
 
 
 def _locate(keys: Mapping[str, Sequence[Record]], key_id: str, number: int) -> str:
+    """Return the vault path of a numbered write-off, which includes the digest of the latest archived copy."""
     revisions = keys[key_id]
     sealed_key = revisions[-1].sealed_key if revisions else "0"
     return paths.write_off(key_id, sealed_key, number)

@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The entry file of host_retirement. The playbook calls it to check, then with ``record``, and last with ``finish``.
+"""The controller side of host_retirement. The playbook calls it to check, then with ``record``, then with ``finish``.
 
 1. The host's keys are those of keyops_keys with their successors and predecessors, and any file with a key that the
-   vault knows as the host's. Other keys on it, such as sshd's, stay and are named.
-2. Each of them that may have encrypted, and each key that the host has ever archived, must be recoverable by today's
-   agents, unless it is waived or written off. Otherwise nothing is done.
-3. Certificates are revoked only for keys that end with the host (ending_keys.py).
-4. With ``record`` or ``finish``, the host is noted as retired, so that no later run generates keys on it.
-5. With ``finish``, the host's state is removed, and no key belongs there any more.
+   vault records as the host's. Its other keys, such as sshd's, stay and are listed in the report.
+2. Each of the host's keys to which data may be encrypted, and each key that the host has ever archived, must be
+   recoverable by the current agents, unless it is waived or written off. Otherwise nothing is changed.
+3. Certificates are revoked only for keys that are retired with the host (ending_keys.py).
+4. With ``record`` or ``finish``, the host is recorded as retired, so that no later run generates keys on it.
+5. With ``finish``, the host's state directory is removed, and the vault no longer expects any key on the host.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted 
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of host_retirement."""
+    """Retire a host: check that no key would be lost, and return the keys to remove and the certificates to revoke."""
     params = task.params
     host = params["host"]
     check_reason(params["reason"])
@@ -103,6 +103,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _note(task: ControllerTask[protocol.Options], state: str) -> None:
+    """Log that the host is now retired or rebuilt, and store that state in the vault."""
     if not task.check_mode:
         detail = ending_keys.describe_state(task.params["host"], state) + task.params["reason"]
         task.log.write(ending_keys.ACTION, "success", detail=detail)
@@ -110,6 +111,7 @@ def _note(task: ControllerTask[protocol.Options], state: str) -> None:
 
 
 def _return_to_service(task: ControllerTask[protocol.Options], state: str) -> TaskResult:
+    """Record a retired host as rebuilt, so that it can get keys again, and return the task's result."""
     if state not in (host_states.RETIRED, host_states.REBUILT):
         raise OptionError(f"rebuilt: {task.params['host']} is not retired")
     if state == host_states.RETIRED:
@@ -118,6 +120,12 @@ def _return_to_service(task: ControllerTask[protocol.Options], state: str) -> Ta
 
 
 def _read_search(params: protocol.Options, state: host_states.HostState) -> Search:
+    """Parse the search for the host's keys in the option ``found``, which is unset if the host no longer exists.
+
+    Raises:
+        OptionError: The host is compromised, so its search is not trusted.
+        HostError: The search failed or is incomplete.
+    """
     if params["found"] is None:
         return Search()
     if state.is_compromised:
@@ -136,7 +144,7 @@ def _read_search(params: protocol.Options, state: host_states.HostState) -> Sear
 def _revoke(
     task: ControllerTask[protocol.Options], survey: Survey, key_ids: Collection[str], search: Search
 ) -> revocations.Revocations:
-    """Note the revocations that the task reports, and return the state of all certificates of these keys."""
+    """Record the revocations that the task's options report, and return the status of these keys' certificates."""
     vault = task.vault
     key_notes.add_certificates(vault, search.list_certificates(task.params["host"], key_ids))
     certificates = revocations.read_certificates(vault, survey, key_ids, ())
@@ -153,7 +161,7 @@ def _revoke(
 
 
 def _list_outliving(vault: Vault, survey: Survey, reasons: Mapping[str, str]) -> list[str]:
-    """Describe the valid certificates of the keys that outlive the host."""
+    """Describe each valid certificate whose key stays in use after the retirement; ``reasons`` is by key ID."""
     certificates = revocations.read_certificates(vault, survey, reasons.keys(), ())
     revoked = key_notes.find_revoked(vault, (certificate.digest for certificate in certificates))
     lines = []
@@ -164,7 +172,7 @@ def _list_outliving(vault: Vault, survey: Survey, reasons: Mapping[str, str]) ->
 
 
 def _remove_state(task: ControllerTask[protocol.Options]) -> bool:
-    """Remove the host's state directory and its key locations, and return whether the host has changed."""
+    """Remove the host's state directory, stop expecting keys on the host, and return whether the host has changed."""
     changed = False
     if task.params["found"] is not None:
         reply = task.call(protocol.REMOVE_STATE, None, found=None)

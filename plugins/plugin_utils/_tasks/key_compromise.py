@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The entry file of key_compromise. The playbook calls it before and after each of its steps.
+"""The controller side of key_compromise. The playbook calls it before and after each of its steps.
 
-1. The keys are those that the operator names, and those that a compromised host has *proven* to have. What a host has
-   only said selects nothing.
-2. The host is put out of service, and the keys are banned. A key ID that nobody knows may be mistyped, and is not.
-3. With the hosts' searches: their certificates of these keys are noted, and what can be revoked is returned.
-4. Revocations are noted, and the report is written.
+1. The stolen keys are those that the operator names, and those whose possession a compromised host has *proven*. A
+   host's unproven claim selects no key.
+2. The host is taken out of service, and the keys are banned. A key ID that neither the vault nor a host has may be
+   mistyped, and is not banned.
+3. The certificates of these keys that the hosts' searches found are recorded, and the revocable ones are returned.
+4. Revocations are recorded, and the report is written.
 
 The vault has all the state, so every call can be repeated. In check mode, new objects go to a copy in memory.
 """
@@ -51,7 +52,7 @@ _ONLY_COPY = (
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of key_compromise."""
+    """Ban stolen keys, take a compromised host out of service, and report what must be revoked and replaced."""
     params = task.params
     _check_options(params)
     event_log.require_open(task.vault)
@@ -102,6 +103,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _check_options(params: protocol.Options) -> None:
+    """Raise an error if the options name nothing as compromised, or the reason or the report's path is invalid."""
     check_reason(params["reason"])
     if not (params["key_ids"] or params["certificate"] or params["host"]):
         raise OptionError("specify what is compromised: key_ids, certificate or host")
@@ -112,7 +114,10 @@ def _check_options(params: protocol.Options) -> None:
 
 
 def _read_certificate(path: str | None) -> list[KnownCertificate]:
-    """The one certificate in a file that is not a CA's, or its only one: a chain must never ban its CA."""
+    """Return a list with the stolen key's certificate from a file; an empty list without a path.
+
+    Of several certificates, exactly one must be an end-entity certificate, so that a chain never bans its CA.
+    """
     if not path:
         return []
     try:
@@ -134,7 +139,10 @@ def _read_certificate(path: str | None) -> list[KnownCertificate]:
 
 
 def _refuse_successor(task: ControllerTask[protocol.Options], given_certificates: list[KnownCertificate]) -> None:
-    """The file may be the one in service, which an earlier run has replaced. Its new key is not stolen."""
+    """Raise OptionError if the given certificate belongs to the key that replaced a stolen key.
+
+    The operator may have named the certificate file in service, which an earlier run has replaced.
+    """
     if not given_certificates:
         return
     key_id = given_certificates[0].key_id
@@ -152,6 +160,7 @@ def _refuse_successor(task: ControllerTask[protocol.Options], given_certificates
 
 
 def _log(task: ControllerTask[protocol.Options], keys: Collection[tuple[str, str]], detail: str) -> None:
+    """Write a compromise event to the event log, except in check mode; ``keys`` has pairs of key ID and detail."""
     if not task.check_mode:
         task.log.write("compromise", "alarm", keys, detail)
 
@@ -159,7 +168,7 @@ def _log(task: ControllerTask[protocol.Options], keys: Collection[tuple[str, str
 def _isolate_host(
     task: ControllerTask[protocol.Options], survey: Survey, named_key_ids: set[str]
 ) -> tuple[set[str], bool]:
-    """The host's keys, and whether its state has changed."""
+    """Record the host as compromised or rebuilt; return the IDs of its stolen keys, and whether its state changed."""
     host = cast(str, task.params["host"])  # run calls this only with a host
     reason = task.params["reason"]
     is_rebuilt = task.params["rebuilt"]
@@ -202,7 +211,10 @@ def _isolate_host(
 
 
 def _list_undecided(task: ControllerTask[protocol.Options], key_ids: set[str]) -> list[str]:
-    """Keys with certificates on the compromised host that it has not proven, and that the operator has not judged."""
+    """Return the IDs of the keys that the operator must still declare as stolen or not.
+
+    The compromised host had certificates for these keys, but never proved that it has the private keys.
+    """
     host = task.params["host"]
     if not host or host_states.read(task.vault, host).state == host_states.REBUILT:
         return []
@@ -218,6 +230,7 @@ def _find_unknown(
     given_certificates: list[KnownCertificate],
     searches: Mapping[str, Search],
 ) -> set[str]:
+    """Return the operator's key IDs that match nothing in the vault, on a host or in the given certificate."""
     unknown = named_key_ids - survey.keys.keys()
     unknown -= bans.find(task.vault, named_key_ids)
     unknown -= signing_register.find_registered(task.vault, named_key_ids)
@@ -233,6 +246,11 @@ def _find_unknown(
 
 
 def _ban(task: ControllerTask[protocol.Options], key_ids: set[str], host_key_ids: Collection[str]) -> bool:
+    """Ban the stolen keys that are not banned yet, log that, and return whether there were any.
+
+    Args:
+        host_key_ids: The keys whose ban names the compromised host.
+    """
     new_key_ids = sorted(key_ids - bans.find(task.vault, key_ids))
     if not new_key_ids:
         return False
@@ -249,6 +267,11 @@ def _ban(task: ControllerTask[protocol.Options], key_ids: set[str], host_key_ids
 def _revoke(
     task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], searches: Mapping[str, Search]
 ) -> revocations.Revocations:
+    """Record the revocations that the task's options report, and return the status of the stolen keys' certificates.
+
+    The revocation for a key that is still in use waits for its replacement, except with ``revoke_first`` or in check
+    mode.
+    """
     params = task.params
     keys_in_use = set()
     if not params["revoke_first"] and not task.check_mode:
@@ -276,6 +299,7 @@ def _list_left(
     unknown: set[str],
     searches: Mapping[str, Search],
 ) -> list[str]:
+    """Return the instructions that the operator must still follow to close the incident, apart from revocations."""
     unreached_hosts = [name for name, search in searches.items() if search.problem]
     failed_hosts = [name for name, search in searches.items() if search.failure]
     compromised_agents = []
@@ -310,7 +334,7 @@ def _list_left(
 
 
 def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, Search]) -> set[str]:
-    """Return the stolen keys on hosts that may have encrypted data, and that today's agents cannot recover."""
+    """Return the stolen keys on hosts that may be needed to decrypt data, and that the agents cannot recover."""
     found = set()
     for search in searches.values():
         for key in search.keys:
@@ -320,7 +344,7 @@ def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, 
 
 
 def _find_recoverable(survey: Survey, key_ids: set[str]) -> set[str]:
-    """Return the keys that today's agents can recover, without counting agents whom the vault records as absent."""
+    """Return the IDs of the given keys that the recovery agents can recover, not counting agents recorded as absent."""
     roster = survey.roster.exclude_absent()
     recoverable = set()
     for key_id in key_ids & survey.keys.keys():
@@ -337,6 +361,7 @@ def _write_report(
     revoked: revocations.Revocations,
     remaining_steps: list[str],
 ) -> list[str]:
+    """Return the lines of the incident report, and write them to the file ``dest``, except in check mode."""
     host = task.params["host"]
     check_mode = task.check_mode
     copies_in_use = compromise_report.list_copies(searches, key_ids, is_declared=True)

@@ -2,16 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_export.
+"""The controller side of key_export: enforce the policy and the vault's restrictions, and log the exports.
 
-1. The policy says which signing usages may go into tokens: the rule ``export`` of a usage, and of no other. What it
-   says of other usages is refused here, when the host has told them.
-2. With a vault: keys of the signing register go nowhere but where the policy lets them, and frozen or
-   banned keys nowhere.
-3. The host exports, and says which of its exports the vault does not know yet: on every run, since a kill may have
-   come between.
-4. One event for these, and one for every refusal. A message with a generated password comes back as ciphertext for its
-   owner, and goes into the vault; then the host forgets it.
+1. The policy's rule ``export`` for a signing usage decides whether keys of that usage may be moved to tokens. Its rules
+   for other usages are enforced here, after the host has reported each key's usage.
+2. With a vault, keys in the signing register are exported only as the policy allows, and frozen or banned keys never.
+3. The host exports the keys, and reports which of its exports the vault has not recorded. It does so on every run,
+   because an earlier run may have been interrupted.
+4. One event is logged for these exports, and one for every refusal. A generated password comes back encrypted to its
+   owner and is stored in the vault; then the host deletes its copy.
 """
 
 from __future__ import annotations
@@ -59,7 +58,7 @@ _LONGEST = 4096
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The whole process; returns the task's result."""
+    """Check that the keys may be exported, have the host export them, and record the exports in the vault."""
     for item in task.params["exports"]:
         password_to = item["password_to"]
         if password_to and password_to.get("vault") and (task.vault is None or not task.params["key_owner"]):
@@ -91,10 +90,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _read_rules(task: ControllerTask[protocol.Options]) -> dict[str, Rule]:
-    """The rule ``export`` of each usage for which the policy has one."""
+    """Return the policy's rule ``export`` for each key usage that has one."""
     if task.policy is None:
         return {}
-    # Here, so that a play without a policy loads none of it.
+    # Imported lazily, which saves a play without a policy about 50 ms per run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 
     policy = policy_loading.load_policy(task.policy)
@@ -117,7 +116,7 @@ def _list_exportable_signing_usages(rules: Mapping[str, Rule]) -> list[str]:
 
 
 def _judge(task: ControllerTask[protocol.Options], rules: dict[str, Rule], signing_usages: list[str]) -> list[str]:
-    """Warnings; raises the refusal of the first key that the policy or the vault does not let out."""
+    """Raise a refusal for the first key whose export the policy or the vault forbids; return the policy's warnings."""
     reply = task.call(protocol.FACTS, protocol.ExportRequest(signing=signing_usages))
     rows = _read_facts(reply)
     warnings = []
@@ -151,7 +150,7 @@ def _judge(task: ControllerTask[protocol.Options], rules: dict[str, Rule], signi
 
 
 def _list_advised_against(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
-    """What the rule of a key's usage only advises against; raises PolicyRefused for what it forbids."""
+    """Return a warning if a key's export violates the policy's rule; raise PolicyRefused if the rule is enforced."""
     if rule is None or rule.value == "allowed":
         return []
     if rule.value == "token" and row["format"] == "token":
@@ -168,10 +167,10 @@ def _list_advised_against(rule: Rule | None, row: protocol.FactsRow) -> list[str
 
 
 def _read_facts(reply: HostReply[None, protocol.FactsRow]) -> list[protocol.FactsRow]:
-    """What the host says of its keys; a key may have no usage.
+    """Validate and return the host's report of the ID and usage of each key to export. A key may have no usage.
 
     Raises:
-        FormatError: it has another form.
+        FormatError: The reply is malformed.
     """
     with checked_form("its keys"):
         for row in reply.results:
@@ -184,10 +183,10 @@ def _read_facts(reply: HostReply[None, protocol.FactsRow]) -> list[protocol.Fact
 
 
 def _check(reply: HostReply[protocol.ExportReply, protocol.Row]) -> list[protocol.UnrecordedExport]:
-    """What the host says of its exports, as far as it has its form: it goes into a log that others read.
+    """Validate and return the exports that the host reports as not logged yet; others will read them in the event log.
 
     Raises:
-        FormatError: it has another.
+        FormatError: The reply is malformed.
     """
     with checked_form("its exports"):
         canonical.check_fields(reply.relay, {"untold": list}, "the reply")
@@ -206,7 +205,7 @@ def _check(reply: HostReply[protocol.ExportReply, protocol.Row]) -> list[protoco
 
 
 def _read_layers(exports: Iterable[protocol.ExportItem]) -> dict[str, KemRecipient]:
-    """By destination, whom the post-quantum layer of the message with its password is for."""
+    """Return, by export destination, the post-quantum key to which the generated password is additionally encrypted."""
     recipients = {}
     for item in exports:
         password_to = item["password_to"]
@@ -223,9 +222,9 @@ def _tell(
     result: TaskResult,
     kem_recipients: Mapping[str, KemRecipient],
 ) -> None:
-    """Write the events, put messages with passwords into the vault, and have the host note that.
+    """Log exports and store their encrypted passwords in the vault, confirm that to the host, and update ``result``.
 
-    What an ended run left untold is among them, so there is an event too many at most, and never an export without one.
+    ``unrecorded`` includes the exports of interrupted runs, so an export may be logged twice, but is never omitted.
     """
     if not unrecorded:
         return
@@ -278,6 +277,7 @@ def _deliver_passwords(
 
 
 def _make_path(owner: str, export: protocol.UnrecordedExport) -> str:
+    """Return the vault path for an export's encrypted password."""
     owner_digest = canonical.hash_bytes(owner.encode("utf-8"))
     message_digest = canonical.hash_bytes(canonical.decode(export["message"]))
     return paths.delivery(owner_digest, message_digest)
@@ -289,6 +289,7 @@ def _make_object(
     export: protocol.UnrecordedExport,
     kem_recipients: Mapping[str, KemRecipient],
 ) -> bytes:
+    """Return the vault object with an export's encrypted password, adding post-quantum encryption if requested."""
     delivery = {
         "dest": export["dest"],
         "digest": export["digest"],
@@ -300,7 +301,7 @@ def _make_object(
         "format": VERSION,
     }
     if export["dest"] in kem_recipients:
-        # Not at the top: few owners have such a key.
+        # Imported lazily, because it costs about 30 ms and few owners have a post-quantum key.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 
         message = post_quantum_layer.add_layer(canonical.decode(export["message"]), kem_recipients[export["dest"]])
