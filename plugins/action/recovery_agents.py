@@ -23,4 +23,6 @@ class ActionModule(LifecycleAction):
     _requires_connection = False
 
     def _open_vault(self, name: str, options: dict[str, Any] | None) -> Any:
-        return None if options is None and name == "destroyer_vault" else super()._open_vault(name, options)
+        if options is None and name == "destroyer_vault":
+            return None
+        return super()._open_vault(name, options)

@@ -36,4 +36,8 @@ def _remove_secrets(setting: object) -> object:
     secret = setting["secret"]
     if not isinstance(data, Mapping) or not isinstance(secret, (list, tuple)):
         return {**setting, "data": {}}
-    return {**setting, "data": {name: _masking.MASK if name in secret else value for name, value in data.items()}}
+    masked_data = dict(data)
+    for name in data:
+        if name in secret:
+            masked_data[name] = _masking.MASK
+    return {**setting, "data": masked_data}

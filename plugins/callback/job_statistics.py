@@ -55,29 +55,29 @@ class CallbackModule(CallbackBase):
 
     def v2_runner_on_ok(self, result: Any) -> None:
         """A task ended well on a host."""
-        self._take(result)
+        self._count_task_result(result)
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         """A task failed on a host."""
-        self._take(result, {"failed": True})  # callbacks get results without it
+        self._count_task_result(result, {"failed": True})  # callbacks get results without it
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
         """A host was not reached."""
-        self._take(result, {"unreachable": True})
+        self._count_task_result(result, {"unreachable": True})
 
     def v2_playbook_on_stats(self, stats: Any) -> None:
         """The playbook ended."""
         self._statistics.hosts.update(failed=len(stats.failures), unreachable=len(stats.dark))
-        self._write()
+        self._write_statistics()
 
-    def _take(self, result: Any, status: dict[str, Any] | None = None) -> None:
+    def _count_task_result(self, result: Any, status: dict[str, Any] | None = None) -> None:
         task, fields, returned = take_ended_task(result)
         outcome = {**returned, **(status or {})}
         action = getattr(task, "resolved_action", None) or task.action
         if self._statistics.take(action, outcome, fields.get("args") or {}, bool(fields.get("check_mode"))):
-            self._write()
+            self._write_statistics()
 
-    def _write(self) -> None:
+    def _write_statistics(self) -> None:
         path = self.get_option("path")
         if path:
             self._statistics.write(Path(path))

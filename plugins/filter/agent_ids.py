@@ -45,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 
 
-def agent_ids(groups: list[dict[str, Any]]) -> list[dict[str, Any]]:
+def agent_ids(groups: object) -> list[dict[str, Any]]:
     """``[{name, agent_id}]``, each agent once, in the order of the groups.
 
     Expired certificates count too: what was sealed to them is still opened with their keys.
@@ -53,14 +53,18 @@ def agent_ids(groups: list[dict[str, Any]]) -> list[dict[str, Any]]:
     Raises:
         AnsibleFilterError: when an agent has no readable encryption certificate.
     """
+    malformed = AnsibleFilterError(
+        "agent_ids: expected a list like keyops_recovery_groups, in which each group has agents and each agent a name"
+    )
+    if not isinstance(groups, Sequence):
+        raise malformed
     agents: dict[str, dict[str, Any]] = {}
-    for group in groups if isinstance(groups, Sequence) else [None]:
-        for agent in group["agents"] if isinstance(group, Mapping) and "agents" in group else [None]:
+    for group in groups:
+        if not isinstance(group, Mapping) or "agents" not in group:
+            raise malformed
+        for agent in group["agents"]:
             if not isinstance(agent, Mapping) or "name" not in agent:
-                raise AnsibleFilterError(
-                    "agent_ids: expected a list like keyops_recovery_groups, in which each group has agents and each "
-                    "agent a name"
-                )
+                raise malformed
             agent_id = _read_agent_id(agent)
             agents.setdefault(agent_id, {"name": agent["name"], "agent_id": agent_id})
     return list(agents.values())

@@ -84,36 +84,41 @@ def agent_keys(
     Raises:
         AnsibleFilterError: the passphrase of a key in a file is missing, or the PIN of a card.
     """
-    return [
-        {
-            **{name: purpose[name] for name in ("key", "usage", "algorithm")},
-            "request": {
-                "path": f"{folder}/{purpose['name']}.csr",
-                "subject": f"CN={agent} ({purpose['name']})",
-                "require_receipt": False,
-            },
-            **_choose_options(purpose, secrets),
+    items = []
+    for purpose in purposes:
+        item = {"key": purpose["key"], "usage": purpose["usage"], "algorithm": purpose["algorithm"]}
+        item["request"] = {
+            "path": f"{folder}/{purpose['name']}.csr",
+            "subject": f"CN={agent} ({purpose['name']})",
+            "require_receipt": False,
         }
-        for purpose in purposes
-    ]
+        item.update(_choose_storage_options(purpose, secrets))
+        items.append(item)
+    return items
 
 
-def _choose_options(purpose: Mapping[str, Any], secrets: Mapping[str, Any]) -> dict[str, Any]:
+def _choose_storage_options(purpose: Mapping[str, Any], secrets: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options that depend on whether the key is in a file or on a smart card."""
     if not is_token(purpose["key"]):
         if secrets.get("passphrase") is None:
             raise AnsibleFilterError(f"keyops_agent_passphrase: is required for the key file {purpose['key']}")
         return {"passphrase": secrets["passphrase"]}
-    pin = {} if "pin-source=" in purpose["key"] else {"pin": secrets.get("pin")}
-    if pin == {"pin": None}:
-        # A PIN has few digits, so it is no passphrase for a file: one prompt never serves for both.
-        raise AnsibleFilterError(
-            "keyops_agent_pin: the card's PIN is required. If some of the agent's keys are in files, the prompt asks "
-            "only for their passphrase. Set this variable, add pin-source= to the URI, or put all "
-            "keys on the card"
-        )
+
+    options = {}
+    if "pin-source=" not in purpose["key"]:
+        if secrets.get("pin") is None:
+            # A PIN is too short to be a file's passphrase, so one prompt never serves for both.
+            raise AnsibleFilterError(
+                "keyops_agent_pin: the card's PIN is required. If some of the agent's keys are in files, the prompt "
+                "asks only for their passphrase. Set this variable, add pin-source= to the URI, or put all "
+                "keys on the card"
+            )
+        options["pin"] = secrets["pin"]
     if purpose["usage"] == "signature":
-        return {**pin, "accept_findings": secrets["accept_findings"]}
-    return {**pin, "archive": "never"}
+        options["accept_findings"] = secrets["accept_findings"]
+    else:
+        options["archive"] = "never"
+    return options
 
 
 class FilterModule:

@@ -52,17 +52,22 @@ from typing import Any
 
 def ca_batches(hosts: Sequence[str], hostvars: Mapping[str, Any], host: str) -> list[dict[str, Any]]:
     """Only a leader reads the variables of all hosts; the others stop at their leader."""
-
-    def list_requests(name: str, batch: str) -> list[str]:
-        return [row["request"] for row in hostvars[name].get("__keyops_at_cas", ()) if row["batch"] == batch]
-
-    peers = hosts if host in hosts else [host]  # a host that has failed is no longer in the batch
+    peers = hosts if host in hosts else [host]  # a host that has failed is no longer in the play's batch
+    rows_by_batch = {row["batch"]: row for row in hostvars[host]["__keyops_at_cas"]}
     batches = []
-    for batch, row in {row["batch"]: row for row in hostvars[host]["__keyops_at_cas"]}.items():
-        leader = next(name for name in peers if list_requests(name, batch))
-        requests = [text for name in peers for text in list_requests(name, batch)] if leader == host else []
-        batches.append({"leader": leader, "certificate": row["certificate"], "requests": list(dict.fromkeys(requests))})
+    for batch, row in rows_by_batch.items():
+        leader = next(name for name in peers if _list_csrs(hostvars[name], batch))
+        csrs = []
+        if leader == host:
+            for name in peers:
+                csrs += _list_csrs(hostvars[name], batch)
+        batches.append({"leader": leader, "certificate": row["certificate"], "requests": list(dict.fromkeys(csrs))})
     return batches
+
+
+def _list_csrs(variables: Mapping[str, Any], batch: str) -> list[str]:
+    """Return a host's CSRs that belong to one CA's batch."""
+    return [row["request"] for row in variables.get("__keyops_at_cas", ()) if row["batch"] == batch]
 
 
 class FilterModule:

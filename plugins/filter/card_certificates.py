@@ -65,33 +65,44 @@ def card_certificates(
     Raises:
         AnsibleFilterError: an item is wrong.
     """
+    items = []
     try:
-        into_cards = [export for export in exports if export.get("format") == "token"]
-        cards = {_read_card(export["dest"]) for export in into_cards}
-        delivered = [
-            _make_item(export["dest"], export, export["keys"][0]["certificate"])
-            for export in into_cards
-            if export["keys"][0].get("certificate")
-        ]
-        made = [
-            _make_item(item["key"], item, issuers.certificate_of(item))
-            for item in keys
-            if reference.is_token(str(item.get("key"))) and _read_card(item["key"]) in cards
-            if item.get("certificate") or ("request" in item and issuers.issuer_of(item, issuer))
-        ]
+        card_exports = [export for export in exports if export.get("format") == "token"]
+        cards = {_identify_card(export["dest"]) for export in card_exports}
+        for export in card_exports:
+            certificate = export["keys"][0].get("certificate")
+            if certificate:
+                items.append(_build_item(export["dest"], export, certificate))
+
+        for item in keys:
+            is_on_card = reference.is_token(str(item.get("key"))) and _identify_card(item["key"]) in cards
+            if is_on_card and _has_certificate(item, issuer):
+                items.append(_build_item(item["key"], item, issuers.certificate_of(item)))
     except (KeyopsError, KeyError, IndexError) as error:
         raise AnsibleFilterError(f"card_certificates: {error}") from error
-    return [*delivered, *made]
+    return items
 
 
-def _read_card(text: str) -> tuple[str | None, ...]:
-    named = reference.parse(text).uri
-    return named.module_path, named.token, named.serial
+def _has_certificate(item: Mapping[str, Any], default_issuer: object) -> bool:
+    """Return whether an item names a certificate, or gets one from an issuer."""
+    if item.get("certificate"):
+        return True
+    return "request" in item and bool(issuers.issuer_of(item, default_issuer))
 
 
-def _make_item(key: str, item: Mapping[str, Any], certificate: str) -> dict[str, Any]:
-    pin = {"pin": item["pin"]} if item.get("pin") is not None else {}
-    return {"key": key, **pin, "certificate": certificate}
+def _identify_card(key_uri: str) -> tuple[str | None, ...]:
+    """Return the parts of a PKCS#11 URI that identify the card."""
+    uri = reference.parse(key_uri).uri
+    return uri.module_path, uri.token, uri.serial
+
+
+def _build_item(key: str, source: Mapping[str, Any], certificate: str) -> dict[str, Any]:
+    """Return an item of hsm_certificate, with the PIN from the export or declared key."""
+    item = {"key": key}
+    if source.get("pin") is not None:
+        item["pin"] = source["pin"]
+    item["certificate"] = certificate
+    return item
 
 
 class FilterModule:

@@ -68,15 +68,17 @@ def delivered_keys(
     items: dict[str, dict[str, object]] = {}
     for export in exports:
         for exported in export["keys"]:
-            items[exported["key"]] = _make_item(exported, declared.get(exported["key"], {}))
+            items[exported["key"]] = _build_removal_item(exported, declared.get(exported["key"], {}))
     for row in rows:
-        for exported in row["keys"] if row["format"] == "token" else ():
+        if row["format"] != "token":
+            continue
+        for exported in row["keys"]:
             if exported["usage"] in SIGNING_USAGES and exported["key"] in items:
                 items[exported["key"]].update(usage=exported["usage"], destroy_unarchived=True)
     return list(items.values())
 
 
-def _make_item(exported: Mapping[str, Any], declared: Mapping[str, Any]) -> dict[str, object]:
+def _build_removal_item(exported: Mapping[str, Any], declared: Mapping[str, Any]) -> dict[str, object]:
     item = {"key": exported["key"], "state": "absent"}
     if "passphrase" in exported:
         item["passphrase"] = exported["passphrase"]

@@ -40,11 +40,11 @@ from typing import Any
 
 def exported_keys(exports: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """Each key once, as key_export_info takes it."""
-    places: dict[str, list[str]] = {}
+    destinations: dict[str, list[str]] = {}
     for export in exports:
         for item in export["keys"]:
-            places.setdefault(item["key"], []).append(export["dest"])
-    return [{"key": key, "exported_to": targets} for key, targets in places.items()]
+            destinations.setdefault(item["key"], []).append(export["dest"])
+    return [{"key": key, "exported_to": targets} for key, targets in destinations.items()]
 
 
 class FilterModule:

@@ -41,6 +41,7 @@ from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ssh
 
 _EXPECTED = "give one public key, certificate or CSR in PEM format, or one line with an SSH public key"
 
@@ -56,23 +57,25 @@ def key_id(value: str) -> str:
     if pem.names_private_key(value):
         raise AnsibleFilterError("key_id: a private key must not be on the controller; use its public key")
     try:
-        return _read_pem(value) if pem.looks_like_pem(value) else _read_ssh(value.encode("utf-8"))
+        if pem.looks_like_pem(value):
+            return _read_pem_key_id(value)
+        return _read_ssh_key_id(value.encode("utf-8"))
     except (FormatError, UnicodeError) as error:
         raise AnsibleFilterError(f"key_id: {_EXPECTED} ({error})") from None
 
 
-def _read_pem(text: str) -> str:
+def _read_pem_key_id(text: str) -> str:
     content = pem.read_only(text, (*pem.PUBLIC_KEY, *pem.CERTIFICATE, *pem.REQUEST))
     label = next(pem.split(text)).label
     if label in pem.PUBLIC_KEY:
         return identity.key_id(content)
     if label in pem.CERTIFICATE:
         return identity.key_id_of_certificate(content)
-    return identity.key_id(_read_request(content))
+    return identity.key_id(_read_csr_public_key(content))
 
 
-def _read_request(request: bytes) -> bytes:
-    """The SubjectPublicKeyInfo of a PKCS#10 request (RFC 2986 section 4.1)."""
+def _read_csr_public_key(request: bytes) -> bytes:
+    """Return the SubjectPublicKeyInfo of a DER CSR (RFC 2986 section 4.1)."""
     parts = der.read_sequence(request)
     information = parts[0].expect(der.SEQUENCE).children() if parts else []
     if len(information) < 3:
@@ -80,10 +83,7 @@ def _read_request(request: bytes) -> bytes:
     return information[2].whole
 
 
-def _read_ssh(data: bytes) -> str:
-    # Not at the top: Ansible loads all filters of a collection with the first.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ssh
-
+def _read_ssh_key_id(data: bytes) -> str:
     key_ids = ssh.read_key_ids(data)
     if len(key_ids) != 1:
         raise FormatError("expected exactly one SSH public key")

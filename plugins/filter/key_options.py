@@ -75,7 +75,8 @@ def key_options(
     Raises:
         AnsibleFilterError: for another module, or a mistake in the list.
     """
-    if module not in (names := declared_keys.MODULES):
+    names = declared_keys.MODULES
+    if module not in names:
         raise AnsibleFilterError(f"key_options: module must be one of {', '.join(names)}, not {module!r}")
     try:
         return declared_keys.select(keys, module, issuer, notifies, Display().warning)

@@ -65,9 +65,13 @@ def keys_to_request(
         keys: those of the host, as recovery_request takes them.
         key_ids: of further keys, which may go to any place.
     """
-    items = {item["key"]: item for item in keys}
-    lost = [{"key_id": row["key_id"], "key": row["key"], **items.get(row["key"], {})} for row in rows]
-    return [*lost, *({"key_id": key_id} for key_id in key_ids)]
+    declared = {item["key"]: item for item in keys}
+    items = []
+    for row in rows:
+        items.append({"key_id": row["key_id"], "key": row["key"], **declared.get(row["key"], {})})
+    for key_id in key_ids:
+        items.append({"key_id": key_id})
+    return items
 
 
 class FilterModule:

@@ -69,21 +69,23 @@ def must_archive(
         rules = policy_loading.load_policy(policy).rules
     except PolicyError as error:
         raise AnsibleFilterError(f"must_archive: {error}") from error
-    required = {usage for usage, named in rules.items() if usage and _is_required(named)}
+    required = {usage for usage, named in rules.items() if usage and _requires_archiving(named)}
     try:
         typed.require_keys(keys)
-        read = [(item, typed.read_listed_key(item)) for item in keys]
+        normalized_keys = [typed.read_listed_key(item) for item in keys]
     except OptionError as error:
         raise AnsibleFilterError(f"must_archive: {error}") from error
-    return [
-        item
-        for item, key in read
-        if key.get("usage") in required and key.get("state", "present") == "present"
-        if not (recovery_groups and typed.is_archived(key))
-    ]
+
+    selected = []
+    for item, key in zip(keys, normalized_keys):
+        if key.get("usage") not in required or key.get("state", "present") != "present":
+            continue
+        if not (recovery_groups and typed.is_archived(key)):
+            selected.append(item)
+    return selected
 
 
-def _is_required(rules: Mapping[str, Any]) -> bool:
+def _requires_archiving(rules: Mapping[str, Any]) -> bool:
     rule = rules.get("archive")
     return rule is not None and rule.enforced and rule.value == "required"
 

@@ -46,6 +46,7 @@ from typing import Any
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 
 
 def pkcs11_uri(value: str) -> dict[str, Any]:
@@ -56,18 +57,19 @@ def pkcs11_uri(value: str) -> dict[str, Any]:
     """
     if not isinstance(value, str):
         raise AnsibleFilterError("pkcs11_uri: expected a PKCS#11 URI as a string")
-    # Not at the top: Ansible loads all filters of a collection with the first.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
-
     try:
-        named = uri.parse(value)
+        parsed = uri.parse(value)
     except KeyReferenceError as error:
         raise AnsibleFilterError(f"pkcs11_uri: {str(error).removeprefix('key: ')}") from None
     return {
-        **{name: getattr(named, name) for name in ("token", "serial", "manufacturer", "model")},
-        "object": named.label,
-        "id": None if named.object_id is None else named.object_id.hex(),
-        **{name: getattr(named, name) for name in ("module_path", "pin_file")},
+        "token": parsed.token,
+        "serial": parsed.serial,
+        "manufacturer": parsed.manufacturer,
+        "model": parsed.model,
+        "object": parsed.label,
+        "id": None if parsed.object_id is None else parsed.object_id.hex(),
+        "module_path": parsed.module_path,
+        "pin_file": parsed.pin_file,
     }
 
 

@@ -69,14 +69,21 @@ def recovery_places(
         keys: those of the host, as key_recovery takes them.
         host: its inventory name.
     """
-    items = {item["key"]: item for item in keys}
-    places = [(row, row.get("requested_place") or _find_own_place(row, items, host)) for row in rows]
-    return [{**items.get(place, {}), "key_id": row["key_id"], "key": place} for row, place in places if place]
+    declared = {item["key"]: item for item in keys}
+    items = []
+    for row in rows:
+        location = row.get("requested_place") or _find_archived_location(row, declared, host)
+        if location:
+            items.append({**declared.get(location, {}), "key_id": row["key_id"], "key": location})
+    return items
 
 
-def _find_own_place(row: Mapping[str, Any], items: Mapping[str, Any], host: str) -> str | None:
-    archived = [revision["place"] for revision in row["revisions"] if revision["host"] == host][-1:]
-    return next((place for place in archived if place in items and not _PKCS12.search(place)), None)
+def _find_archived_location(row: Mapping[str, Any], declared: Mapping[str, Any], host: str) -> str | None:
+    """Return the location from which the host last archived the key, if it is declared and not a PKCS#12 file."""
+    locations = [revision["place"] for revision in row["revisions"] if revision["host"] == host]
+    if locations and locations[-1] in declared and not _PKCS12.search(locations[-1]):
+        return locations[-1]
+    return None
 
 
 class FilterModule:

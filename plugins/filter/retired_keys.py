@@ -70,13 +70,16 @@ def retired_keys(
     removed = []
     for row in rows:
         for old in row["old"]:
-            is_chosen = old["retire"] if key_ids is None else old["key_id"] in key_ids and row["state"] == "current"
+            if key_ids is None:
+                is_chosen = old["retire"]
+            else:
+                is_chosen = old["key_id"] in key_ids and row["state"] == "current"
             if is_chosen:
-                removed.append(_make_item(old, items.get(row["key"], {"key": row["key"]})))
+                removed.append(_build_removal_item(old, items.get(row["key"], {"key": row["key"]})))
     return removed
 
 
-def _make_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict[str, object]:
+def _build_removal_item(old: Mapping[str, Any], item: Mapping[str, Any]) -> dict[str, object]:
     removed = {"key": old["key"], "state": "absent"}
     for name in _INHERITED:
         if item.get(name) is not None:
@@ -105,7 +108,8 @@ def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]
     public = rotation_files.list_public(files)
     if old["key"].endswith(".next"):
         return [rotation_files.next_of(rotation_files.aside(files, option)) for option in public]
-    return [*(rotation_files.get_path(files, option) for option in public), *item.get("certificates", ())]
+    paths = [rotation_files.get_path(files, option) for option in public]
+    return [*paths, *item.get("certificates", ())]
 
 
 class FilterModule:

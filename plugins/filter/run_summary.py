@@ -77,19 +77,34 @@ def run_summary(
     keys: dict[tuple[str, str], list[_Outcome]] = {}
     for host in hosts:
         variables = hostvars[host]
-        for outcome in (each for read in readers for each in read(variables, check_mode)):
-            keys.setdefault((host, outcome.row.get("key") or outcome.row.get("key_id") or ""), []).append(outcome)
+        for read in readers:
+            for outcome in read(variables, check_mode):
+                key = outcome.row.get("key") or outcome.row.get("key_id") or ""
+                keys.setdefault((host, key), []).append(outcome)
+
     ordered = sorted(keys, key=lambda name: not any(outcome.undone for outcome in keys[name]))
-    lines = [_write_line(host, keys[host, key], check_mode) for host, key in ordered[:_SHOWN]]
+    lines = [_format_key_line(host, keys[host, key], check_mode) for host, key in ordered[:_SHOWN]]
     if len(ordered) > _SHOWN:
         lines.append(f"and {len(ordered) - _SHOWN} more")
-    return lines or ["No key would be changed." if check_mode else "No key was changed."]
+    if not lines:
+        return ["No key would be changed." if check_mode else "No key was changed."]
+    return lines
 
 
-def _write_line(host: str, outcomes: list[_Outcome], check_mode: bool) -> str:
-    key_id = next((each.row["key_id"][:16] for each in outcomes if each.row.get("key_id")), None)
-    texts = (f"would be {each.text}" if check_mode and not each.undone else each.text for each in outcomes)
-    return f"{' '.join(filter(None, (host, outcomes[0].row.get('key'), key_id)))}: {', '.join(dict.fromkeys(texts))}"
+def _format_key_line(host: str, outcomes: list[_Outcome], check_mode: bool) -> str:
+    """Return the summary line of one key: its host, location and short ID, and everything that happened to it."""
+    key_id = None
+    texts = []
+    for outcome in outcomes:
+        if key_id is None and outcome.row.get("key_id"):
+            key_id = outcome.row["key_id"][:16]
+        text = outcome.text
+        if check_mode and not outcome.undone:
+            text = f"would be {text}"
+        if text not in texts:
+            texts.append(text)
+    names = [name for name in (host, outcomes[0].row.get("key"), key_id) if name]
+    return f"{' '.join(names)}: {', '.join(texts)}"
 
 
 def _list_rows(variables: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
@@ -184,7 +199,8 @@ def _read_decrypt(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_
     yield from _read_failure(variables, "__keyops_data_recovered")
     used = [row.get("key_ids") or {} for row in _list_rows(variables, "__keyops_data_recovered")]
     for key_id in sorted(set().union(*used)):
-        yield _Outcome({"key_id": key_id}, f"used to decrypt {sum(each.get(key_id, 0) for each in used)} item(s)")
+        total = sum(counts.get(key_id, 0) for counts in used)
+        yield _Outcome({"key_id": key_id}, f"used to decrypt {total} item(s)")
 
 
 _STEPS: dict[str, Callable[[Mapping[str, Any], bool], Iterator[_Outcome]]] = {

@@ -60,10 +60,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotatio
     next_of,
 )
 
-#: States of a key whose successor is made, certified, or ready.
-_COMING = ("due", "waiting", "ready")
-#: What is the key's own, and not its successor's.
-_OWN = ("regenerate", "certificate", "certificates")
+#: The states of a key whose successor must be generated, must be certified, or is ready.
+_STATES_WITH_SUCCESSOR = ("due", "waiting", "ready")
+#: The options that a successor does not inherit.
+_NOT_INHERITED = ("regenerate", "certificate", "certificates")
 
 
 def successor_keys(
@@ -75,17 +75,17 @@ def successor_keys(
         rows: the results of key_rotation_info.
         rotated: ``keys`` as that module takes them; they name the certificates.
     """
-    items = {item["key"]: item for item in keys}
+    declared = {item["key"]: item for item in keys}
     certificates = {item["key"]: item.get("certificate") for item in rotated}
-    return [
-        _make_successor(items[row["key"]], row, certificates.get(row["key"]))
-        for row in rows
-        if row["state"] in _COMING and row["key"] in items
-    ]
+    successors = []
+    for row in rows:
+        if row["state"] in _STATES_WITH_SUCCESSOR and row["key"] in declared:
+            successors.append(_build_successor_item(declared[row["key"]], row, certificates.get(row["key"])))
+    return successors
 
 
-def _make_successor(item: Mapping[str, Any], row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:
-    successor = {name: value for name, value in item.items() if name not in _OWN}
+def _build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:
+    successor = {name: value for name, value in item.items() if name not in _NOT_INHERITED}
     successor.update(key=row["next"], place=row["key"], algorithm=item.get("algorithm", row.get("algorithm")))
     files = RotationPaths(
         key=item["key"],

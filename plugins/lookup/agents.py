@@ -61,24 +61,27 @@ class LookupModule(LookupBase):
         return [_read_agents(Path(term)) for term in terms]
 
 
-def _read_agents(folder: Path) -> list[dict[str, Any]]:
-    if not folder.is_dir():
+def _read_agents(directory: Path) -> list[dict[str, Any]]:
+    if not directory.is_dir():
         raise AnsibleLookupError(
-            f"agents: {folder} is not a directory; correct the path in keyops_recovery_groups, or create it and "
+            f"agents: {directory} is not a directory; correct the path in keyops_recovery_groups, or create it and "
             "save each agent's agent.yml there as NAME.yml"
         )
-    # What an editor leaves beside them is none.
-    files = sorted(path for path in folder.iterdir() if not path.name.startswith(".") and not path.name.endswith("~"))
+    files = sorted(path for path in directory.iterdir() if not _is_hidden_or_backup(path))
     if not files:
-        raise AnsibleLookupError(f"agents: {folder} is empty; save each agent's agent.yml there as NAME.yml")
+        raise AnsibleLookupError(f"agents: {directory} is empty; save each agent's agent.yml there as NAME.yml")
     others = [path.name for path in files if path.suffix not in (".yml", ".yaml")]
     if others:
-        # An agent who is passed over is missing in the quorum on the day of the loss.
+        # An agent who is skipped silently would be missing from the quorum when a key must be recovered.
         raise AnsibleLookupError(
-            f"agents: {folder / others[0]} does not end with .yml; rename it if it is an agent's file, or remove "
+            f"agents: {directory / others[0]} does not end with .yml; rename it if it is an agent's file, or remove "
             "it from the directory"
         )
     return [_read_agent(path) for path in files]
+
+
+def _is_hidden_or_backup(path: Path) -> bool:
+    return path.name.startswith(".") or path.name.endswith("~")
 
 
 def _read_agent(path: Path) -> dict[str, Any]:

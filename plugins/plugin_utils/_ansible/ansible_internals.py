@@ -51,12 +51,13 @@ class ModuleRunner(ActionBase):
     _filtered: list[list[str]]
 
     @classmethod
-    def finalize_task_arg(cls, *arguments: Any, **named: Any) -> Any:
+    def finalize_task_arg(cls, *args: Any, **kwargs: Any) -> Any:
         """The value of an option, or a note for ``require_evaluated``."""
         try:
-            return super().finalize_task_arg(*arguments, **named)
+            return super().finalize_task_arg(*args, **kwargs)
         except AnsibleError as error:
-            if failure := _OWN_PLUGIN_FAILED.search(str(error)):
+            failure = _OWN_PLUGIN_FAILED.search(str(error))
+            if failure:
                 return {_UNEVALUATED: failure[1]}
             raise
 
@@ -70,17 +71,20 @@ class ModuleRunner(ActionBase):
                 "this ansible-core release is unsupported by keyops.lifecycle, so the host's reply was discarded; "
                 "install a supported release (docs/reference/supported.md)"
             )
-        warnings = [*map(_read_text, result.pop("warnings", None) or []), *filtered[-1]]
-        return {**result, **({"warnings": warnings} if warnings else {})}
+        ansible_warnings = result.pop("warnings", None) or []
+        warnings = [_read_text(warning) for warning in ansible_warnings] + filtered[-1]
+        if warnings:
+            return {**result, "warnings": warnings}
+        return dict(result)
 
     def forget_secrets(self, options: dict[str, Any]) -> None:
         """Mask the secrets among the options of a module, in place: it has them."""
         raise NotImplementedError
 
-    def _parse_returned_data(self, res: Mapping[str, Any], *more: Any, **named: Any) -> Any:
-        harmless, warnings = host_output.remove_orders(res)
+    def _parse_returned_data(self, res: Mapping[str, Any], *args: Any, **kwargs: Any) -> Any:
+        sanitized, warnings = host_output.remove_orders(res)
         self._filtered.append(warnings)
-        return super()._parse_returned_data(harmless, *more, **named)
+        return super()._parse_returned_data(sanitized, *args, **kwargs)
 
     def _configure_module(self, module_name: str, module_args: dict[str, Any], task_vars: dict[str, Any]) -> Any:
         with _garbage_kept():
@@ -130,20 +134,24 @@ def is_loaded(task: Any, option: str, variables: Mapping[str, Any]) -> bool:
 
     That filter turns an empty file into null, and only the source tells it from a null that the user wrote.
     """
-    defaults = [arguments for entry in task.module_defaults or () for arguments in entry.values()]
-    written = [*(task.get_ds() or {}).values(), *defaults]
-    texts = [str(arguments.get(option)) for arguments in written if isinstance(arguments, Mapping)]
-    seen: set[str] = set()
-    while texts:
-        names = set(re.findall(r"\w+", texts.pop())) - seen
-        seen |= names
-        texts += [variables[name] for name in names if isinstance(variables.get(name), str)]
-    return "from_yaml" in seen
+    sources = list((task.get_ds() or {}).values())
+    for entry in task.module_defaults or ():
+        sources.extend(entry.values())
+    templates = [str(arguments.get(option)) for arguments in sources if isinstance(arguments, Mapping)]
+
+    visited: set[str] = set()
+    while templates:
+        names = set(re.findall(r"\w+", templates.pop())) - visited
+        visited |= names
+        templates += [variables[name] for name in names if isinstance(variables.get(name), str)]
+    return "from_yaml" in visited
 
 
 def is_in_lockstep(task: Any) -> bool:
     """Whether all hosts of the play finish a task before any starts the next."""
-    play = task.get_play() if getattr(task, "_parent", None) else None
+    if not getattr(task, "_parent", None):
+        return False
+    play = task.get_play()
     return play is not None and str(play.strategy).rpartition(".")[2] in ("linear", "debug")
 
 

@@ -20,85 +20,97 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 
-#: Warnings of one task, and characters of one text.
-_MOST, _LONGEST = 100, 20_000
-_LONGEST_TRACE = 100_000
+_MAX_WARNINGS = 100
+_MAX_MESSAGE_LENGTH = 20_000
+_MAX_TRACEBACK_LENGTH = 100_000
 _LINE_ENDS = re.compile("[\r\n]+")
-#: Members that are shown line by line.
-_WITH_LINES = ("exception", "module_stdout", "module_stderr")
+#: Members that Ansible displays line by line.
+_MULTILINE_MEMBERS = ("exception", "module_stdout", "module_stderr")
 
 
 def remove_orders(output: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
     """The output of a command on the host (``stdout``, ``stderr``, ...), as Ansible may read it, and its warnings."""
-    stdout, stderr = (_make_plain(str(output.get(name, ""))) for name in ("stdout", "stderr"))
-    result, after = _read_first_object(stdout)
+    stdout = _escape_control_characters(str(output.get("stdout", "")))
+    stderr = _escape_control_characters(str(output.get("stderr", "")))
+    result, trailing_text = _read_first_object(stdout)
     warnings = []
     if result is not None:
-        result = _make_harmless(result)
+        result = _sanitize_displayed_members(_remove_directives(result))
         warnings = result.pop("warnings", [])
-        stdout = f"{json.dumps(result)}\n{' '.join(after.split())}"
+        stdout = f"{json.dumps(result)}\n{' '.join(trailing_text.split())}"
     return {**output, "stdout": stdout, "stderr": stderr}, warnings
 
 
-def _make_plain(text: str) -> str:
-    """The text with line ends and no other control characters. JSON in it stays the same JSON."""
-    return text if text.replace("\n", "").isprintable() else "\n".join(_clean_list(text))
+def _escape_control_characters(text: str) -> str:
+    """Return the text without control characters other than line breaks. JSON in it keeps its meaning."""
+    if text.replace("\n", "").isprintable():
+        return text
+    return "\n".join(_split_printable_lines(text))
 
 
 def _read_first_object(text: str) -> tuple[dict[str, Any] | None, str]:
     """The result and what comes after it; no result where Ansible would find none either."""
-    place = 0
+    offset = 0
     for line in text.split("\n"):
         if line.strip().startswith("{"):
             try:
-                result, end = json.JSONDecoder().raw_decode(text, text.index("{", place))
+                result, end = json.JSONDecoder().raw_decode(text, text.index("{", offset))
             except (ValueError, RecursionError):
                 return None, text
             return result, text[end:]
-        place += len(line) + 1
+        offset += len(line) + 1
     return None, text
 
 
-def _make_harmless(result: TaskResult) -> dict[str, Any]:
-    return _clean_members({name: value for name, value in result.items() if not _is_acted_on(name.lstrip("_"))})
+def _remove_directives(result: TaskResult) -> TaskResult:
+    """Return the result without the members that would set facts or change the inventory."""
+    return {name: value for name, value in result.items() if not _is_directive(name.lstrip("_"))}
 
 
-def _is_acted_on(name: str) -> bool:
+def _is_directive(name: str) -> bool:
+    """Return whether Ansible acts on a result member with this name."""
     return name.startswith("ansible_") or name in ("add_host", "add_group")
 
 
-def _clean_members(result: TaskResult) -> dict[str, Any]:
-    """The result, with plain texts in all members that Ansible shows by itself. A host deprecates nothing."""
-    plain = {name: value for name, value in result.items() if name != "deprecations"}
-    if "warnings" in plain:
-        warnings = plain["warnings"]
-        warnings = warnings if isinstance(warnings, (list, tuple)) else [warnings]
-        plain["warnings"] = [_clean_line(_clean_message(warning)) for warning in warnings[:_MOST]]
-    if "msg" in plain:
-        plain["msg"] = _clean_line(plain["msg"])
-    for name in _WITH_LINES:
-        if name in plain:
-            plain[name] = "\n".join(_clean_list(_trace(plain[name])))[:_LONGEST_TRACE]
-    return plain
+def _sanitize_displayed_members(result: TaskResult) -> TaskResult:
+    """Return the result with bounded plain text in the members that Ansible displays, and without deprecations."""
+    sanitized = dict(result)
+    sanitized.pop("deprecations", None)
+    if "warnings" in sanitized:
+        warnings = sanitized["warnings"]
+        if not isinstance(warnings, (list, tuple)):
+            warnings = [warnings]
+        sanitized["warnings"] = [_format_as_one_line(_get_message(warning)) for warning in warnings[:_MAX_WARNINGS]]
+    if "msg" in sanitized:
+        sanitized["msg"] = _format_as_one_line(sanitized["msg"])
+    for name in _MULTILINE_MEMBERS:
+        if name in sanitized:
+            lines = _split_printable_lines(_get_traceback(sanitized[name]))
+            sanitized[name] = "\n".join(lines)[:_MAX_TRACEBACK_LENGTH]
+    return sanitized
 
 
-def _clean_list(text: str) -> list[str]:
+def _split_printable_lines(text: str) -> list[str]:
     return [names.show(line) for line in _LINE_ENDS.split(text)]
 
 
-def _clean_line(value: Any) -> str:
-    return names.show(" ".join(str(value).splitlines()))[:_LONGEST]
+def _format_as_one_line(value: Any) -> str:
+    return names.show(" ".join(str(value).splitlines()))[:_MAX_MESSAGE_LENGTH]
 
 
-def _clean_message(warning: Any) -> str:
-    """Since ansible-core 2.19 modules send objects."""
-    return str(_clean_event(warning).get("msg", warning))
+def _get_message(warning: Any) -> str:
+    """Return the text of a warning, which modules send as an object since ansible-core 2.19."""
+    return str(_get_event(warning).get("msg", warning))
 
 
-def _trace(value: Any) -> str:
-    return str(_clean_event(value).get("formatted_traceback") or "") if isinstance(value, dict) else str(value)
+def _get_traceback(value: Any) -> str:
+    if isinstance(value, dict):
+        return str(_get_event(value).get("formatted_traceback") or "")
+    return str(value)
 
 
-def _clean_event(sent: Any) -> dict[str, Any]:
-    event = sent.get("event") if isinstance(sent, dict) else None
-    return event if isinstance(event, dict) else {}
+def _get_event(value: Any) -> dict[str, Any]:
+    """Return the member ``event`` of a serialized warning or exception, or an empty dictionary."""
+    if isinstance(value, dict) and isinstance(value.get("event"), dict):
+        return value["event"]
+    return {}

@@ -26,7 +26,8 @@ def list_matches(pattern: str, groups: Mapping[str, Sequence[str]], loader: Any)
 
 def require_match(pattern: str, groups: Mapping[str, Sequence[str]], loader: Any) -> None:
     """Raise InventoryMistake unless the pattern matches a host, and each plain name in it is a host or a group."""
-    names = filter(_PLAIN_NAME.fullmatch, (part.lstrip("!&") for part in split_host_pattern(pattern)))
+    parts = [part.lstrip("!&") for part in split_host_pattern(pattern)]
+    names = [part for part in parts if _PLAIN_NAME.fullmatch(part)]
     mistyped = list_unknown(names, [*groups["all"], *groups, "localhost", "127.0.0.1"])
     if mistyped or not list_matches(pattern, groups, loader):
         raise InventoryMistake(

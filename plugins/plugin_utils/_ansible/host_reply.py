@@ -83,5 +83,8 @@ def checked_form(what: str) -> Iterator[None]:
 
 def add_warnings(raw: Mapping[str, Any], more: Iterable[str]) -> TaskResult:
     """What a module returned, with these warnings beside its own."""
+    result = dict(raw)
     warnings = [*(raw.get("warnings") or []), *more]
-    return {**raw, "warnings": warnings} if warnings else dict(raw)
+    if warnings:
+        result["warnings"] = warnings
+    return result

@@ -30,25 +30,32 @@ def record(module: str, host: str, values: Mapping[str, object], check_mode: boo
 
     A failure is a warning, because it must not stop a recovery. Check mode writes only to a file that was asked for.
     """
-    chosen = os.environ.get("KEYOPS_ID_FILE")
-    if not values or (check_mode and not chosen):
+    configured_path = os.environ.get("KEYOPS_ID_FILE")
+    if not values or (check_mode and not configured_path):
         return None, []
-    path = Path(chosen or locate_state() / "ids.jsonl")
+    path = Path(configured_path or locate_state() / "ids.jsonl")
     now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
     try:
         _append(path, json.dumps({"format": "keyops-ids/1", "time": now, "module": module, "host": host, **values}))
     except OSError as error:
         return None, [f"{path} cannot be written ({error.strerror}); set KEYOPS_ID_FILE to a writable file"]
-    masked = [name for name, value in values.items() if _is_masked(str(value))]
-    return str(path), [f"Ansible masks part of {name} in its output; read it from {path} {_PAGE}" for name in masked]
+
+    warnings = []
+    for name, value in values.items():
+        if _is_masked(str(value)):
+            warnings.append(f"Ansible masks part of {name} in its output; read it from {path} {_PAGE}")
+    return str(path), warnings
 
 
 def _append(path: Path, line: str) -> None:
     """With one write, so that the lines of parallel workers do not mix."""
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    with os.fdopen(os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600), "ab") as file:
+    descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+    with os.fdopen(descriptor, "ab") as file:
         file.write(f"{line}\n".encode())
 
 
 def _is_masked(text: str) -> bool:
-    return bool(importlib.util.find_spec(_SECRETS) and importlib.import_module(_SECRETS).mask_secrets(text) != text)
+    if not importlib.util.find_spec(_SECRETS):
+        return False
+    return importlib.import_module(_SECRETS).mask_secrets(text) != text

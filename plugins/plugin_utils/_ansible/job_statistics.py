@@ -63,9 +63,10 @@ class Statistics:
             self._count("pending", len(wanted) if isinstance(wanted, list) else 0)
         return True
 
-    def _count(self, fate: str, keys: int = 1) -> None:
-        self.keys = self.keys or dict.fromkeys(("archived", "present", "refused", "pending"), 0)
-        self.keys[fate] += keys
+    def _count(self, outcome: str, keys: int = 1) -> None:
+        if not self.keys:
+            self.keys = {"archived": 0, "present": 0, "refused": 0, "pending": 0}
+        self.keys[outcome] += keys
 
     def _take_log(self, result: Mapping[str, Any]) -> None:
         problems = result.get("problems")
@@ -75,17 +76,18 @@ class Statistics:
         number = head.get("number")
         digest = str(head.get("digest"))
         valid = result.get("valid") is True
-        sound = valid and isinstance(number, int) and re.fullmatch("[0-9a-f]{64}", digest)
-        seen = {"number": number, "digest": digest} if sound else None
-        self.log = {"valid": valid, "problems": len(problems), "head": seen}
+        verified_head = None
+        if valid and isinstance(number, int) and re.fullmatch("[0-9a-f]{64}", digest):
+            verified_head = {"number": number, "digest": digest}
+        self.log = {"valid": valid, "problems": len(problems), "head": verified_head}
 
     def write(self, path: Path) -> None:
         """Replace the file as a whole, readable for its owner only."""
-        between = path.with_name(f".{path.name}.{os.getpid()}")
-        descriptor = os.open(between, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
-        with os.fdopen(descriptor, "w", encoding="utf-8") as to:
-            json.dump({"format": FORMAT, **asdict(self)}, to)
-        os.replace(between, path)
+        draft = path.with_name(f".{path.name}.{os.getpid()}")
+        descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
+        with os.fdopen(descriptor, "w", encoding="utf-8") as file:
+            json.dump({"format": FORMAT, **asdict(self)}, file)
+        os.replace(draft, path)
 
 
 def _classify(row: Mapping[str, Any], check_mode: bool) -> str:

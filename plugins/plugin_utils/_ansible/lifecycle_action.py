@@ -40,9 +40,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     PolicyError,
     require_libraries,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file, validation, variable_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     ModuleRunner,
     is_in_lockstep,
@@ -55,6 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     HostFailed,
     HostReply,
     SendStep,
+    add_warnings,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import naming_option
@@ -152,14 +154,13 @@ class LifecycleAction(ModuleRunner):
 
         It has a warning for each mistyped variable: what it was to set is missing, and may be why.
         """
-        # Not at the top: a task that succeeds needs none of it.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
-
-        failure = {**self._host_changes, **failure, **({"changed": True} if self._host_changes else {})}
+        failure = {**self._host_changes, **failure}
+        if self._host_changes:
+            failure["changed"] = True
         if "error_class" in failure:  # Ansible's headline would be the host's message, without what was added to it
             failure.pop("exception", None)
         mistyped = [variable_names.describe_unknown(name) for name in variable_names.find_unknown(self._variables)]
-        return {**failure, "warnings": [*(failure.get("warnings") or []), *mistyped]} if mistyped else failure
+        return add_warnings(failure, mistyped)
 
     def _take_options(self) -> dict[str, Any]:
         """The options, of which the task keeps only a masked copy."""
@@ -189,14 +190,20 @@ class LifecycleAction(ModuleRunner):
             with self._check_mode(predicting):
                 return self._call_host({**params, **changed, "policy": None}, step, relay)
 
-        guard = self.vault_guard(call, host, inventory) if self.vault_guard and vault_options["vault"] else None
-        new_path = find_path_to_create(vault_options.get("vault") or {}) if self._may_create_vault() else None
+        guard = None
+        if self.vault_guard and vault_options["vault"]:
+            guard = self.vault_guard(call, host, inventory)
+        new_path = None
+        if self._may_create_vault():
+            new_path = find_path_to_create(vault_options.get("vault") or {})
         if guard and new_path:
             guard.require_no_receipts(new_path)
         vaults = {name: self._open(open_vaults, name, options) for name, options in vault_options.items()}
         if new_path:
             self._option_warnings = [*self._option_warnings, announce_creation(new_path, bool(self._task.check_mode))]
-        expected = guard.watch(vaults["vault"]) if guard and not new_path else None
+        expected = None
+        if guard and not new_path:
+            expected = guard.watch(vaults["vault"])
 
         return ControllerTask(
             params=params,
@@ -314,25 +321,27 @@ class LifecycleAction(ModuleRunner):
         return open_vault(options, check_mode or self.only_reads_vault, make, self.accepts_missing_vault)
 
     def _record(self, result: TaskResult) -> TaskResult:
-        # Not at the top: few modules record anything.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file
-
         values = {name: result[name] for name in self.recorded if result.get(name) is not None}
         module = str(self._task.action).rpartition(".")[2]
         host = str(self._variables.get("inventory_hostname"))
         path, warnings = id_file.record(module, host, values, bool(self._task.check_mode))
-        warnings = [*(result.get("warnings") or []), *warnings]
-        return {**result, **({"id_file": path} if path else {}), **({"warnings": warnings} if warnings else {})}
+        result = add_warnings(result, warnings)
+        if path:
+            result["id_file"] = path
+        return result
 
     def _finish(self, result: TaskResult) -> TaskResult:
         """The result without internal members, with masked options."""
-        result = self._record(result) if self.recorded else result
+        if self.recorded:
+            result = self._record(result)
         internal = {"relay", "digest"}.difference(self.recorded)
         result = {name: value for name, value in result.items() if name not in internal}
         result["invocation"] = {"module_args": self._mask(self._user_options)}
-        untested = _supported.list_remarks("the controller", _supported.CONTROLLERS)
-        storage = [text for vault in self._vaults for text in vault.warnings()]
-        warnings = [*untested, *self._option_warnings, *storage]
+
+        warnings = list(_supported.list_remarks("the controller", _supported.CONTROLLERS))
+        warnings += self._option_warnings
+        for vault in self._vaults:
+            warnings += vault.warnings()
         if warnings:
             result["warnings"] = [*warnings, *(result.get("warnings") or [])]
         return result
@@ -343,9 +352,6 @@ def _log_signing_key(vaults: Mapping[str, dict[str, Any] | None]) -> Any:
     for name, options in vaults.items():
         path = (options or {}).get("log_signing_key")
         if options and path:
-            # Not at the top: few vaults name a key, and every play would load what reads one.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
-
             return read_private_key(path, options.get("log_signing_key_passphrase"), f"{name}.log_signing_key")
     return None
 
@@ -353,15 +359,16 @@ def _log_signing_key(vaults: Mapping[str, dict[str, Any] | None]) -> Any:
 def _pick_for_host(spec: ArgumentSpec, options: dict[str, Any]) -> dict[str, Any]:
     """The options that a host gets: none that is left out, and no ``no_log`` dictionary, such as an issuer."""
 
-    def pick(option: ArgumentSpec, value: Any) -> Any:
+    def select_suboptions(option: ArgumentSpec, value: Any) -> Any:
         if "options" not in option:
             return value
         if isinstance(value, dict):
             return _pick_for_host(option["options"], value)
         return [_pick_for_host(option["options"], item) for item in value]
 
-    return {
-        name: pick(option, options[name])
-        for name, option in spec.items()
-        if options.get(name) is not None and not (option.get("no_log") and option.get("type") == "dict")
-    }
+    selected = {}
+    for name, option in spec.items():
+        is_secret_dictionary = option.get("no_log") and option.get("type") == "dict"
+        if options.get(name) is not None and not is_secret_dictionary:
+            selected[name] = select_suboptions(option, options[name])
+    return selected

@@ -38,7 +38,8 @@ def store(result: Mapping[str, Any], names: Collection[str]) -> TaskResult:
     """
     spool_id = secrets.token_hex(16)
     # Ansible decodes some JSON objects of a host into values that JSON does not have, such as dates.
-    text = json.dumps({name: result[name] for name in names if name in result}, default=str)
+    spooled = {name: result[name] for name in names if name in result}
+    text = json.dumps(spooled, default=str)
     path = _locate(spool_id)
     try:
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="ascii") as file:
@@ -48,7 +49,9 @@ def store(result: Mapping[str, Any], names: Collection[str]) -> TaskResult:
             f"spool: {path} cannot be written on the controller ({error.strerror}); set ANSIBLE_LOCAL_TEMP to a "
             "directory with free space"
         ) from error
-    return {**{name: value for name, value in result.items() if name not in names}, _ID: spool_id}
+    remaining = {name: value for name, value in result.items() if name not in names}
+    remaining[_ID] = spool_id
+    return remaining
 
 
 def take(result: Any) -> Any:

@@ -50,12 +50,13 @@ def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any]
     Raises:
         OptionError: some cannot be read without guessing.
     """
-    remarks = _Remarks()
-    options = _read_suboptions(spec, options, "", remarks)
-    if mistakes := list(dict.fromkeys(remarks.mistakes)):
+    problems = _Remarks()
+    options = _read_suboptions(spec, options, "", problems)
+    mistakes = list(dict.fromkeys(problems.mistakes))
+    if mistakes:
         more = f"; and {len(mistakes) - _NAMED} more" if len(mistakes) > _NAMED else ""
         raise OptionError("; ".join(mistakes[:_NAMED]) + more)
-    return options, list(dict.fromkeys(remarks.warnings))
+    return options, list(dict.fromkeys(problems.warnings))
 
 
 def require_keys(keys: object) -> None:
@@ -70,8 +71,8 @@ def read_listed_key(item: Mapping[str, Any]) -> DeclaredKey:
     Raises:
         OptionError: it cannot be read without guessing.
     """
-    decisive = {name: item[name] for name in _LISTED_KEY if name in item}
-    normalized, _warnings = read(_LISTED_KEY, decisive)
+    selectors = {name: item[name] for name in _LISTED_KEY if name in item}
+    normalized, _warnings = read(_LISTED_KEY, selectors)
     return cast(DeclaredKey, {**item, **normalized})
 
 
@@ -84,36 +85,41 @@ def is_archived(item: DeclaredKey) -> bool:
     )
 
 
-def _read_suboptions(spec: ArgumentSpec, options: Mapping[str, Any], place: str, remarks: _Remarks) -> dict[str, Any]:
-    return {
-        name: _read_option(spec[name], value, f"{place}{name}", remarks) if name in spec else value
-        for name, value in options.items()
-    }
+def _read_suboptions(spec: ArgumentSpec, options: Mapping[str, Any], prefix: str, problems: _Remarks) -> dict[str, Any]:
+    normalized = dict(options)
+    for name, value in options.items():
+        if name in spec:
+            normalized[name] = _read_option(spec[name], value, f"{prefix}{name}", problems)
+    return normalized
 
 
-def _read_option(option: ArgumentSpec, value: Any, name: str, remarks: _Remarks) -> Any:
+def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Remarks) -> Any:
     if value is None or option.get("no_log"):
         return value
     if option.get("type") != "list":
-        return _read_single(option, value, name, remarks)
-    items = _try_reading(typed_values.read_list, option, value, name, remarks)
+        return _read_single(option, value, name, problems)
+    items = _try_reading(typed_values.read_list, option, value, name, problems)
     if not isinstance(items, list):
         return items
-    single = {**option, "type": option.get("elements", "raw")}
-    names = [name] if len(items) == 1 else [f"{name}[{number}]" for number in range(len(items))]
-    return [_read_single(single, item, each, remarks) for item, each in zip(items, names)]
+
+    item_option = {**option, "type": option.get("elements", "raw")}
+    normalized = []
+    for index, item in enumerate(items):
+        item_name = name if len(items) == 1 else f"{name}[{index}]"
+        normalized.append(_read_single(item_option, item, item_name, problems))
+    return normalized
 
 
-def _read_single(option: ArgumentSpec, value: Any, name: str, remarks: _Remarks) -> Any:
+def _read_single(option: ArgumentSpec, value: Any, name: str, problems: _Remarks) -> Any:
     if "options" in option and isinstance(value, Mapping):
-        return _read_suboptions(option["options"], value, f"{name}.", remarks)
-    return _try_reading(typed_values.read_single, option, value, name, remarks)
+        return _read_suboptions(option["options"], value, f"{name}.", problems)
+    return _try_reading(typed_values.read_single, option, value, name, problems)
 
 
-def _try_reading(reader: Callable[..., Any], option: ArgumentSpec, value: Any, name: str, remarks: _Remarks) -> Any:
+def _try_reading(reader: Callable[..., Any], option: ArgumentSpec, value: Any, name: str, problems: _Remarks) -> Any:
     """What the reader makes of the value; of a mistake the user learns together with all others."""
     try:
-        return reader(option, value, name, remarks.warnings.append)
+        return reader(option, value, name, problems.warnings.append)
     except OptionError as error:
-        remarks.mistakes.append(str(error))
+        problems.mistakes.append(str(error))
         return value

@@ -19,43 +19,55 @@ Warn = Callable[[str], None]
 
 #: Whole numbers of days.
 DAYS = ("days", "renew_days")
-_DAYS = {"d": 1, "w": 7, "mo": 30, "y": 365}
+#: The options that are a period with a unit.
 PERIODS = ("expires_in", "expiring_within", "ahead", "keep")
-_UNITS = {
-    **dict.fromkeys(("min", "mins", "minute", "minutes"), "min"),
-    **dict.fromkeys(("h", "hr", "hrs", "hour", "hours"), "h"),
-    **dict.fromkeys(("d", "day", "days"), "d"),
-    **dict.fromkeys(("w", "week", "weeks"), "w"),
-    **dict.fromkeys(("mo", "month", "months"), "mo"),
-    **dict.fromkeys(("y", "yr", "year", "years"), "y"),
+
+_DAYS_PER_UNIT = {"d": 1, "w": 7, "mo": 30, "y": 365}
+#: The accepted spellings of each unit.
+_UNIT_SPELLINGS = {
+    "min": ("min", "mins", "minute", "minutes"),
+    "h": ("h", "hr", "hrs", "hour", "hours"),
+    "d": ("d", "day", "days"),
+    "w": ("w", "week", "weeks"),
+    "mo": ("mo", "month", "months"),
+    "y": ("y", "yr", "year", "years"),
 }
-#: These took ``m`` for minutes before there were months.
-_WITH_MINUTES = ("expires_in", "expiring_within")
-#: Of so many minutes, nobody asks for a request; of months, they may.
-_FEW = 12
+#: In these options ``m`` means minutes, as released plays rely on.
+_OPTIONS_WITH_MINUTES = ("expires_in", "expiring_within")
+#: Up to this number, ``m`` gets a warning, because the user has more probably meant months.
+_MAX_AMBIGUOUS_MINUTES = 12
 
 
-def read_period(text: str, name: str, last: str, warn: Warn) -> str:
+def read_period(text: str, name: str, option_name: str, warn: Warn) -> str:
     """A period with a unit of the formats; ``last`` is the option's own name."""
-    form = f"specify a number followed by {times.UNITS}, like 24h or 30d"
+    remedy = f"specify a number followed by {times.UNITS}, like 24h or 30d"
     if not text.strip():
-        if last == "keep":
+        if option_name == "keep":
             return ""
-        raise OptionError(f"{name}: it is empty; {form}, or omit it")
-    number, unit = re.fullmatch(r"\s*(\d*)\s*(.*?)\s*", text, re.DOTALL).groups()  # type: ignore[union-attr]
-    if number and unit == "m":
-        return _write_minutes(number, name, last, warn)
-    unit = _UNITS.get(unit.lower(), "")
-    if not number or not unit:
-        raise OptionError(f"{name}: {show(text)} is not a valid period; {form}")
-    return f"{number}{unit}"
+        raise OptionError(f"{name}: it is empty; {remedy}, or omit it")
+
+    number, spelling = _split_period(text)
+    if number and spelling == "m":
+        return _read_ambiguous_minutes(number, name, option_name, warn)
+    for unit, spellings in _UNIT_SPELLINGS.items():
+        if number and spelling.lower() in spellings:
+            return f"{number}{unit}"
+    raise OptionError(f"{name}: {show(text)} is not a valid period; {remedy}")
 
 
-def _write_minutes(number: str, name: str, last: str, warn: Warn) -> str:
+def _split_period(text: str) -> tuple[str, str]:
+    """Return the leading digits of a period and the rest, each without surrounding whitespace."""
+    text = text.strip()
+    unit = re.sub(r"^\d*", "", text)
+    return text.removesuffix(unit), unit.strip()
+
+
+def _read_ambiguous_minutes(number: str, name: str, option_name: str, warn: Warn) -> str:
+    """Return a period with the unit ``m`` as minutes, or raise OptionError for an option where it could be months."""
     remedy = f"write {number}mo for months, and {number}min for minutes"
-    if last not in _WITH_MINUTES:
+    if option_name not in _OPTIONS_WITH_MINUTES:
         raise OptionError(f"{name}: '{number}m' may be minutes or months; {remedy}")
-    if int(number) <= _FEW:
+    if int(number) <= _MAX_AMBIGUOUS_MINUTES:
         warn(f"{name}: '{number}m' is read as minutes; {remedy}")
     return f"{number}min"
 
@@ -64,43 +76,45 @@ def read_days(text: str, name: str) -> str | int:
     """A number of days, which may have a unit behind it, too."""
     if not re.search(r"\d\s*[^\W\d]", text):
         return text  # a number, or something that Ansible refuses
-    read = read_period(text, name, "", lambda _text: None)
-    number, unit = re.fullmatch(r"(\d+)(\w+)", read).groups()  # type: ignore[union-attr]
-    if unit not in _DAYS:
+    period = read_period(text, name, "", lambda _text: None)
+    number, unit = _split_period(period)
+    if unit not in _DAYS_PER_UNIT:
         raise OptionError(f"{name}: {show(text)} is not a number of days; write it like 90 or 90d")
-    return int(number) * _DAYS[unit]
+    return int(number) * _DAYS_PER_UNIT[unit]
 
 
 def read_moment(text: str, name: str) -> str:
     """A moment as the formats write it. YAML makes a date of an unquoted one."""
     try:
-        read = datetime.fromisoformat(re.sub("[Zz]$", "+00:00", text.strip()))
+        timestamp = datetime.fromisoformat(re.sub("[Zz]$", "+00:00", text.strip()))
     except ValueError:
         raise OptionError(
             f"{name}: {show(text)} is not a valid timestamp; write it in UTC and in quotes, like '2026-01-31T00:00:00Z'"
         ) from None
-    if read.tzinfo is None:
-        form = times.write_time(read.replace(tzinfo=timezone.utc))
-        raise OptionError(f"{name}: {show(text)} has no time zone; write it in UTC and in quotes, like '{form}'")
-    return times.write_time(read)
+    if timestamp.tzinfo is None:
+        example = times.write_time(timestamp.replace(tzinfo=timezone.utc))
+        raise OptionError(f"{name}: {show(text)} has no time zone; write it in UTC and in quotes, like '{example}'")
+    return times.write_time(timestamp)
 
 
 def read_leases(data: Mapping[str, Any], name: str, warn: Warn) -> dict[str, Any]:
     """The settings of a vault server, whose periods (``token_ttl``) know s, m, h and d alone."""
-    return {
-        member: _read_lease(value, f"{name}.{member}", warn)
-        if member.endswith("ttl") and isinstance(value, str)
-        else value
-        for member, value in data.items()
-    }
+    settings = dict(data)
+    for member, value in data.items():
+        if member.endswith("ttl") and isinstance(value, str):
+            settings[member] = _read_ttl(value, f"{name}.{member}", warn)
+    return settings
 
 
-def _read_lease(text: str, name: str, warn: Warn) -> str:
+def _read_ttl(text: str, name: str, warn: Warn) -> str:
+    """Convert a period to the units that a vault server supports: s, m, h and d."""
     if re.fullmatch("[0-9smhd]*", text):
         if name.endswith("secret_id_ttl") and re.fullmatch(r"[0-9]m", text):
             warn(f"{name}: {text!r} is read as minutes; for months, specify days")
         return text
-    read = read_period(text, name, "", warn)
-    if read.endswith(("mo", "y")):
+    period = read_period(text, name, "", warn)
+    if period.endswith(("mo", "y")):
         raise OptionError(f"{name}: a vault server does not support months or years; specify days, like 90d")
-    return f"{int(read[:-1]) * 7}d" if read.endswith("w") else read.replace("min", "m")
+    if period.endswith("w"):
+        return f"{int(period[:-1]) * 7}d"
+    return period.replace("min", "m")

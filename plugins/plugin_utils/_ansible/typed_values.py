@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import show
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ALGORITHMS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import EXTENDED_KEY_USAGES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_times
 
 _LINE_ENDS = "\r\n"
@@ -30,12 +31,23 @@ _SYNONYMS = {
     "usage": {"keyencipherment": "key_transport"},
     "algorithm": {
         **{name[3:]: name for name in ALGORITHMS if name.startswith("ec-")},
-        **dict.fromkeys(("nistp256", "prime256v1", "secp256r1"), "ec-p256"),
-        **dict.fromkeys(("nistp384", "secp384r1"), "ec-p384"),
-        **dict.fromkeys(("nistp521", "secp521r1"), "ec-p521"),
+        "nistp256": "ec-p256",
+        "prime256v1": "ec-p256",
+        "secp256r1": "ec-p256",
+        "nistp384": "ec-p384",
+        "secp384r1": "ec-p384",
+        "nistp521": "ec-p521",
+        "secp521r1": "ec-p521",
     },
     "tls_feature": {"muststaple": "status_request"},
-    "archive": {**dict.fromkeys(("true", "yes", "on"), "required"), **dict.fromkeys(("false", "no", "off"), "never")},
+    "archive": {
+        "true": "required",
+        "yes": "required",
+        "on": "required",
+        "false": "never",
+        "no": "never",
+        "off": "never",
+    },
 }
 #: Said where a value is none of the choices.
 _HINTS = {
@@ -66,30 +78,31 @@ def read_list(option: ArgumentSpec, value: Any, name: str, _warn: typed_times.Wa
     if not isinstance(value, str):
         return [value]
     if option.get("elements") == "dict":
-        return value if _is_dictionary(value) else [value]  # Ansible takes the text apart
-    # A certificate is one item, whatever commas are in the text around it.
-    return [value] if pem.looks_like_pem(value) else [item.strip() for item in value.split(",")]
+        return value if _is_dictionary(value) else [value]  # Ansible parses such a string itself
+    if pem.looks_like_pem(value):  # a certificate is one item, even if the text around it has commas
+        return [value]
+    return [item.strip() for item in value.split(",")]
 
 
 def read_single(option: ArgumentSpec, value: Any, name: str, warn: typed_times.Warn) -> Any:
     """One value of any type but a list."""
     kind = option.get("type", "str")
-    last = re.sub(r".*\.|\[\d+\]$", "", name)
+    short_name = re.sub(r".*\.|\[\d+\]$", "", name)
     if kind == "int" and isinstance(value, bool):
         raise OptionError(f"{name}: it must be a number, not a boolean (yes, no, true, false)")
     if kind == "dict" and not _is_dictionary(value):
         raise OptionError(f"{name}: it must be a dictionary, written like {{{_find_first_member(option)}: ...}}")
-    if kind == "int" and last in typed_times.DAYS and isinstance(value, str):
+    if kind == "int" and short_name in typed_times.DAYS and isinstance(value, str):
         return typed_times.read_days(value, name)
-    if kind == "dict" and last == "data" and isinstance(value, Mapping):
+    if kind == "dict" and short_name == "data" and isinstance(value, Mapping):
         return typed_times.read_leases(value, name, warn)
     if kind == "raw":
-        return _read_subject(value, name, warn) if last == "subject" else value
+        return _read_subject(value, name, warn) if short_name == "subject" else value
     if kind not in ("str", "path"):
         return value
     if "choices" in option:
-        return _read_choice(option, value, name, last)
-    return _read_text(kind, _read_converted(value, name, last, warn), name, last, warn)
+        return _read_choice(option, value, name, short_name)
+    return _read_text(kind, _read_converted(value, name, short_name, warn), name, short_name, warn)
 
 
 def _is_dictionary(value: Any) -> bool:
@@ -100,39 +113,43 @@ def _is_dictionary(value: Any) -> bool:
 def _find_first_member(option: ArgumentSpec) -> str:
     """The member that such a dictionary is mostly about."""
     members = option.get("options") or {"name": {}}
-    return next((name for name, member in members.items() if member.get("required")), next(iter(members)))
+    for name, member in members.items():
+        if member.get("required"):
+            return name
+    return next(iter(members))
 
 
-def _read_choice(option: ArgumentSpec, value: Any, name: str, last: str) -> Any:
+def _read_choice(option: ArgumentSpec, value: Any, name: str, short_name: str) -> Any:
     choices = {_fold(choice): choice for choice in option["choices"]}
-    word = _fold(str(value))
-    meant = choices.get(word) or choices.get(_fold(_SYNONYMS.get(last, {}).get(word, "")))
-    if meant or isinstance(value, bool):  # Ansible knows which choice a boolean is
-        return meant or value
-    raise OptionError(f"{name}: {show(value)} is not one of {', '.join(option['choices'])}{_HINTS.get(last, '')}")
+    folded = _fold(str(value))
+    synonym = _SYNONYMS.get(short_name, {}).get(folded, "")
+    choice = choices.get(folded) or choices.get(_fold(synonym))
+    if choice:
+        return choice
+    if isinstance(value, bool):  # Ansible maps a boolean to a choice itself
+        return value
+    raise OptionError(f"{name}: {show(value)} is not one of {', '.join(option['choices'])}{_HINTS.get(short_name, '')}")
 
 
-def _fold(word: str) -> str:
-    return re.sub(r"[\s_-]", "", word).lower()
+def _fold(text: str) -> str:
+    return re.sub(r"[\s_-]", "", text).lower()
 
 
-def _read_converted(value: Any, name: str, last: str, warn: typed_times.Warn) -> str:
+def _read_converted(value: Any, name: str, short_name: str, warn: typed_times.Warn) -> str:
     """The text that a value is, with a warning where YAML may have changed what was typed."""
     if isinstance(value, str):
         return value
-    if isinstance(value, (list, tuple)) and last == "to":
+    if isinstance(value, (list, tuple)) and short_name == "to":
         return ", ".join(map(str, value))  # as the header of a mail has several recipients
     if isinstance(value, (list, tuple, dict)):
         kind = "dictionary" if isinstance(value, dict) else "list"
-        form = (
-            "; put it in quotes, or remove the space after the colon"
-            if len(value) == 1 and kind == "dictionary"
-            else ""
-        )
-        raise OptionError(f"{name}: it must be a string, not a {kind}{form}")
-    if last == "mode" and isinstance(value, int):
+        remedy = ""
+        if len(value) == 1 and kind == "dictionary":
+            remedy = "; put it in quotes, or remove the space after the colon"
+        raise OptionError(f"{name}: it must be a string, not a {kind}{remedy}")
+    if short_name == "mode" and isinstance(value, int):
         return _read_mode(value, name)
-    if isinstance(value, (bool, int, float)) and last not in (*_NUMBERS, *typed_times.PERIODS):
+    if isinstance(value, (bool, int, float)) and short_name not in (*_NUMBERS, *typed_times.PERIODS):
         warn(
             f"{name}: it was given without quotes, and is read as {str(value)!r}. Put it in quotes: YAML reads 007 as "
             "7, 12:30 as 750 and yes as True"
@@ -143,39 +160,37 @@ def _read_converted(value: Any, name: str, last: str, warn: typed_times.Warn) ->
 def _read_mode(value: int, name: str) -> str:
     """The octal digits 640, written as a number. YAML makes 416 of 0640, which would be another mode."""
     digits = str(value)
-    is_octal = not set(digits) - set("01234567") and len(digits) in (3, 4)
-    owner, group, others = (int(digit) for digit in digits[-3:]) if is_octal else (0, 1, 1)
-    if group & ~owner or others & ~group:
-        raise OptionError(f"{name}: without quotes, YAML reads it as {value}; write it like '{value:04o}'")
-    return digits
+    if re.fullmatch("[0-7]{3,4}", digits):
+        owner, group, others = (int(digit) for digit in digits[-3:])
+        if not (group & ~owner or others & ~group):
+            return digits
+    raise OptionError(f"{name}: without quotes, YAML reads it as {value}; write it like '{value:04o}'")
 
 
-def _read_text(kind: str, text: str, name: str, last: str, warn: typed_times.Warn) -> str:
-    if last in typed_times.PERIODS:
-        return typed_times.read_period(text, name, last, warn)
-    if last == "before":
+def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_times.Warn) -> str:
+    if short_name in typed_times.PERIODS:
+        return typed_times.read_period(text, name, short_name, warn)
+    if short_name == "before":
         return typed_times.read_moment(text, name)
-    if last in _DIGESTS:
+    if short_name in _DIGESTS:
         return re.sub(r"[\s:]", "", text).lower()
-    if last == "subject_alt_name":
+    if short_name == "subject_alt_name":
         kind, colon, rest = text.partition(":")
         text = f"{_KINDS.get(_fold(kind), kind)}{colon}{rest.lstrip()}"
-    if last == "extended_key_usage":
-        # Not at the top: few tasks ask for a certificate.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import EXTENDED_KEY_USAGES
-
-        return next((name for name in EXTENDED_KEY_USAGES if name.lower() == _fold(text)), text)
-    if last in _OWNERS:
+    if short_name == "extended_key_usage":
+        known_usages = {usage.lower(): usage for usage in EXTENDED_KEY_USAGES}
+        return known_usages.get(_fold(text), text)
+    if short_name in _OWNERS:
         return _read_owner(text, name, warn)
-    if text == "" and last in _NEVER_EMPTY:
+    if text == "" and short_name in _NEVER_EMPTY:
         raise OptionError(f"{name}: it is empty; specify a file, or omit the option")
     if kind != "path" and pem.looks_like_pem(text):
         # What is no UTF-8 in a file (UTF-16, a name in Latin 1) comes as surrogates, and Ansible takes none back.
         is_clean = "\0" not in text and not _SURROGATE.search(text)
         return text if is_clean else pem.remove_nuls(text).decode("utf-8", "replace")
-    if last not in _FREE:
+    if short_name not in _FREE:
         refuse_blanks([text], name)
-    if last == "state_dir" and text and text[0] not in ("/", "~", "$"):
+    if short_name == "state_dir" and text and text[0] not in ("/", "~", "$"):
         raise OptionError(f"{name}: {show(text)} is not an absolute path; write it like /var/lib/keyops")
     return text
 
@@ -184,11 +199,11 @@ def _read_subject(value: Any, name: str, warn: typed_times.Warn) -> Any:
     """A distinguished name, which subjects.py reads."""
     parts = value if isinstance(value, Mapping) else {"": value}
     for attribute, texts in parts.items():
-        place = f"{name}.{attribute}" if attribute else name
+        full_name = f"{name}.{attribute}" if attribute else name
         for text in texts if isinstance(texts, list) else [texts]:
-            refuse_blanks([text], place)
+            refuse_blanks([text], full_name)
             if isinstance(text, (int, float)) and not isinstance(text, bool):
-                _read_converted(text, place, "subject", warn)
+                _read_converted(text, full_name, "subject", warn)
     return value
 
 

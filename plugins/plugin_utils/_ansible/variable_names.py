@@ -36,8 +36,9 @@ def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> 
         given: those that the user has set; among them, names that are only to be read count as unknown.
     """
     names = {name for name in variables if name.startswith(PREFIX)}
-    names = (names - _list_all()) | (names.intersection(given) - list_settable() - _INPUTS)
-    return sorted(name for name in names if not _is_registered(variables[name]))
+    unknown = names - _list_all()
+    read_only = names.intersection(given) - list_settable() - _INPUTS
+    return sorted(name for name in unknown | read_only if not _is_registered(variables[name]))
 
 
 def _is_registered(value: object) -> bool:
@@ -47,9 +48,11 @@ def _is_registered(value: object) -> bool:
 
 def describe_unknown(name: str, hosts: str = "") -> str:
     """The message about an unknown name."""
-    meant = f"did you mean {find_nearest(name)}?" if find_nearest(name) else "correct its name."
+    nearest = find_nearest(name)
+    remedy = f"did you mean {nearest}?" if nearest else "correct its name."
+    subject = f"{name} ({hosts})" if hosts else name
     return (
-        f"{name}{f' ({hosts})' if hosts else ''}: keyops.lifecycle has no such variable; {meant} If it is your own, "
+        f"{subject}: keyops.lifecycle has no such variable; {remedy} If it is your own, "
         f"use a prefix other than {PREFIX}."
     )
 
@@ -65,21 +68,29 @@ def find_nearest(name: str) -> str:
 @functools.cache
 def list_settable() -> frozenset[str]:
     """The variables that users set."""
-    options = {name for text in _read_texts("roles/*/meta/argument_specs.yml") for name in _OPTION.findall(text)}
-    used = {name for text in _read_texts("playbooks/*.yml") for name in {*_NAME.findall(text)} - {*_MADE.findall(text)}}
-    return frozenset(options | used)
+    names = _find_names(_OPTION, "roles/*/meta/argument_specs.yml")
+    for playbook in _read_texts("playbooks/*.yml"):
+        names |= set(_NAME.findall(playbook)) - set(_MADE.findall(playbook))
+    return frozenset(names)
 
 
 @functools.cache
 def list_of_playbooks() -> frozenset[str]:
     """The names that the collection's own plays set."""
-    return frozenset(name for text in _read_texts("playbooks/*.yml") for name in _MADE.findall(text))
+    return frozenset(_find_names(_MADE, "playbooks/*.yml"))
 
 
 @functools.cache
 def _list_all() -> frozenset[str]:
-    texts = (*_read_texts("roles/*/*/*.yml"), *_read_texts("playbooks/**/*.yml"))
-    return frozenset(name for text in texts for name in _NAME.findall(text))
+    return frozenset(_find_names(_NAME, "roles/*/*/*.yml") | _find_names(_NAME, "playbooks/**/*.yml"))
+
+
+def _find_names(expression: re.Pattern[str], file_pattern: str) -> set[str]:
+    """Return all matches of a regular expression in the collection's files that match a glob pattern."""
+    names = set()
+    for text in _read_texts(file_pattern):
+        names.update(expression.findall(text))
+    return names
 
 
 @functools.cache

@@ -72,15 +72,20 @@ def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
     is_strict = task.params["strict"] or any(map(_is_strict, hosts))
     if task.params["only_if_strict"] and not is_strict:
         return {"changed": False, "results": []}
+
     unknown, unarchived, unquoted = _find_mistakes(hosts)
-    texts = [variable_names.describe_unknown(mistake.name, _list_first(mistake.hosts)) for mistake in unknown] + (
-        [_report_unarchived(unarchived)] if unarchived else []
-    )
-    if texts and is_strict:
-        raise InventoryMistake(f"{' '.join(texts)} With keyops_strict this is an error.")
-    warnings = [*texts, *(f"{text} ({_list_first(on)})" for text, on in unquoted.items())]
-    warnings += [_CUT] if any(_STRAY_WORDS in host.variables for host in hosts) else []
-    return {"changed": False, "results": [asdict(mistake) for mistake in (*unknown, *unarchived)], "warnings": warnings}
+    messages = [variable_names.describe_unknown(mistake.name, _list_first(mistake.hosts)) for mistake in unknown]
+    if unarchived:
+        messages.append(_report_unarchived(unarchived))
+    if messages and is_strict:
+        raise InventoryMistake(f"{' '.join(messages)} With keyops_strict this is an error.")
+
+    for message, host_names in unquoted.items():
+        messages.append(f"{message} ({_list_first(host_names)})")
+    if any(_STRAY_WORDS in host.variables for host in hosts):
+        messages.append(_CUT)
+    rows = [asdict(mistake) for mistake in unknown + unarchived]
+    return {"changed": False, "results": rows, "warnings": messages}
 
 
 def require_variables(names: Sequence[str], hosts: Iterable[Host]) -> None:
@@ -127,7 +132,10 @@ def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake],
 def _report_unquoted(host: Host) -> list[str]:
     """Here, because a template makes a text of a number before a module gets it (ansible-core before 2.19)."""
     owner = host.variables.get(_OWNER)
-    return typed.read({_OWNER: {"type": "str"}}, {_OWNER: owner})[1] if isinstance(owner, (int, float)) else []
+    if not isinstance(owner, (int, float)):
+        return []
+    _options, warnings = typed.read({_OWNER: {"type": "str"}}, {_OWNER: owner})
+    return warnings
 
 
 def _find_unarchived(host: Host) -> Iterator[str]:
@@ -136,7 +144,9 @@ def _find_unarchived(host: Host) -> Iterator[str]:
     # Groups that cannot be evaluated are no missing ones: whatever uses them fails with the cause.
     has_groups = groups or (groups is None and host.variables.get("keyops_recovery_groups") is not None)
     if not (host.variables.get("keyops_vault") and has_groups):
-        yield from (str(item["key"]) for item in host.evaluated("keyops_keys") or [] if _is_to_be_archived(item))
+        for item in host.evaluated("keyops_keys") or []:
+            if _is_to_be_archived(item):
+                yield str(item["key"])
 
 
 def _is_to_be_archived(item: object) -> bool:
@@ -147,7 +157,9 @@ def _is_to_be_archived(item: object) -> bool:
 
 
 def _report_unarchived(mistakes: list[Mistake]) -> str:
-    keys = [f"{host}:{mistake.name}" for mistake in mistakes for host in mistake.hosts]
+    keys = []
+    for mistake in mistakes:
+        keys += [f"{host}:{mistake.name}" for host in mistake.hosts]
     return (
         f"Not archived: {_list_first(keys)}. If such a key is lost, so is all data encrypted to it. Set keyops_vault "
         "and keyops_recovery_groups for the host, or set archive: false on the key."
