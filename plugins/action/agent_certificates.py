@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of agent_certificates."""
+"""The action plugin of agent_certificates."""
 
 from __future__ import annotations
 
@@ -11,6 +11,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycl
 
 
 class ActionModule(LifecycleAction):
-    """Certify an agent's keys; all of it happens on the agent's machine."""
+    """Issue a recovery agent's certificates on the agent's own machine."""
 
     argument_spec = ARGUMENT_SPEC

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of agent_proof."""
+"""The action plugin of agent_proof."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.agent_proo
 
 
 class ActionModule(LifecycleAction):
-    """Prove that a recovery agent still opens its shares."""
+    """Prove that a recovery agent can still decrypt their shares."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of csr."""
+"""The action plugin of csr."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.csr import
 
 
 class ActionModule(LifecycleAction):
-    """Request certificates."""
+    """Generate certificate signing requests (CSRs) that match the key's usage."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

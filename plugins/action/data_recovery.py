@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of data_recovery."""
+"""The action plugin of data_recovery."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.data_recov
 
 
 class ActionModule(LifecycleAction):
-    """Decrypt data on its owner's host."""
+    """Decrypt S/MIME messages, mailboxes and CMS files."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

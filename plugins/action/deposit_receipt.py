@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of deposit_receipt."""
+"""The action plugin of deposit_receipt."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.deposit_re
 
 
 class ActionModule(LifecycleAction):
-    """Keep the receipt of a deposit."""
+    """Verify and store an escrow agency's receipt for a deposit."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of fleet_audit."""
+"""The action plugin of fleet_audit."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.fleet_audit import run
 
-#: Large, and shown already by the tasks that they come from; passphrases of ``keyops_keys`` may be among them.
+#: Options that are left out of the result: they are large, and may contain passphrases from ``keyops_keys``.
 _NOT_SHOWN = ("gathered", "declared", "tokens")
 
 
 class ActionModule(LifecycleAction):
-    """Audit a fleet's keys from what the hosts and the vault know."""
+    """Audit the private keys of all hosts."""
 
     argument_spec = ARGUMENT_SPEC
     _requires_connection = False
@@ -34,12 +34,13 @@ class ActionModule(LifecycleAction):
         return run(replace(task, params=params))
 
     def _gather(self, params: Options) -> dict[str, Any]:
+        """Return the results of private_key_info by host, from ``gathered`` or from the variable ``gathered_as``."""
         name = params["gathered_as"]
         if (name is None) == (params["gathered"] is None):
             raise OptionError("gathered, gathered_as: specify exactly one of them")
         if name is None:
             return params["gathered"] or {}
-        # What modules returned is data. Raw, Ansible neither looks for templates in it nor copies it.
+        # Module results are data. With raw_get, Ansible neither searches them for templates nor copies them.
         raw_get = self._variables["hostvars"].raw_get
         late = [host for host in self._variables.get("ansible_play_batch", ()) if name not in raw_get(host)]
         if late and self._task.get_play().strategy.endswith(("free", "host_pinned")):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of fleet_report."""
+"""The action plugin of fleet_report."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.fleet_repo
 
 
 class ActionModule(LifecycleAction):
-    """Make the files of a report."""
+    """Write the last audit as an HTML report, SARIF and Prometheus metrics."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of freeze_lift."""
+"""The action plugin of freeze_lift."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.freeze_lif
 
 
 class ActionModule(LifecycleAction):
-    """Lift the freezes of a key."""
+    """Approve unfreezing an archived key, as one of its recovery agents."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of handover_completion."""
+"""The action plugin of handover_completion."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.handover_c
 
 
 class ActionModule(LifecycleAction):
-    """Put successors into the places of a leaving agent."""
+    """Complete the handover of a departing agent's shares to their successors."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

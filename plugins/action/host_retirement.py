@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of host_retirement."""
+"""The action plugin of host_retirement."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.host_retir
 
 
 class ActionModule(LifecycleAction):
-    """Confirm that a host can go, and note that it has."""
+    """Check that a host can be retired, and record its retirement."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

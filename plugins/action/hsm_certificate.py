@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of hsm_certificate."""
+"""The action plugin of hsm_certificate."""
 
 from __future__ import annotations
 
@@ -11,6 +11,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycl
 
 
 class ActionModule(LifecycleAction):
-    """Put certificates beside keys on tokens; all of it happens on the host."""
+    """Store certificates with their keys on PKCS#11 tokens."""
 
     argument_spec = ARGUMENT_SPEC

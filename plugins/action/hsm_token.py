@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of hsm_token."""
+"""The action plugin of hsm_token."""
 
 from __future__ import annotations
 
@@ -11,6 +11,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycl
 
 
 class ActionModule(LifecycleAction):
-    """Make tokens and set PINs; all of it happens on the host."""
+    """Initialise PKCS#11 tokens and set their PINs."""
 
     argument_spec = ARGUMENT_SPEC

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of inventory_check."""
+"""The action plugin of inventory_check."""
 
 from __future__ import annotations
 
@@ -66,6 +66,7 @@ class ActionModule(LifecycleAction):
         required_hosts.require(runs_on, run)
 
     def _read_hosts(self, names: Iterable[str]) -> Iterator[Host]:
+        """Yield each named host with its unevaluated variables."""
         of_play = self._task.get_play().vars.keys() - variable_names.list_of_playbooks()
         for name, variables, own in variables_of(names, self._variables):
             yield self._read_host(name, variables, own | of_play)
@@ -77,5 +78,5 @@ class ActionModule(LifecycleAction):
         return Host(name, variables, lambda variable: evaluate(self._templar, variables, variable), given)
 
     def _explain(self, failure: TaskResult) -> TaskResult:
-        """The message names the mistyped variables already."""
+        """Return the failure unchanged, since its message already names the mistyped variables."""
         return failure

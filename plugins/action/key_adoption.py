@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_adoption."""
+"""The action plugin of key_adoption."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_adopti
 
 
 class ActionModule(LifecycleAction):
-    """Write a host's keyops_keys for review."""
+    """Write a host's existing keys as keyops_keys, for review."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_archive."""
+"""The action plugin of key_archive."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_archiv
 
 
 class ActionModule(LifecycleAction):
-    """Archive keys."""
+    """Archive nonsigning keys so that only a quorum of recovery agents can recover them."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_archive_info."""
+"""The action plugin of key_archive_info."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_archiv
 
 
 class ActionModule(VaultInfoAction):
-    """Look up archived keys."""
+    """Look up archived keys in the vault."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_certificate."""
+"""The action plugin of key_certificate."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_certif
 
 
 class ActionModule(LifecycleAction):
-    """Put certificates beside their keys."""
+    """Validate and install certificates for private keys."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

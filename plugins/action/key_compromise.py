@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_compromise."""
+"""The action plugin of key_compromise."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_compro
 
 
 class ActionModule(LifecycleAction):
-    """Ban stolen keys, and report what is left to do."""
+    """Ban compromised keys and report the remaining steps."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_export."""
+"""The action plugin of key_export."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_export
 
 
 class ActionModule(LifecycleAction):
-    """Export keys."""
+    """Export private keys to their owners as PKCS#12 or encrypted PKCS#8, by mail, or to a smart card."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

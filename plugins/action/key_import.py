@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_import."""
+"""The action plugin of key_import."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_import
 
 
 class ActionModule(LifecycleAction):
-    """Import a directory of PKCS#12 files."""
+    """Archive the encryption keys in a directory of PKCS#12 files, for many owners."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_recovery."""
+"""The action plugin of key_recovery."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_recove
 
 
 class ActionModule(LifecycleAction):
-    """Put recovered keys back."""
+    """Recover archived keys on their owner's host."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

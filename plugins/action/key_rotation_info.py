@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_rotation_info."""
+"""The action plugin of key_rotation_info."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ load_filters()  # the role rotate uses one for each host
 
 
 class ActionModule(LifecycleAction):
-    """Say which keys are due, and why."""
+    """Report which keys are due for rotation, and the progress of each rotation."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

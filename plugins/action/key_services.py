@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of key_services."""
+"""The action plugin of key_services."""
 
 from __future__ import annotations
 
@@ -11,6 +11,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycl
 
 
 class ActionModule(LifecycleAction):
-    """Everything happens on the host."""
+    """Update copies of certificates, and report which services must reload their keys."""
 
     argument_spec = ARGUMENT_SPEC

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of lifecycle_log_info."""
+"""The action plugin of lifecycle_log_info."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.lifecycle_
 
 
 class ActionModule(VaultInfoAction):
-    """Verify the event log."""
+    """Read and verify the log of lifecycle events."""
 
     argument_spec = ARGUMENT_SPEC
     recorded = ("head", "valid")

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of lost_key_info."""
+"""The action plugin of lost_key_info."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.lost_key_i
 
 
 class ActionModule(LifecycleAction):
-    """Say which archived keys are missing on a host."""
+    """Report which archived keys of a host are lost."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of private_key."""
+"""The action plugin of private_key."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.private_ke
 
 
 class ActionModule(LifecycleAction):
-    """Generate, keep or remove keys."""
+    """Generate, replace or remove private keys that are bound to one usage."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of private_key_permissions."""
+"""The action plugin of private_key_permissions."""
 
 from __future__ import annotations
 
@@ -11,6 +11,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycl
 
 
 class ActionModule(LifecycleAction):
-    """Mend files; all of it happens on the host."""
+    """Set the mode, owner and group of existing private keys."""
 
     argument_spec = ARGUMENT_SPEC

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of provisioned_keys."""
+"""The action plugin of provisioned_keys."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.provisione
 
 
 class ActionModule(LifecycleAction):
-    """Generate, archive and certify, in one pass."""
+    """Generate, archive and certify the keys of a host in one task."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
@@ -24,7 +24,7 @@ class ActionModule(LifecycleAction):
     presumes_vault = True
 
     def _may_create_vault(self) -> bool:
-        """Only with keys to generate or archive, as in the single modules."""
+        """Allow creating a missing vault only if there are keys to generate or archive, as the single modules do."""
         return bool(self._user_options.get("generate") or self._user_options.get("archive"))
 
     def _validate_options(self) -> dict[str, Any]:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of recovery_agents."""
+"""The action plugin of recovery_agents."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ class ActionModule(LifecycleAction):
     _requires_connection = False
 
     def _open_vault(self, name: str, options: dict[str, Any] | None) -> Any:
+        """Open the vault that an option names; ``destroyer_vault`` is optional."""
         if options is None and name == "destroyer_vault":
             return None
         return super()._open_vault(name, options)

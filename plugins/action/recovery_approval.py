@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of recovery_approval."""
+"""The action plugin of recovery_approval."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.recovery_a
 
 
 class ActionModule(LifecycleAction):
-    """Approve a recovery request."""
+    """Approve a recovery request by releasing an agent's shares."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

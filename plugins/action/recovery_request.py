@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of recovery_request."""
+"""The action plugin of recovery_request."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.recovery_r
 
 
 class ActionModule(LifecycleAction):
-    """Ask for archived keys."""
+    """Request the recovery of archived keys."""
 
     argument_spec = ARGUMENT_SPEC
     recorded = ("request_id",)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of revoked_certificates."""
+"""The action plugin of revoked_certificates."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.revoked_ce
 
 
 class ActionModule(LifecycleAction):
-    """Revoke certificates where the CA's key is."""
+    """Revoke certificates with a CA's key, and keep its CRL current."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of share_repair."""
+"""The action plugin of share_repair."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.share_repa
 
 
 class ActionModule(LifecycleAction):
-    """Replace a recovery agent who is lost."""
+    """Replace a recovery agent whose keys are lost, or reshare to a new group."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of share_takeover."""
+"""The action plugin of share_takeover."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.share_take
 
 
 class ActionModule(LifecycleAction):
-    """Take over the shares of a leaving agent."""
+    """Take over the shares of a departing recovery agent."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

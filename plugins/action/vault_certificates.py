@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of vault_certificates."""
+"""The action plugin of vault_certificates."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_cert
 
 
 class ActionModule(VaultServerAction):
-    """Have a vault server's PKI engine sign requests."""
+    """Sign CSRs with the PKI secrets engine of a vault server."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

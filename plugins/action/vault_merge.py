@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of vault_merge."""
+"""The action plugin of vault_merge."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_merg
 
 
 class ActionModule(LifecycleAction):
-    """Take over what agents have signed in a copy of the vault."""
+    """Merge agents' signed statements from a copy of the vault."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)

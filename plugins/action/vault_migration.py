@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of vault_migration."""
+"""The action plugin of vault_migration."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 
 class ActionModule(LifecycleAction):
-    """Copy a vault to another place."""
+    """Migrate the entire content of a vault to another vault."""
 
     argument_spec = ARGUMENT_SPEC
     recorded = ("head",)
@@ -24,6 +24,6 @@ class ActionModule(LifecycleAction):
     _requires_connection = False
 
     def _open_vault(self, name: str, options: dict[str, Any] | None) -> NamedVault:
-        # A mistyped source is no empty vault; a destination is new as a rule.
+        # A mistyped source must not count as an empty vault, but the destination is usually new.
         vault = open_vault(options, bool(self._task.check_mode), make=name == "destination")
         return NamedVault(vault, name, place_of(options or {}))

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of vault_settings."""
+"""The action plugin of vault_settings."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_sett
 
 
 class ActionModule(VaultServerAction):
-    """Set up a vault server."""
+    """Configure a vault server for the archive."""
 
     argument_spec = ARGUMENT_SPEC
     process = staticmethod(run)
 
     def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
-        """Without the fields that the user calls secret."""
+        """Return the options without secrets, including the fields that a setting lists in ``secret``."""
         masked = super()._mask(options)
         if isinstance(masked.get("settings"), list):
             masked["settings"] = [_remove_secrets(setting) for setting in masked["settings"]]

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The callback that counts; what it counts is in plugins/plugin_utils/_ansible/job_statistics.py."""
+"""Write the statistics of a scheduled job. plugin_utils/_ansible/job_statistics.py does the counting."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_stat
 
 
 class CallbackModule(CallbackBase):
-    """Counts what ended, and writes after each task that counted, so that a killed run has left its numbers."""
+    """Count finished tasks, and write the file after each counted one, so that a killed run leaves its statistics."""
 
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"
@@ -54,19 +54,19 @@ class CallbackModule(CallbackBase):
         self._statistics = Statistics()
 
     def v2_runner_on_ok(self, result: Any) -> None:
-        """A task ended well on a host."""
+        """Count a task that succeeded on a host."""
         self._count_task_result(result)
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
-        """A task failed on a host."""
+        """Count a task that failed on a host."""
         self._count_task_result(result, {"failed": True})  # callbacks get results without it
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
-        """A host was not reached."""
+        """Count a task whose host was unreachable."""
         self._count_task_result(result, {"unreachable": True})
 
     def v2_playbook_on_stats(self, stats: Any) -> None:
-        """The playbook ended."""
+        """Record the failed and unreachable hosts at the end of the playbook."""
         self._statistics.hosts.update(failed=len(stats.failures), unreachable=len(stats.dark))
         self._write_statistics()
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The options of provisioned_keys: those of the modules whose work it does, each list under a name of its own."""
+"""The options of provisioned_keys: those of the modules that it runs, each list under its own name."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""agent_ids: the agents of recovery groups, each with the ID under which the vault knows it."""
+"""Return the IDs of recovery agents."""
 
 from __future__ import annotations
 
@@ -46,12 +46,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 
 
 def agent_ids(groups: object) -> list[dict[str, Any]]:
-    """``[{name, agent_id}]``, each agent once, in the order of the groups.
+    """Return the name and ID of each distinct agent, in the order of the recovery groups.
 
-    Expired certificates count too: what was sealed to them is still opened with their keys.
+    Agents with expired certificates are included, because their keys still decrypt existing shares.
 
     Raises:
-        AnsibleFilterError: when an agent has no readable encryption certificate.
+        AnsibleFilterError: The groups are malformed, or an agent has no readable encryption certificate.
     """
     malformed = AnsibleFilterError(
         "agent_ids: expected a list like keyops_recovery_groups, in which each group has agents and each agent a name"
@@ -80,8 +80,7 @@ def _read_agent_id(agent: Mapping[str, Any]) -> str:
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"agent_ids": agent_ids}

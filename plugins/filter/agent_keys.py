@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""agent_keys: the keys of a recovery agent, as items of a list like keyops_keys."""
+"""Describe a recovery agent's keys in the format of keyops_keys."""
 
 from __future__ import annotations
 
@@ -71,18 +71,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference i
 def agent_keys(
     purposes: Sequence[Mapping[str, Any]], agent: str, folder: str, secrets: Mapping[str, Any]
 ) -> list[dict[str, Any]]:
-    """Each key with its request in the agent's folder.
+    """Return an item of keyops_keys for each key of a recovery agent, with its CSR in the agent's directory.
 
-    An agent's own keys are not archived: a lost agent is replaced by another.
+    An agent's own keys are not archived: an agent who loses them is replaced.
 
     Args:
-        purposes: ``name``, ``key``, ``usage`` and ``algorithm`` of each key.
-        agent: its name.
-        secrets: ``passphrase`` of key files, ``pin`` of a card whose URI names no file with it, and
-            ``accept_findings`` for a signing key on it.
+        purposes: The ``name``, ``key``, ``usage`` and ``algorithm`` of each key.
+        agent: The agent's name.
+        secrets: The ``passphrase`` of key files, the ``pin`` of a card whose URI has no pin-source, and
+            ``accept_findings`` for a signing key on the card.
 
     Raises:
-        AnsibleFilterError: the passphrase of a key in a file is missing, or the PIN of a card.
+        AnsibleFilterError: The passphrase of a key file or the PIN of a card is missing.
     """
     items = []
     for purpose in purposes:
@@ -122,8 +122,7 @@ def _choose_storage_options(purpose: Mapping[str, Any], secrets: Mapping[str, An
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"agent_keys": agent_keys}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""by_issuer: the certificates that a list like keyops_keys wants, by who issues them."""
+"""Group the certificates of a list like keyops_keys by issuer."""
 
 from __future__ import annotations
 
@@ -61,10 +61,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 def by_issuer(
     keys: list[dict[str, Any]], issuer: object = None, passphrases: bool = False
 ) -> list[issuers.IssuerGroup]:
-    """See ``issuers.sort_by_issuer``.
+    """Group the certificates of a list like keyops_keys by their issuer.
 
     Raises:
-        AnsibleFilterError: an issuer is none, or a key has no place for its certificate.
+        AnsibleFilterError: An issuer is invalid, or a key has no path for its certificate.
     """
     try:
         typed.require_keys(keys)
@@ -74,8 +74,7 @@ def by_issuer(
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"by_issuer": by_issuer}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""ca_batches: which host of a play submits whose CSRs, so that a CA is called once for all of them."""
+"""Combine the CSRs that the hosts of a play have for the same CA."""
 
 from __future__ import annotations
 
@@ -51,7 +51,11 @@ from typing import Any
 
 
 def ca_batches(hosts: Sequence[str], hostvars: Mapping[str, Any], host: str) -> list[dict[str, Any]]:
-    """Only a leader reads the variables of all hosts; the others stop at their leader."""
+    """Return, for each CA that this host needs, the host that submits all CSRs to it (the leader).
+
+    The leader is the first host with a CSR for that CA. Only its own result has the CSRs, so only the leader reads
+    the variables of all hosts.
+    """
     peers = hosts if host in hosts else [host]  # a host that has failed is no longer in the play's batch
     rows_by_batch = {row["batch"]: row for row in hostvars[host]["__keyops_at_cas"]}
     batches = []
@@ -71,8 +75,7 @@ def _list_csrs(variables: Mapping[str, Any], batch: str) -> list[str]:
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"ca_batches": ca_batches}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""card_certificates: the keys of owners' cards with their certificates, as hsm_certificate takes them."""
+"""List the keys on owners' smart cards with their certificates."""
 
 from __future__ import annotations
 
@@ -55,15 +55,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 def card_certificates(
     exports: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], issuer: object = None
 ) -> list[dict[str, Any]]:
-    """The keys that are exported into cards, and those that the same cards have made.
+    """Return an item of hsm_certificate for each key that is exported to a smart card, or generated on the same card.
 
     Args:
-        exports: like keyops_exports.
-        keys: like keyops_keys.
-        issuer: like keyops_issuer.
+        exports: A list like keyops_exports.
+        keys: A list like keyops_keys.
+        issuer: The default issuer, like keyops_issuer.
 
     Raises:
-        AnsibleFilterError: an item is wrong.
+        AnsibleFilterError: An item is invalid.
     """
     items = []
     try:
@@ -106,8 +106,7 @@ def _build_item(key: str, source: Mapping[str, Any], certificate: str) -> dict[s
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"card_certificates": card_certificates}

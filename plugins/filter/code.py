@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""code: an ID as it is told to an agent by telephone."""
+"""Format an ID as the code that agents enter."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 
 
 def write_code(value: str) -> str:
-    """The code; raises AnsibleFilterError for anything but an ID."""
+    """Return the numeric code with which people confirm an ID by telephone; raise AnsibleFilterError for a non-ID."""
     try:
         return spoken_code.write(check_digest(value))
     except FormatError:
@@ -51,8 +51,7 @@ def write_code(value: str) -> str:
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"code": write_code}

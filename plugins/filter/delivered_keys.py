@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""delivered_keys: the keys that go from a host once their owner has them, as private_key takes them."""
+"""List the delivered keys to remove from a host, for private_key."""
 
 from __future__ import annotations
 
@@ -61,8 +61,8 @@ def delivered_keys(
     A signing key that key_export has put into a token, and read back, has no archive and needs none.
 
     Args:
-        rows: the results of key_export.
-        keys: the declared keys of the host.
+        rows: The results of key_export.
+        keys: The declared keys of the host.
     """
     declared = {item["key"]: item for item in keys}
     items: dict[str, dict[str, object]] = {}
@@ -91,8 +91,7 @@ def _build_removal_item(exported: Mapping[str, Any], declared: Mapping[str, Any]
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"delivered_keys": delivered_keys}

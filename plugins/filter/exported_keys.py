@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""exported_keys: the keys of a list like keyops_exports, each with the places that it goes to."""
+"""List the keys of a list like keyops_exports with their destinations."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ from typing import Any
 
 
 def exported_keys(exports: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """Each key once, as key_export_info takes it."""
+    """Return an item of key_export_info for each distinct key, with the destinations of its exports."""
     destinations: dict[str, list[str]] = {}
     for export in exports:
         for item in export["keys"]:
@@ -48,8 +48,7 @@ def exported_keys(exports: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"exported_keys": exported_keys}

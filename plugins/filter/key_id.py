@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""key_id: the name of a key, from anything public that holds its public half."""
+"""Compute the key ID of a public key."""
 
 from __future__ import annotations
 
@@ -47,10 +47,10 @@ _EXPECTED = "give one public key, certificate or CSR in PEM format, or one line 
 
 
 def key_id(value: str) -> str:
-    """The key ID.
+    """Return the key ID of a PEM public key, certificate or CSR, or of an SSH public key.
 
     Raises:
-        AnsibleFilterError: it holds none or several public keys, or a private key. The message does not repeat it.
+        AnsibleFilterError: The value has no public key, several, or a private key. The message does not quote it.
     """
     if not isinstance(value, str):
         raise AnsibleFilterError(f"key_id: expected a string; {_EXPECTED}")
@@ -91,8 +91,7 @@ def _read_ssh_key_id(data: bytes) -> str:
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"key_id": key_id}

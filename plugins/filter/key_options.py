@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""key_options: the part of a list like keyops_keys that one module takes."""
+"""Select the items and options for one module from a list like keyops_keys."""
 
 from __future__ import annotations
 
@@ -70,10 +70,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import decl
 def key_options(
     keys: list[DeclaredKey], module: str, issuer: object = None, notifies: bool = False
 ) -> list[dict[str, Any]]:
-    """See ``declared_keys.select``.
+    """Return the items of a list like keyops_keys that apply to a module, with only the options that it accepts.
 
     Raises:
-        AnsibleFilterError: for another module, or a mistake in the list.
+        AnsibleFilterError: The module is unknown, or an item is invalid.
     """
     names = declared_keys.MODULES
     if module not in names:
@@ -85,8 +85,7 @@ def key_options(
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"key_options": key_options}

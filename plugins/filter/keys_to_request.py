@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""keys_to_request: lost keys, as recovery_request takes them."""
+"""List lost keys for recovery_request."""
 
 from __future__ import annotations
 
@@ -58,12 +58,12 @@ from typing import Any
 def keys_to_request(
     rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], key_ids: Sequence[str] = ()
 ) -> list[dict[str, Any]]:
-    """Each lost key with the options of its place, and further keys.
+    """Return an item of recovery_request for each lost key, with its declared options, and for each further key ID.
 
     Args:
-        rows: the results of lost_key_info for lost keys.
-        keys: those of the host, as recovery_request takes them.
-        key_ids: of further keys, which may go to any place.
+        rows: The results of lost_key_info for lost keys.
+        keys: The host's declared keys, in the form that recovery_request accepts.
+        key_ids: Further keys to request, without a destination.
     """
     declared = {item["key"]: item for item in keys}
     items = []
@@ -75,8 +75,7 @@ def keys_to_request(
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"keys_to_request": keys_to_request}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""merged_revocations: what several issuers did, as one row for each certificate."""
+"""Merge the revocation results of several issuers."""
 
 from __future__ import annotations
 
@@ -48,10 +48,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 
 
 def merged_revocations(attempts: list[dict[str, Any]]) -> list[RevocationRow]:
-    """See ``revocation_outcomes.merge``.
+    """Merge the revocation results of several issuers into one row for each certificate.
 
     Raises:
-        AnsibleFilterError: a certificate is not in PEM.
+        AnsibleFilterError: A certificate is not in PEM format.
     """
     try:
         return revocation_outcomes.merge(attempts)
@@ -60,8 +60,7 @@ def merged_revocations(attempts: list[dict[str, Any]]) -> list[RevocationRow]:
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"merged_revocations": merged_revocations}

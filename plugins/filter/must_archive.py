@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""must_archive: the keys in a list like keyops_keys that a policy wants archived."""
+"""Select the keys that a policy requires to be archived."""
 
 from __future__ import annotations
 
@@ -57,12 +57,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import t
 def must_archive(
     keys: list[dict[str, Any]], policy: object, recovery_groups: list[object] | None = None
 ) -> list[dict[str, Any]]:
-    """The items whose usage has the rule ``archive: required``; none of keys that are to go.
+    """Return the declared keys that the policy requires to be archived.
+
+    Keys with ``state: absent`` are omitted. With ``recovery_groups``, so are keys that will be archived.
 
     Raises:
-        AnsibleFilterError: the policy has mistakes, or the list has something else than dictionaries.
+        AnsibleFilterError: The policy or an item is invalid.
     """
-    # Not at the top: Ansible loads all filters of a collection with the first, and few plays have a policy.
+    # Imported here: Ansible loads all filters together, and the policy code would add about 50 ms to every run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 
     try:
@@ -91,8 +93,7 @@ def _requires_archiving(rules: Mapping[str, Any]) -> bool:
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"must_archive": must_archive}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""pkcs11_uri: what a PKCS#11 URI names."""
+"""Parse a PKCS#11 URI."""
 
 from __future__ import annotations
 
@@ -50,10 +50,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import ur
 
 
 def pkcs11_uri(value: str) -> dict[str, Any]:
-    """The parts of the URI; see pkcs11_uri.yml.
+    """Return the parts of a PKCS#11 URI.
 
     Raises:
-        AnsibleFilterError: the modules would refuse it too. The message does not repeat it.
+        AnsibleFilterError: The URI is one that the modules would refuse. The message does not quote it.
     """
     if not isinstance(value, str):
         raise AnsibleFilterError("pkcs11_uri: expected a PKCS#11 URI as a string")
@@ -74,8 +74,7 @@ def pkcs11_uri(value: str) -> dict[str, Any]:
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"pkcs11_uri": pkcs11_uri}

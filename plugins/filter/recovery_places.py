@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""recovery_places: where each requested key goes, as key_recovery takes it."""
+"""List the destination of each requested key, for key_recovery."""
 
 from __future__ import annotations
 
@@ -60,14 +60,14 @@ _PKCS12 = re.compile(r"[.](p12|pfx)(#|$)", re.IGNORECASE)
 def recovery_places(
     rows: Sequence[Mapping[str, Any]], keys: Sequence[Mapping[str, Any]], host: str
 ) -> list[dict[str, Any]]:
-    """Each key with a place: the one that the request names, or else the last one that this host archived it from.
+    """Return an item of key_recovery for each requested key that has a destination.
 
-    A key that was archived from a PKCS#12 file does not go back into it.
+    The destination is the one in the recovery request, or else the location from which this host last archived the key.
 
     Args:
-        rows: the results of key_archive_info for a request.
-        keys: those of the host, as key_recovery takes them.
-        host: its inventory name.
+        rows: The results of key_archive_info for a recovery request.
+        keys: The host's declared keys, in the form that key_recovery accepts.
+        host: The host's inventory name.
     """
     declared = {item["key"]: item for item in keys}
     items = []
@@ -87,8 +87,7 @@ def _find_archived_location(row: Mapping[str, Any], declared: Mapping[str, Any],
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"recovery_places": recovery_places}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""retired_keys: the old keys that a rotation removes, as private_key takes them."""
+"""List the old keys that a rotation removes, for private_key."""
 
 from __future__ import annotations
 
@@ -61,8 +61,8 @@ def retired_keys(
     """Return an item for each old key whose retention period has passed, or whose ID is given.
 
     Args:
-        rows: the results of key_rotation_info.
-        keys: those that were rotated. Items for the same key are merged, and the later options apply.
+        rows: The results of key_rotation_info.
+        keys: The rotated keys. Items for the same key are merged, and the later options apply.
     """
     items: dict[str, dict[str, Any]] = {}
     for item in keys:
@@ -113,8 +113,7 @@ def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"retired_keys": retired_keys}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""run_summary: the closing lines of a playbook, from the results that the roles have registered.
+"""Summarize what the roles did, by key.
 
 Only key references, key IDs and outcomes are read, so no option and no secret can reach the summary.
 """
@@ -62,7 +62,7 @@ _SHOWN = 10
 
 @dataclass(frozen=True)
 class _Outcome:
-    """What happened to the key of a result's row; ``undone`` if it needs attention instead."""
+    """One thing that happened to the key in a result row; ``undone`` marks a problem that needs attention."""
 
     row: Mapping[str, Any]
     text: str
@@ -72,7 +72,7 @@ class _Outcome:
 def run_summary(
     hosts: Iterable[str], hostvars: Mapping[str, Any], steps: Iterable[str], check_mode: bool = False
 ) -> list[str]:
-    """A line for each of the first keys, those that need attention first; then the number of the others."""
+    """Return one summary line for each of the first keys, problems first, and then the number of the other keys."""
     readers = [_STEPS[step] for step in steps]
     keys: dict[tuple[str, str], list[_Outcome]] = {}
     for host in hosts:
@@ -108,11 +108,12 @@ def _format_key_line(host: str, outcomes: list[_Outcome], check_mode: bool) -> s
 
 
 def _list_rows(variables: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
+    """Return the result rows of a registered variable, or none if it is undefined."""
     return list(variables.get(name, {}).get("results") or ())
 
 
 def _read_result(variables: Mapping[str, Any], name: str, verb: str = "") -> Iterator[_Outcome]:
-    """The outcomes of one registered result. Without a verb, each row names its action."""
+    """Yield the outcomes in a registered result. Without a verb, each row names its own action."""
     yield from _read_failure(variables, name)
     for row in _list_rows(variables, name):
         if "lost" in (row.get("action"), row.get("state")):
@@ -124,6 +125,7 @@ def _read_result(variables: Mapping[str, Any], name: str, verb: str = "") -> Ite
 
 
 def _read_failure(variables: Mapping[str, Any], name: str) -> Iterator[_Outcome]:
+    """Yield an outcome if the task that registered this variable failed or could not reach the host."""
     result = variables.get(name, {})
     if result.get("unreachable"):
         yield _Outcome({}, "UNREACHABLE", True)
@@ -132,6 +134,7 @@ def _read_failure(variables: Mapping[str, Any], name: str) -> Iterator[_Outcome]
 
 
 def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
+    """Yield the outcomes of generating, archiving and certifying a host's keys."""
     yield from _read_failure(variables, "__keyops_provisioned")
     for part, verb in (("generated", ""), ("archived", "archived"), ("requested", "given a CSR")):
         yield from _read_result(variables.get("__keyops_provisioned", {}), part, verb)
@@ -143,7 +146,7 @@ def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator
 
 
 def _find_certified(variables: Mapping[str, Any], name: str) -> set[str]:
-    """The keys that a pass has certified itself, or left to the tasks of the role certify."""
+    """Return the keys that provisioned_keys has certified, or that the role certify has certified after it."""
     result = variables.get(name, {}).get("certified", {})
     waiting = {row["key"] for row in result.get("waiting", ())}
     own = {row["key"] for row in result.get("results") or () if row["changed"]}
@@ -151,6 +154,7 @@ def _find_certified(variables: Mapping[str, Any], name: str) -> set[str]:
 
 
 def _read_rotate(variables: Mapping[str, Any], check_mode: bool) -> Iterator[_Outcome]:
+    """Yield the outcomes of a host's rotations and renewals."""
     yield from _read_failure(variables, "keyops_rotation")
     certified = _find_certified(variables, "__keyops_prepared_keys")
     switched = {row["key"]: row for row in _list_rows(variables, "__keyops_switch")}
@@ -176,6 +180,7 @@ def _read_rotate(variables: Mapping[str, Any], check_mode: bool) -> Iterator[_Ou
 
 
 def _read_deliver(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
+    """Yield the outcomes of exporting a host's keys to their owners and removing them."""
     yield from _read_failure(variables, "__keyops_delivered")
     for row in _list_rows(variables, "__keyops_delivered"):
         if row["changed"]:
@@ -186,16 +191,19 @@ def _read_deliver(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_
 
 
 def _read_request(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
+    """Yield an outcome for each key in a recovery request."""
     yield from _read_failure(variables, "keyops_request")
     yield from (_Outcome(row, "requested") for row in _list_rows(variables, "keyops_request"))
 
 
 def _read_approve(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
+    """Yield whether an agent has approved each requested key."""
     for row in _list_rows(variables, "__keyops_approval"):
         yield _Outcome(row, "approved" if row["groups"] else "NOT approved", not row["groups"])
 
 
 def _read_decrypt(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_Outcome]:
+    """Yield how many items each key has decrypted during data recovery."""
     yield from _read_failure(variables, "__keyops_data_recovered")
     used = [row.get("key_ids") or {} for row in _list_rows(variables, "__keyops_data_recovered")]
     for key_id in sorted(set().union(*used)):
@@ -216,8 +224,7 @@ _STEPS: dict[str, Callable[[Mapping[str, Any], bool], Iterator[_Outcome]]] = {
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"run_summary": run_summary}

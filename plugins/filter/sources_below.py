@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""sources_below: the sources of data_recovery, whose destinations are below a folder."""
+"""Resolve the destinations of data_recovery sources against a directory."""
 
 from __future__ import annotations
 
@@ -46,13 +46,12 @@ from typing import Any
 
 
 def sources_below(sources: Sequence[Mapping[str, Any]], folder: str) -> list[dict[str, Any]]:
-    """Each source, with its ``dest`` below the folder."""
+    """Return the sources of data_recovery with each ``dest`` prefixed by the output directory."""
     return [{**source, "dest": f"{folder}/{source['dest']}"} for source in sources]
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"sources_below": sources_below}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""successor_keys: the successors that a rotation makes, as items of a list like keyops_keys."""
+"""Describe the successor keys of a rotation in the format of keyops_keys."""
 
 from __future__ import annotations
 
@@ -69,11 +69,13 @@ _NOT_INHERITED = ("regenerate", "certificate", "certificates")
 def successor_keys(
     keys: Sequence[dict[str, Any]], rows: Sequence[Mapping[str, Any]], rotated: Sequence[Mapping[str, Any]]
 ) -> list[dict[str, Any]]:
-    """Each successor has the options of its key, at its own place and with its own request and certificate.
+    """Return an item like those of keyops_keys for the successor of each key that is being rotated.
+
+    A successor has the options of its key, but its own location, CSR and certificate.
 
     Args:
-        rows: the results of key_rotation_info.
-        rotated: ``keys`` as that module takes them; they name the certificates.
+        rows: The results of key_rotation_info.
+        rotated: That module's option ``keys``, which names the certificates.
     """
     declared = {item["key"]: item for item in keys}
     certificates = {item["key"]: item.get("certificate") for item in rotated}
@@ -103,8 +105,7 @@ def _build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certi
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"successor_keys": successor_keys}

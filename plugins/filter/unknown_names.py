@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""unknown_names: the typed names that do not exist, each with its nearest match."""
+"""List unknown names, each with its closest match."""
 
 from __future__ import annotations
 
@@ -46,8 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 
 class FilterModule:
-    """The filters of this file."""
+    """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"unknown_names": list_unknown}

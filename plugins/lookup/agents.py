@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""agents: the recovery agents of a folder, as a recovery group takes them."""
+"""Read the recovery agents in a directory, in the form that a recovery group accepts."""
 
 from __future__ import annotations
 
@@ -52,16 +52,17 @@ _MEMBERS = {"name", "encryption_certificate", "signing_certificate", "wrapping_c
 
 
 class LookupModule(LookupBase):
-    """The lookup."""
+    """The lookup plugin ``agents``."""
 
     def run(
         self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any
     ) -> list[list[dict[str, Any]]]:
-        """The agents of each folder, as one list each."""
+        """Return one list of agents for each directory."""
         return [_read_agents(Path(term)) for term in terms]
 
 
 def _read_agents(directory: Path) -> list[dict[str, Any]]:
+    """Read the file of every recovery agent in a directory."""
     if not directory.is_dir():
         raise AnsibleLookupError(
             f"agents: {directory} is not a directory; correct the path in keyops_recovery_groups, or create it and "

@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Prove that a recovery agent still opens its shares."""
+"""Prove that a recovery agent can still decrypt their shares."""
 
 from __future__ import annotations
 
@@ -100,8 +100,8 @@ ARGUMENT_SPEC = {
 
 
 def main() -> None:
-    """Run the flow."""
-    # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
+    """Run the module on the host."""
+    # Imported here, because the controller imports this file only for its argument spec.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import agent_proof
 
     run_module(ARGUMENT_SPEC, agent_proof.run)

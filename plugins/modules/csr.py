@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Request certificates that allow no more than the key's usage."""
+"""Generate certificate signing requests (CSRs) that match the key's usage."""
 
 from __future__ import annotations
 
@@ -147,8 +147,8 @@ ARGUMENT_SPEC = {**_options.VAULT, **_options.STATE_DIR, **_options.POLICY, **_o
 
 
 def main() -> None:
-    """Run the flow."""
-    # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
+    """Run the module on the host."""
+    # Imported here, because the controller imports this file only for its argument spec.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import csr
 
     run_module(ARGUMENT_SPEC, csr.run)

@@ -144,8 +144,8 @@ ARGUMENT_SPEC = {
 
 
 def main() -> None:
-    """Run the flow."""
-    # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
+    """Run the module on the host."""
+    # Imported here, because the controller imports this file only for its argument spec.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import decision_approval
 
     run_module(ARGUMENT_SPEC, decision_approval.run)

@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Judge what was gathered over the fleet."""
+"""Audit the private keys of all hosts."""
 
 from __future__ import annotations
 
@@ -377,7 +377,7 @@ ARGUMENT_SPEC = {
 
 
 def main() -> None:
-    """The action plugin does the work."""
+    """Fail with an explanation, since this module runs only through its action plugin."""
     controller_only(ARGUMENT_SPEC)
 
 

@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Report a fleet audit whose outcome is kept."""
+"""Write the last audit as an HTML report, SARIF and Prometheus metrics."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ ARGUMENT_SPEC = {
 
 
 def main() -> None:
-    """The action plugin does the work."""
+    """Fail with an explanation, since this module runs only through its action plugin."""
     controller_only(ARGUMENT_SPEC)
 
 

@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Lift the freezes of an archived key, as one of its recovery agents."""
+"""Approve unfreezing an archived key, as one of its recovery agents."""
 
 from __future__ import annotations
 
@@ -195,8 +195,8 @@ ARGUMENT_SPEC = {
 
 
 def main() -> None:
-    """Run the flow."""
-    # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
+    """Run the module on the host."""
+    # Imported here, because the controller imports this file only for its argument spec.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import freeze_lift
 
     run_module(ARGUMENT_SPEC, freeze_lift.run)

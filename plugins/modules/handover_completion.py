@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Put successors into the places of a leaving agent, or of a whole group."""
+"""Complete the handover of a departing agent's shares to their successors."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ ARGUMENT_SPEC = {
 
 
 def main() -> None:
-    """The action plugin does the work."""
+    """Fail with an explanation, since this module runs only through its action plugin."""
     controller_only(ARGUMENT_SPEC)
 
 

@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Make PKCS#11 tokens and set their PINs."""
+"""Initialise PKCS#11 tokens and set their PINs."""
 
 from __future__ import annotations
 
@@ -201,8 +201,8 @@ ARGUMENT_SPEC = {
 
 
 def main() -> None:
-    """Run the flow."""
-    # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
+    """Run the module on the host."""
+    # Imported here, because the controller imports this file only for its argument spec.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import hsm_token
 
     run_module(ARGUMENT_SPEC, hsm_token.run)

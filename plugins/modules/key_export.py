@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Export private keys for their owners."""
+"""Export private keys to their owners as PKCS#12 or encrypted PKCS#8, by mail, or to a smart card."""
 
 from __future__ import annotations
 
@@ -396,8 +396,8 @@ ARGUMENT_SPEC = {
 
 
 def main() -> None:
-    """Run the flow."""
-    # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
+    """Run the module on the host."""
+    # Imported here, because the controller imports this file only for its argument spec.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export
 
     run_module(ARGUMENT_SPEC, key_export.run)

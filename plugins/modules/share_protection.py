@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Put the post-quantum layer around shares that are in the vault without it."""
+"""Add the post-quantum layer to existing shares."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ ARGUMENT_SPEC = {
 
 
 def main() -> None:
-    """The action plugin does the work."""
+    """Fail with an explanation, since this module runs only through its action plugin."""
     controller_only(ARGUMENT_SPEC)
 
 

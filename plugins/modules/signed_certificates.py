@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Sign certificate requests with an authority's key."""
+"""Sign CSRs with a CA's key."""
 
 from __future__ import annotations
 
@@ -127,8 +127,8 @@ ARGUMENT_SPEC = _options.SIGNING_CA
 
 
 def main() -> None:
-    """Run the flow."""
-    # Not at the top: the controller imports this file for its options, and would load the flow for nothing.
+    """Run the module on the host."""
+    # Imported here, because the controller imports this file only for its argument spec.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
 
     run_module(ARGUMENT_SPEC, signed_certificates.run)

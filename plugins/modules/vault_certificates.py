@@ -3,7 +3,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Have certificate requests signed by the PKI engine of a vault server."""
+"""Sign CSRs with the PKI secrets engine of a vault server."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ ARGUMENT_SPEC = _options.PKI_ENGINE
 
 
 def main() -> None:
-    """The action plugin does the work."""
+    """Fail with an explanation, since this module runs only through its action plugin."""
     controller_only(ARGUMENT_SPEC)
 
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Revoke certificates at the PKI engine of a vault server."""
+"""Revoke certificates with the PKI secrets engine of a vault server."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ ARGUMENT_SPEC = {
 
 
 def main() -> None:
-    """The action plugin does the work."""
+    """Fail with an explanation, since this module runs only through its action plugin."""
     controller_only(ARGUMENT_SPEC)
 
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""archivable: whether a key is one that can be archived, as far as its facts say."""
+"""Test whether a key can be archived."""
 
 from __future__ import annotations
 
@@ -49,10 +49,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import t
 
 
 def archivable(value: object) -> bool:
-    """Whether the key may have an archive; see archivable.yml.
+    """Return whether a key with this usage, or these facts, can be archived.
 
     Raises:
-        AnsibleFilterError: it is neither a usage nor a dictionary with one, or there is no such usage.
+        AnsibleFilterError: The value is neither a valid usage nor a dictionary with one.
     """
     if isinstance(value, str):
         value = {"usage": value}
@@ -67,13 +67,12 @@ def archivable(value: object) -> bool:
             usage = typed.read_listed_key({"usage": usage})["usage"]
         except OptionError as error:
             raise AnsibleFilterError(f"archivable: {error}") from error
-    # Like everywhere: unknown usage is refused, and so is what is not named as possible.
+    # As in the modules, an unknown usage is refused, and so is one that the algorithm's row does not list.
     return usage in NONSIGNING and (algorithm is None or usage in usages_of(str(algorithm)))
 
 
 class TestModule:
-    """The tests of this file."""
+    """Register the test with Ansible."""
 
     def tests(self) -> dict[str, Callable[..., object]]:
-        """Name to function."""
         return {"archivable": archivable}

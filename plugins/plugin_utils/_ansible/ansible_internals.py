@@ -2,21 +2,21 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""All that this collection uses of Ansible's private names. A release of ansible-core that changes one is met here.
+"""Every use of Ansible's private API, so that a change in ansible-core affects only this file.
 
-- ``_execute_module`` runs a module on a host. Ansible has no public name for it; every action plugin uses this one.
-- ``_parse_returned_data`` reads what the module printed. From there on Ansible acts on it (it registers secrets, keeps
-  warnings to show them, sets facts), so what a host may not say is taken out before.
-- ``_configure_module`` puts the options into the module. After it nobody needs them in clear, and ``ANSIBLE_DEBUG``
-  prints them.
-- ``_is_pipelining_enabled`` decides whether the module goes through a pipe or lies in a file on the host.
-- ``finalize_task_arg`` evaluates an option. Since ansible-core 2.19 an error there is printed three times, with source
-  code of the role. So the error of one of our filters or lookups becomes an ordinary failure of the task.
-- ``hostvars.raw_get`` gives a host's variables as they were written, so that no value is evaluated for its name.
+- ``_execute_module`` runs a module on a host. It has no public equivalent, and every action plugin uses it.
+- ``_parse_returned_data`` parses the module's output. Ansible then acts on it (it registers secrets, displays warnings
+  and sets facts), so the output is sanitized first.
+- ``_configure_module`` embeds the options in the module. They are masked afterwards, because ``ANSIBLE_DEBUG`` prints
+  them.
+- ``_is_pipelining_enabled`` decides whether the module is piped to the host or written to a file there.
+- ``finalize_task_arg`` evaluates an option. Since ansible-core 2.19, an error there is printed three times, with the
+  role's source code. An error from one of our filters or lookups is therefore converted to an ordinary task failure.
+- ``hostvars.raw_get`` returns a host's variables unevaluated, so that listing their names evaluates no value.
 - ``_task_fields``, ``_task`` and ``_result`` are how callbacks read a result before ansible-core 2.19.
-- ``Task.get_ds`` has a task as it was written, and ``_parent`` leads to its play.
+- ``Task.get_ds`` returns a task as it was written, and ``_parent`` leads to its play.
 
-What ansible-core 2.17 to 2.22 call in the same way is overridden with whatever arguments and return values they use.
+Signatures vary between ansible-core 2.17 and 2.22, so the overrides pass on any further arguments and return values.
 """
 
 from __future__ import annotations
@@ -45,14 +45,14 @@ atexit.register(gc.freeze)  # no search for garbage in a process that is ending
 
 
 class ModuleRunner(ActionBase):
-    """An action that runs modules on hosts: through a pipe, and without believing what the host says about the play."""
+    """An action that pipes modules to hosts, and does not let a host's output affect the play."""
 
-    #: The warnings of each output that went through the filter.
+    #: The warnings of each module output that was sanitized.
     _filtered: list[list[str]]
 
     @classmethod
     def finalize_task_arg(cls, *args: Any, **kwargs: Any) -> Any:
-        """The value of an option, or a note for ``require_evaluated``."""
+        """Evaluate an option. If one of our plugins fails, return a marker for ``require_evaluated`` instead."""
         try:
             return super().finalize_task_arg(*args, **kwargs)
         except AnsibleError as error:
@@ -62,7 +62,7 @@ class ModuleRunner(ActionBase):
             raise
 
     def run_module(self, name: str, options: dict[str, Any], task_vars: dict[str, Any]) -> TaskResult:
-        """The result of the module ``name`` on the task's host."""
+        """Run a module on the task's host, and return its sanitized result."""
         filtered: list[list[str]] = []
         self._filtered = filtered
         result = self._execute_module(module_name=name, module_args=options, task_vars=task_vars)
@@ -78,29 +78,32 @@ class ModuleRunner(ActionBase):
         return dict(result)
 
     def forget_secrets(self, options: dict[str, Any]) -> None:
-        """Mask the secrets among the options of a module, in place: it has them."""
+        """Mask the secrets in a module's options in place, once they are embedded in the module."""
         raise NotImplementedError
 
     def _parse_returned_data(self, res: Mapping[str, Any], *args: Any, **kwargs: Any) -> Any:
+        """Sanitize the host's output before Ansible parses it."""
         sanitized, warnings = host_output.remove_orders(res)
         self._filtered.append(warnings)
         return super()._parse_returned_data(sanitized, *args, **kwargs)
 
     def _configure_module(self, module_name: str, module_args: dict[str, Any], task_vars: dict[str, Any]) -> Any:
+        """Build the module's payload, and then mask the secrets in its options."""
         with _garbage_kept():
             built = super()._configure_module(module_name, module_args, task_vars)
         self.forget_secrets(module_args)
         return built
 
     def _is_pipelining_enabled(self, module_style: str, wrap_async: bool = False) -> bool:
+        """Force pipelining for Python modules, whatever the user has configured."""
         return module_style == "new"
 
 
 def load_filters() -> None:
-    """Import this collection's filters, which Ansible loads all at once.
+    """Import this collection's filters before Ansible forks its workers.
 
-    It loads a task's action in its main process, and then forks a worker for each host. What is not loaded by then is
-    loaded by every worker that needs it, even for the condition of a skipped task.
+    Ansible loads a task's action in its main process, and then forks a worker for each host. Filters that are not
+    loaded by then are all loaded by every worker that needs one, even for the condition of a skipped task.
     """
     for path in (Path(__file__).parents[2] / "filter").glob("*.py"):
         importlib.import_module(f"ansible_collections.keyops.lifecycle.plugins.filter.{path.stem}")
@@ -114,13 +117,13 @@ def require_evaluated(options: Mapping[str, Any]) -> None:
 
 
 def _read_text(warning: Any) -> str:
-    """A warning of Ansible's own, which is an object since ansible-core 2.19."""
+    """Return the text of one of Ansible's own warnings, which are objects since ansible-core 2.19."""
     event = getattr(warning, "event", None)
     return str(event.msg if event else warning)
 
 
 def variables_of(hosts: Iterable[str], task_vars: Mapping[str, Any]) -> Iterator[tuple[str, dict[str, Any], set[str]]]:
-    """Each host, its variables as written, and the names of those that do not come from play, role or task."""
+    """Yield each host, its unevaluated variables, and the names of those that are not from the play, role or task."""
     hostvars = task_vars["hostvars"]
     own = hostvars.raw_get(task_vars["inventory_hostname"])
     shared = {name: value for name, value in task_vars.items() if name not in own}
@@ -130,9 +133,9 @@ def variables_of(hosts: Iterable[str], task_vars: Mapping[str, Any]) -> Iterator
 
 
 def is_loaded(task: Any, option: str, variables: Mapping[str, Any]) -> bool:
-    """Whether an option, or a variable that it uses, was written with ``from_yaml``.
+    """Return whether an option's template, or a variable that it uses, applies the filter ``from_yaml``.
 
-    That filter turns an empty file into null, and only the source tells it from a null that the user wrote.
+    That filter turns an empty file into null, and only the template distinguishes it from a null that the user wrote.
     """
     sources = list((task.get_ds() or {}).values())
     for entry in task.module_defaults or ():
@@ -148,7 +151,7 @@ def is_loaded(task: Any, option: str, variables: Mapping[str, Any]) -> bool:
 
 
 def is_in_lockstep(task: Any) -> bool:
-    """Whether all hosts of the play finish a task before any starts the next."""
+    """Return whether all hosts of the play finish a task before any host starts the next."""
     if not getattr(task, "_parent", None):
         return False
     play = task.get_play()
@@ -156,7 +159,7 @@ def is_in_lockstep(task: Any) -> bool:
 
 
 def evaluate(templar: Any, variables: Mapping[str, Any], name: str) -> Any:
-    """A host's variable, or None where it cannot be evaluated: whatever uses it fails with Ansible's own message."""
+    """Evaluate a host's variable. Return None on an error, which Ansible reports when a task uses the variable."""
     try:
         return templar.copy_with_new_env(available_variables=variables).template(variables.get(name))
     except AnsibleError:
@@ -164,7 +167,7 @@ def evaluate(templar: Any, variables: Mapping[str, Any], name: str) -> Any:
 
 
 def take_ended_task(result: Any) -> tuple[Any, Mapping[str, Any], Mapping[str, Any]]:
-    """The task, its fields and its result, from what a callback gets."""
+    """Return the task, its fields and its return values from the result object that a callback receives."""
     if hasattr(result, "task_fields"):
         return result.task, result.task_fields, result.result
     return result._task, result._task_fields, result._result
@@ -172,11 +175,11 @@ def take_ended_task(result: Any) -> tuple[Any, Mapping[str, Any], Mapping[str, A
 
 @contextlib.contextmanager
 def _garbage_kept() -> Iterator[None]:
-    """Keep what is no longer used for a moment.
+    """Disable the garbage collector while Ansible builds a module's payload.
 
-    Ansible parses every file of a module to see what it imports, while all other hosts wait. The many objects of that
-    make Python look for garbage again and again, in all that this process has inherited: a third of the time. What is
-    there at the end is not looked at again: this process ends with its task.
+    Ansible parses every file of a module to find its imports, while all other hosts wait. The syntax trees trigger
+    repeated collections over everything that the worker has inherited, which take a third of that time. The surviving
+    objects are frozen, since the worker exits with its task.
     """
     enabled = gc.isenabled()
     gc.disable()

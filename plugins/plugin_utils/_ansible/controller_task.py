@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a module's entry file gets on the controller. No other file sees it (tests/unit/test_layers.py)."""
+"""The input of a module's entry file on the controller. No other file sees it (tests/unit/test_layers.py)."""
 
 from __future__ import annotations
 
@@ -18,31 +18,31 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log imp
 
 
 def _show_nothing(_line: str) -> None:
-    """For a task whose progress nobody watches."""
+    """Discard a line of output; this is the default for a task without a display."""
 
 
 @dataclass(frozen=True)
 class ControllerTask(Generic[OptionsT_co]):
-    """One task of a play.
+    """One task of a play, typed by the module's options.
 
     Attributes:
-        params: validated options with defaults, without those that name a vault; secrets are among them.
-        vault: the opened vault of the option ``vault``, or None where the module has none or the task names none.
-        check_mode: change nothing, predict.
-        host: the inventory name of the host that the module runs on (the delegated one with ``delegate_to``).
-        actor: who runs this, for the event log.
-        send: the transport to the host. Entry files use ``call``.
-        log_signing_key: cryptography private key object that signs events, or None; of the first vault that names one.
-        vaults: every opened vault by the name of its option.
-        policy: the option ``policy`` as the user wrote it, or None; hosts never see it.
-        inventory: the inventories of the play, as ``-i`` takes them.
-        hosts: the names of all hosts of the inventory.
-        transport: how Ansible reaches the host; ``local`` is this machine.
-        show: shows a line to the user at once, while the task goes on.
-        warn: the same for a warning.
-        playbook_dir: what relative paths on the controller start from.
-        lockstep: all hosts of the play finish a task before any starts the next.
-        expected: what belongs on the host (places.py), when it was read before; None: ask the vault.
+        params: The validated options with defaults, including secrets, but without those that name a vault.
+        vault: The opened vault of the option ``vault``, or None if the task has none.
+        check_mode: Whether to predict changes instead of making them.
+        host: The inventory name of the host that the module runs on; with ``delegate_to``, the delegated one.
+        actor: The user and machine that run the play, for the event log.
+        send: The untyped transport to the host. Entry files use ``call``.
+        log_signing_key: The private key that signs log events, from the first vault that names one; or None.
+        vaults: Every opened vault, by the name of its option.
+        policy: The option ``policy`` as the user wrote it, or None. Hosts never receive it.
+        inventory: The play's inventory sources, as ``-i`` accepts them.
+        hosts: The names of all hosts in the inventory.
+        transport: Ansible's connection type; ``local`` is this machine.
+        show: Displays a line to the user immediately, while the task continues.
+        warn: Displays a warning immediately.
+        playbook_dir: The base directory of relative paths on the controller.
+        lockstep: Whether all hosts of the play finish a task before any host starts the next.
+        expected: The IDs of the keys that the vault expects on the host, by location; None if not read yet.
     """
 
     params: OptionsT_co = field(repr=False)
@@ -83,7 +83,7 @@ class ControllerTask(Generic[OptionsT_co]):
 
     @property
     def log(self) -> TaskLog:
-        """Writes this task's events."""
+        """The writer of this task's log events."""
         return TaskLog(self.vault, self.actor, self.host, self.log_signing_key, self.check_mode, self.warn)
 
     def require_own_machine(self, module: str) -> None:

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a host printed in answer to a module, before Ansible reads it.
+"""Sanitize a module's output from a host before Ansible parses it.
 
-A result is the first JSON object that begins a line. It keeps its own members; those on which Ansible acts, whoever
-returns them, are left out: facts are variables of later tasks, and others change the inventory or the statistics. What
-Ansible shows by itself keeps nothing that a terminal acts on, and only a traceback has lines: nothing of a host looks
-like Ansible's own words.
+The result is the first JSON object that begins a line. Members on which Ansible acts are removed, because facts become
+variables of later tasks, and other members change the inventory or the statistics. Text that Ansible displays by
+itself loses its control characters, and only tracebacks keep their line breaks. A host therefore cannot imitate
+Ansible's own output.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _MULTILINE_MEMBERS = ("exception", "module_stdout", "module_stderr")
 
 
 def remove_orders(output: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
-    """The output of a command on the host (``stdout``, ``stderr``, ...), as Ansible may read it, and its warnings."""
+    """Return the sanitized output of a command (``stdout``, ``stderr`` and others), and the module's warnings."""
     stdout = _escape_control_characters(str(output.get("stdout", "")))
     stderr = _escape_control_characters(str(output.get("stderr", "")))
     result, trailing_text = _read_first_object(stdout)
@@ -49,7 +49,7 @@ def _escape_control_characters(text: str) -> str:
 
 
 def _read_first_object(text: str) -> tuple[dict[str, Any] | None, str]:
-    """The result and what comes after it; no result where Ansible would find none either."""
+    """Return the module's JSON result and the text after it. The result is None if Ansible would find none either."""
     offset = 0
     for line in text.split("\n"):
         if line.strip().startswith("{"):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the host's half of a module answers."""
+"""The reply of a module on a host, and the interfaces through which the controller calls it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step im
 
 
 class HostFailed(KeyopsError):
-    """The module failed on its host; ``result`` is what it returned."""
+    """The module failed on its host; ``result`` has its return values."""
 
     def __init__(self, result: TaskResult) -> None:
         super().__init__(str(result.get("msg", "the module failed")))
@@ -71,7 +71,7 @@ class CallStep(Protocol):
 
 @contextlib.contextmanager
 def checked_form(what: str) -> Iterator[None]:
-    """For the block that checks what a host says: a FormatError of it gets the remedy."""
+    """Add a remedy to any FormatError that the block raises while it validates a host's reply."""
     try:
         yield
     except FormatError as error:
@@ -82,7 +82,7 @@ def checked_form(what: str) -> Iterator[None]:
 
 
 def add_warnings(raw: Mapping[str, Any], more: Iterable[str]) -> TaskResult:
-    """What a module returned, with these warnings beside its own."""
+    """Return a copy of a module's result with further warnings appended to its own."""
     result = dict(raw)
     warnings = [*(raw.get("warnings") or []), *more]
     if warnings:

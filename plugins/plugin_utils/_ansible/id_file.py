@@ -26,9 +26,13 @@ _SECRETS = "ansible.module_utils.secrets"
 
 
 def record(module: str, host: str, values: Mapping[str, object], check_mode: bool) -> tuple[str | None, list[str]]:
-    """Append one line; returns the file's path, or None if nothing was written, and warnings.
+    """Append a task's IDs to the file as one JSON line.
 
-    A failure is a warning, because it must not stop a recovery. Check mode writes only to a file that was asked for.
+    A failure is only a warning, because it must not stop a recovery. In check mode, only a file that KEYOPS_ID_FILE
+    names is written.
+
+    Returns:
+        The file's path, or None if nothing was written; and warnings.
     """
     configured_path = os.environ.get("KEYOPS_ID_FILE")
     if not values or (check_mode and not configured_path):
@@ -48,7 +52,7 @@ def record(module: str, host: str, values: Mapping[str, object], check_mode: boo
 
 
 def _append(path: Path, line: str) -> None:
-    """With one write, so that the lines of parallel workers do not mix."""
+    """Append a line with a single write, so that the lines of parallel workers do not mix."""
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600)
     with os.fdopen(descriptor, "ab") as file:
@@ -56,6 +60,7 @@ def _append(path: Path, line: str) -> None:
 
 
 def _is_masked(text: str) -> bool:
+    """Return whether Ansible would mask part of this text in its output."""
     if not importlib.util.find_spec(_SECRETS):
         return False
     return importlib.import_module(_SECRETS).mask_secrets(text) != text

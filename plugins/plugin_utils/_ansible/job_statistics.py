@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The numbers of one run of ansible-playbook, taken from the results of the collection's tasks.
+"""Collect the statistics of one run of ansible-playbook from the results of the collection's tasks.
 
-Only counts, one event number and one digest leave it: whatever else is in a result has no way into the file, so no
-secret has one. What does not look like a result of the collection counts as nothing, and never ends a play.
+Only counts, one event number and one digest are written, so no secret in a result can reach the file. A result in an
+unexpected form is ignored, and never fails the play.
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ LOG = "keyops.lifecycle.lifecycle_log_info"
 
 @dataclass
 class Statistics:
-    """What a run has done so far.
+    """The statistics of a run so far.
 
     Attributes:
-        keys: what became of the keys that were to be archived, or None when there were none. ``pending`` should be in
-            the vault and is not: the task failed, the host was not reached, or it was a run in check mode.
-        hosts: how many failed or were not reached.
-        log: ``valid``, ``problems`` (how many) and ``head`` (number and digest, of a log that verified), or None when
-            the run did not look at the log.
+        keys: The number of keys to archive by outcome, or None if there were none. A ``pending`` key should be in the
+            vault but is not: the task failed, the host was unreachable, or the run was in check mode.
+        hosts: The numbers of failed and unreachable hosts.
+        log: ``valid``, the number of ``problems``, and the ``head`` of a valid event log; or None if the run did not
+            verify the log.
     """
 
     keys: dict[str, int] | None = None
@@ -41,7 +41,7 @@ class Statistics:
     log: dict[str, Any] | None = None
 
     def take(self, action: str, result: Mapping[str, Any], options: Mapping[str, Any], check_mode: bool) -> bool:
-        """Count the result of a task that ended, one of a loop too; returns whether there was anything to count."""
+        """Count the result of a finished task or loop, and return whether the task is one that is counted."""
         if action not in (ARCHIVE, PROVISION, LOG):
             return False
         rows = result.get("results")
@@ -64,11 +64,13 @@ class Statistics:
         return True
 
     def _count(self, outcome: str, keys: int = 1) -> None:
+        """Add keys to the count of one outcome."""
         if not self.keys:
             self.keys = {"archived": 0, "present": 0, "refused": 0, "pending": 0}
         self.keys[outcome] += keys
 
     def _take_log(self, result: Mapping[str, Any]) -> None:
+        """Record the result of verifying the event log."""
         problems = result.get("problems")
         head = result.get("head")
         if not isinstance(problems, list) or not isinstance(head, Mapping):
@@ -82,7 +84,7 @@ class Statistics:
         self.log = {"valid": valid, "problems": len(problems), "head": verified_head}
 
     def write(self, path: Path) -> None:
-        """Replace the file as a whole, readable for its owner only."""
+        """Replace the statistics file atomically, readable only by its owner."""
         draft = path.with_name(f".{path.name}.{os.getpid()}")
         descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
         with os.fdopen(descriptor, "w", encoding="utf-8") as file:
@@ -91,7 +93,7 @@ class Statistics:
 
 
 def _classify(row: Mapping[str, Any], check_mode: bool) -> str:
-    """What became of one key."""
+    """Return the outcome for one result row of key_archive: archived, present, refused or pending."""
     state = row.get("state")
     changed = bool(row.get("changed"))
     if state == "archived" and not (changed and check_mode):

@@ -2,20 +2,20 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The base class of all action plugins: everything between Ansible and the entry files of modules.
+"""The base class of all action plugins: everything between Ansible and the modules' entry files.
 
-1. Options are validated before anything happens. Mistakes are named from a masked copy, so no message quotes a secret.
-2. Every option that names a vault (``vault``, also when it comes from ``module_defaults``) is taken out and never
-   reaches a host. Neither does an issuer.
-3. Modules are pipelined, or refused: without pipelining the arguments, passphrases among them, lie in a file on the
-   host, where a killed run leaves them.
-4. What a host returns is compared with its digest before any of it is used. Nothing in it sets variables, changes the
-   inventory or does anything to the terminal: a host must not rule over the play that looks at it.
-5. The task's own copy of its options is masked before anything happens, because callbacks get it with the result. So
-   are the module's options once they are in the module, because ANSIBLE_DEBUG prints them.
+1. Options are validated before anything happens. Errors are built from a masked copy, so no message quotes a secret.
+2. Every option that names a vault (``vault``, even from ``module_defaults``) is removed and never reaches a host.
+   Neither does an issuer.
+3. Modules are pipelined, or the task is refused. Without pipelining, the arguments, including passphrases, are written
+   to a file on the host, which survives a killed run.
+4. A host's reply is verified against its digest before it is used. Nothing in it can set variables, change the
+   inventory or control the terminal: a host must not be able to influence the play that inspects it.
+5. The task's own copy of its options is masked first, because callbacks receive it with the result. The module's
+   options are masked once they are embedded in the module, because ANSIBLE_DEBUG prints them.
 6. A task that changes a host first compares the vault with the host's receipts, and announces a vault that it creates.
-7. A ``KeyopsError`` becomes one failed result with ``msg`` and ``error_class``. The result also has what the host had
-   changed before: a key that was made exists, whatever the vault answered then.
+7. A ``KeyopsError`` becomes one failed result with ``msg`` and ``error_class``. The result also has the changes that
+   the host had already made: a generated key exists, even if the vault then failed.
 """
 
 from __future__ import annotations
@@ -86,34 +86,34 @@ class Guard(Protocol):
 class LifecycleAction(ModuleRunner):
     """Base of all action plugins of the collection. Subclasses set ``argument_spec`` and ``process``."""
 
-    #: Where this is False, the module does all its work on the controller.
+    #: If False, the module does all its work on the controller.
     _requires_connection = True
     _supports_check_mode = True
     _supports_async = False
-    #: Options of the module as the user sees them (``vault`` among them where it has one).
+    #: The module's options as the user sees them, including ``vault`` if it has one.
     argument_spec: ClassVar[dict[str, Any]] = {}
-    #: Without a vault the module cannot do its job.
+    #: The task fails without a vault.
     vault_required = False
-    #: The vault is opened for reading, whatever the task does.
+    #: The vault is always opened read-only.
     only_reads_vault = False
-    #: A missing vault is made. Only what starts an archive may, so that a mistyped path is noticed elsewhere.
+    #: A missing vault is created. Only modules that start an archive do this, so that others notice a mistyped path.
     may_make_vault = False
-    #: In check mode a missing vault counts as an empty one: an earlier task of the same run would have made it.
+    #: In check mode a missing vault counts as an empty one: an earlier task of the same run would have created it.
     presumes_vault = False
     #: A missing vault always counts as an empty one; the entry file decides whether that can be right.
     accepts_missing_vault = False
     #: For modules that change a host: the class that first compares the vault with the host's receipts.
     vault_guard: ClassVar[type[Guard] | None] = None
-    #: An unreachable host is a ``HostFailed``, so that the entry file can say what was not done.
+    #: An unreachable host is a ``HostFailed``, so that the entry file can report what was not done.
     fails_if_unreachable = False
     #: Return values that a person or a job needs intact; they are also written to a file (id_file.py).
     recorded: ClassVar[tuple[str, ...]] = ()
 
-    #: The play's variables, as Ansible has them.
+    #: The play's variables.
     _variables: dict[str, Any]
-    #: The options as the task has them; the task itself keeps a masked copy.
+    #: The options as the user gave them. The task itself keeps only a masked copy.
     _user_options: dict[str, Any]
-    #: About options that may not mean what was typed, and a vault that was created.
+    #: Warnings about options that may not mean what the user typed, and about a newly created vault.
     _option_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
     #: What the host has changed in this task: ``changed``, ``results``, ``diff``. Empty if nothing.
@@ -121,11 +121,11 @@ class LifecycleAction(ModuleRunner):
 
     @staticmethod
     def process(task: ControllerTask[Any]) -> TaskResult:
-        """``run`` of the module's entry file. Modules that do all their work on the host need none."""
+        """Run the module's entry file. This default is for modules that do all their work on the host."""
         return dict(task.send(None).raw)
 
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
-        """Run the task; the module's docstring lists what happens here."""
+        """Validate the options, open the vaults, run the entry file, and return its result or failure."""
         self._variables = task_vars or {}
         self._user_options = self._take_options()
         super().run(tmp, task_vars)
@@ -150,9 +150,9 @@ class LifecycleAction(ModuleRunner):
         return self.may_make_vault
 
     def _explain(self, failure: TaskResult) -> TaskResult:
-        """A failed result with what the host had changed by then.
+        """Add the changes that the host had already made to a failed result, and warn of mistyped variables.
 
-        It has a warning for each mistyped variable: what it was to set is missing, and may be why.
+        A mistyped variable leaves a setting missing, which may have caused the failure.
         """
         failure = {**self._host_changes, **failure}
         if self._host_changes:
@@ -163,9 +163,9 @@ class LifecycleAction(ModuleRunner):
         return add_warnings(failure, mistyped)
 
     def _take_options(self) -> dict[str, Any]:
-        """The options, of which the task keeps only a masked copy."""
-        # A task that is tried again (``until``) has a new action each time, so the task itself remembers them. Nothing
-        # but its fields leaves this process.
+        """Return the task's options, and replace the task's own copy with a masked one."""
+        # A retried task (``until``) gets a new action each time, so the options are kept on the task object. That is
+        # safe because only the task's declared fields leave this process.
         masked, options = getattr(self._task, "_keyops_options", (None, {}))
         if masked is None or masked != self._task.args:
             options = dict(self._task.args)
@@ -175,11 +175,11 @@ class LifecycleAction(ModuleRunner):
         return options
 
     def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
-        """A copy of the options without secrets."""
+        """Return a copy of the options without secrets."""
         return _masking.mask(self.argument_spec, options)
 
     def _make_controller_task(self, open_vaults: contextlib.ExitStack) -> ControllerTask[Any]:
-        """What the process gets; its vaults are closed with ``open_vaults``."""
+        """Validate the options, open the vaults and build the entry file's input; ``open_vaults`` closes the vaults."""
         params = self._validate_options()
         vault_options = {name: params.pop(name, None) for name in _options.list_vaults(self.argument_spec)}
         signing_key = _log_signing_key(vault_options)
@@ -233,7 +233,7 @@ class LifecycleAction(ModuleRunner):
 
     @contextlib.contextmanager
     def _check_mode(self, predicting: bool) -> Iterator[None]:
-        """The module runs in check mode if the task does, or if the controller asks what would be."""
+        """Temporarily run the module in check mode if the controller requests a prediction."""
         before = self._task.check_mode
         self._task.check_mode = before or predicting
         try:
@@ -242,6 +242,7 @@ class LifecycleAction(ModuleRunner):
             self._task.check_mode = before
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
+        """Run one step of the module on the host, and return its reply after verifying the digest."""
         arguments = _pick_for_host(self.argument_spec, params)
         if step is not None:
             arguments["step"] = step
@@ -267,7 +268,7 @@ class LifecycleAction(ModuleRunner):
         return HostReply(bool(result.get("changed")), result["results"], answer, result)
 
     def forget_secrets(self, options: dict[str, Any]) -> None:
-        """Mask the secrets among the options of a module, in place: the module has them by now."""
+        """Mask the secrets in a module's options in place, once they are embedded in the module."""
         own = {name: value for name, value in options.items() if name in self.argument_spec}
         options.update(_masking.mask(self.argument_spec, own))
         if "relay" in options:  # the key of a post-quantum layer may be in it
@@ -300,7 +301,7 @@ class LifecycleAction(ModuleRunner):
         return params
 
     def _open(self, open_vaults: contextlib.ExitStack, name: str, options: dict[str, Any] | None) -> Any:
-        """The vault of one option, which is closed with ``open_vaults``; None without one."""
+        """Open the vault that one option names, and register it with ``open_vaults``. Return None if it is not set."""
         _mistaken_secrets.refuse_in_header(f"{name}.token", (options or {}).get("token"))
         with naming_option(name):
             vault = self._open_vault(name, options)
@@ -310,6 +311,7 @@ class LifecycleAction(ModuleRunner):
         return vault
 
     def _open_vault(self, _name: str, options: dict[str, Any] | None) -> Any:
+        """Open a vault in the mode that this action declares, or return None if the vault is optional and not set."""
         if options is None:
             if self.vault_required:
                 raise OptionError(
@@ -321,6 +323,7 @@ class LifecycleAction(ModuleRunner):
         return open_vault(options, check_mode or self.only_reads_vault, make, self.accepts_missing_vault)
 
     def _record(self, result: TaskResult) -> TaskResult:
+        """Append the return values in ``recorded`` to the ID file, and add that file's path to the result."""
         values = {name: result[name] for name in self.recorded if result.get(name) is not None}
         module = str(self._task.action).rpartition(".")[2]
         host = str(self._variables.get("inventory_hostname"))
@@ -331,7 +334,7 @@ class LifecycleAction(ModuleRunner):
         return result
 
     def _finish(self, result: TaskResult) -> TaskResult:
-        """The result without internal members, with masked options."""
+        """Return the final result: without internal members, with masked options, and with all warnings."""
         if self.recorded:
             result = self._record(result)
         internal = {"relay", "digest"}.difference(self.recorded)
@@ -348,7 +351,7 @@ class LifecycleAction(ModuleRunner):
 
 
 def _log_signing_key(vaults: Mapping[str, dict[str, Any] | None]) -> Any:
-    """The key that signs events: that of the first vault whose options name one."""
+    """Load the private key that signs log events, from the first vault whose options name one; or return None."""
     for name, options in vaults.items():
         path = (options or {}).get("log_signing_key")
         if options and path:
@@ -357,7 +360,7 @@ def _log_signing_key(vaults: Mapping[str, dict[str, Any] | None]) -> Any:
 
 
 def _pick_for_host(spec: ArgumentSpec, options: dict[str, Any]) -> dict[str, Any]:
-    """The options that a host gets: none that is left out, and no ``no_log`` dictionary, such as an issuer."""
+    """Return the options to send to a host, without unset ones and ``no_log`` dictionaries such as an issuer."""
 
     def select_suboptions(option: ArgumentSpec, value: Any) -> Any:
         if "options" not in option:

@@ -30,7 +30,7 @@ _MOST_SUGGESTED = 20
 
 @dataclass(frozen=True)
 class Run:
-    """What selects the hosts of a playbook.
+    """The inventory, limit and variables that select the hosts of a playbook run.
 
     Attributes:
         groups: The hosts of each inventory group.
@@ -70,11 +70,13 @@ def require(runs_on: str, run: Run) -> None:
 
 
 def _require_controller(run: Run) -> None:
+    """Raise InventoryMistake if the limit excludes localhost."""
     if _excludes_controller(run):
         raise _build_error(run, _ON_CONTROLLER, _suggest_limit(run, _CONTROLLER))
 
 
 def _require_controller_and_hosts(run: Run) -> None:
+    """Raise InventoryMistake unless keyops_hosts matches a host and the limit includes localhost."""
     host_patterns.require_match(_read_pattern(run), run.groups, run.loader)
     if _excludes_controller(run):
         # No other limit is suggested: the playbook fails at its end while any host has not been searched.
@@ -82,6 +84,7 @@ def _require_controller_and_hosts(run: Run) -> None:
 
 
 def _require_hosts(run: Run) -> None:
+    """Raise InventoryMistake unless keyops_hosts matches a host, and the limit leaves one that has work to do."""
     pattern = _read_pattern(run)
     host_patterns.require_match(pattern, run.groups, run.loader)
     if not run.limit:
@@ -99,6 +102,7 @@ def _require_hosts(run: Run) -> None:
 
 
 def _require_host(run: Run) -> None:
+    """Raise InventoryMistake unless keyops_host names an inventory host within the limit."""
     host = run.keyops_host
     if host is None and run.inventory_keyops_host is None:
         raise InventoryMistake(f"keyops_host is missing. {_NAME_HOST}")
@@ -112,6 +116,7 @@ def _require_host(run: Run) -> None:
 
 
 def _require_former_host(run: Run) -> None:
+    """Require the host that keyops_host names, or only the controller if that host has left the inventory."""
     if run.keyops_host in run.groups["all"]:
         _require_host(run)
     else:
@@ -162,6 +167,7 @@ def _suggest_limit(run: Run, missing: str) -> str | None:
 
 
 def _build_error(run: Run, excluded: str, suggestion: str | None) -> InventoryMistake:
+    """Return the error for a limit that excludes required hosts, with the suggested limit as a remedy."""
     remedy = "Run the playbook without --limit"
     if suggestion:
         remedy += f", or with --limit {shlex.quote(suggestion)}"

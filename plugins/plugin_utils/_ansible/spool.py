@@ -31,10 +31,10 @@ _NOT_THERE = "its spooled rows were read before, or belong to another run; run p
 
 
 def store(result: Mapping[str, Any], names: Collection[str]) -> TaskResult:
-    """The result with an ID in place of the named members.
+    """Write the named members of a result to a spool file, and return the result with the file's ID instead.
 
     Raises:
-        FileError: the file cannot be written.
+        FileError: The file cannot be written.
     """
     spool_id = secrets.token_hex(16)
     # Ansible decodes some JSON objects of a host into values that JSON does not have, such as dates.
@@ -55,10 +55,10 @@ def store(result: Mapping[str, Any], names: Collection[str]) -> TaskResult:
 
 
 def take(result: Any) -> Any:
-    """The result with its spooled members, whose file is removed. Any other value is returned as it is.
+    """Return a result with its spooled members restored, and remove their file. Return any other value unchanged.
 
     Raises:
-        FileError: the file is missing or damaged.
+        FileError: The file is missing or damaged.
     """
     if not isinstance(result, Mapping) or _ID not in result:
         return result
@@ -76,7 +76,8 @@ def take(result: Any) -> Any:
 
 
 def _locate(spool_id: str) -> str:
-    # Not at the top: outside of a play, this import loads Ansible's configuration and creates the directory.
+    """Return the path of a spool file."""
+    # Imported here, because outside a play it loads Ansible's configuration and creates the directory.
     from ansible import constants as C
 
     return f"{C.DEFAULT_LOCAL_TMP}/keyops-spool-{spool_id}.json"

@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Options as people type them, and as spreadsheets and inventories export them, become ours here and nowhere else.
+"""Normalize options as users type them, and as spreadsheets and inventories export them. No other file does this.
 
-- A form that can mean one thing only is taken: ``RSA-3072`` is ``rsa-3072``, ``24 h`` is ``24h``.
-- What would have to be guessed is refused, with the option, the value and a form that works.
-- What a play may rely on goes on meaning the same, with a warning.
-- A secret is left as it is, and no message shows it.
+- An unambiguous form is accepted: ``RSA-3072`` becomes ``rsa-3072``, and ``24 h`` becomes ``24h``.
+- An ambiguous value is refused, with the option, the value and a valid form.
+- A value that existing plays may rely on keeps its meaning, with a warning.
+- A secret is left unchanged, and no message shows it.
 
-How single values are read is in typed_values.py.
+typed_values.py parses the single values.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_values
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 
-#: Mistakes that one message names.
+#: The maximum number of errors in one message.
 _NAMED = 5
-#: What decides about a key in a list like ``keyops_keys``, whichever module it then goes to.
+#: The options of an item of ``keyops_keys`` that decide which modules receive it.
 _LISTED_KEY = {
     "usage": {"type": "str", "choices": _options.USAGES},
     "algorithm": {"type": "str", "choices": _options.ALGORITHMS},
@@ -38,17 +38,17 @@ _LISTED_KEY = {
 
 @dataclass(frozen=True)
 class _Remarks:
-    """What is to be said about the options of one task."""
+    """The errors and warnings that are collected for the options of one task."""
 
     mistakes: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
 
 def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
-    """The options that a task gives, as the argument spec means them, and warnings.
+    """Return a task's options in the form that the argument spec expects, and warnings.
 
     Raises:
-        OptionError: some cannot be read without guessing.
+        OptionError: Some values are ambiguous or invalid.
     """
     problems = _Remarks()
     options = _read_suboptions(spec, options, "", problems)
@@ -60,16 +60,16 @@ def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any]
 
 
 def require_keys(keys: object) -> None:
-    """Raise OptionError unless it is a list like ``keyops_keys``."""
+    """Raise OptionError unless the value is a list of dictionaries, like ``keyops_keys``."""
     if not isinstance(keys, Sequence) or isinstance(keys, str) or not all(isinstance(item, Mapping) for item in keys):
         raise OptionError("a list of keys was expected, each a dictionary of options; a host without keys has []")
 
 
 def read_listed_key(item: Mapping[str, Any]) -> DeclaredKey:
-    """An item of a list like ``keyops_keys``, with what decides about the key as the modules mean it.
+    """Return an item of ``keyops_keys`` with its usage, algorithm, state and archive options normalized.
 
     Raises:
-        OptionError: it cannot be read without guessing.
+        OptionError: One of them is ambiguous or invalid.
     """
     selectors = {name: item[name] for name in _LISTED_KEY if name in item}
     normalized, _warnings = read(_LISTED_KEY, selectors)
@@ -77,7 +77,7 @@ def read_listed_key(item: Mapping[str, Any]) -> DeclaredKey:
 
 
 def is_archived(item: DeclaredKey) -> bool:
-    """Whether an item that ``read_listed_key`` has read is a key for the archive."""
+    """Return whether a normalized item of ``keyops_keys`` declares a key that must be archived."""
     return (
         item.get("usage") in usage_attribute.NONSIGNING
         and item.get("state", "present") == "present"
@@ -86,6 +86,7 @@ def is_archived(item: DeclaredKey) -> bool:
 
 
 def _read_suboptions(spec: ArgumentSpec, options: Mapping[str, Any], prefix: str, problems: _Remarks) -> dict[str, Any]:
+    """Normalize a dictionary of options. Unknown ones are kept for Ansible's validator to report."""
     normalized = dict(options)
     for name, value in options.items():
         if name in spec:
@@ -94,6 +95,7 @@ def _read_suboptions(spec: ArgumentSpec, options: Mapping[str, Any], prefix: str
 
 
 def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Remarks) -> Any:
+    """Normalize one option's value, item by item if it is a list. Secrets are left unchanged."""
     if value is None or option.get("no_log"):
         return value
     if option.get("type") != "list":
@@ -111,13 +113,14 @@ def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Remarks
 
 
 def _read_single(option: ArgumentSpec, value: Any, name: str, problems: _Remarks) -> Any:
+    """Normalize a value that is not a list: a dictionary of suboptions, or a scalar."""
     if "options" in option and isinstance(value, Mapping):
         return _read_suboptions(option["options"], value, f"{name}.", problems)
     return _try_reading(typed_values.read_single, option, value, name, problems)
 
 
 def _try_reading(reader: Callable[..., Any], option: ArgumentSpec, value: Any, name: str, problems: _Remarks) -> Any:
-    """What the reader makes of the value; of a mistake the user learns together with all others."""
+    """Return the parsed value. On an error, collect it to report with all others, and return the value unchanged."""
     try:
         return reader(option, value, name, problems.warnings.append)
     except OptionError as error:

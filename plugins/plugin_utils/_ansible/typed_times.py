@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Periods and moments as people type them (typed.py): ``24 h``, ``1 day``, a date that YAML has read."""
+"""Parse periods and timestamps as users type them (typed.py): ``24 h``, ``1 day``, or a date that YAML has read."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import s
 
 Warn = Callable[[str], None]
 
-#: Whole numbers of days.
+#: The options that are a whole number of days.
 DAYS = ("days", "renew_days")
 #: The options that are a period with a unit.
 PERIODS = ("expires_in", "expiring_within", "ahead", "keep")
@@ -39,7 +39,12 @@ _MAX_AMBIGUOUS_MINUTES = 12
 
 
 def read_period(text: str, name: str, option_name: str, warn: Warn) -> str:
-    """A period with a unit of the formats; ``last`` is the option's own name."""
+    """Return a period in its canonical form, such as ``24h``.
+
+    Args:
+        name: The option's full name, for messages.
+        option_name: Its last component, which selects the option's special rules.
+    """
     remedy = f"specify a number followed by {times.UNITS}, like 24h or 30d"
     if not text.strip():
         if option_name == "keep":
@@ -73,7 +78,7 @@ def _read_ambiguous_minutes(number: str, name: str, option_name: str, warn: Warn
 
 
 def read_days(text: str, name: str) -> str | int:
-    """A number of days, which may have a unit behind it, too."""
+    """Convert a period such as ``2w`` to a number of days. Return text without a unit unchanged."""
     if not re.search(r"\d\s*[^\W\d]", text):
         return text  # a number, or something that Ansible refuses
     period = read_period(text, name, "", lambda _text: None)
@@ -84,7 +89,7 @@ def read_days(text: str, name: str) -> str | int:
 
 
 def read_moment(text: str, name: str) -> str:
-    """A moment as the formats write it. YAML makes a date of an unquoted one."""
+    """Return a timestamp in its canonical UTC form. The text may come from an unquoted date that YAML has parsed."""
     try:
         timestamp = datetime.fromisoformat(re.sub("[Zz]$", "+00:00", text.strip()))
     except ValueError:
@@ -98,7 +103,7 @@ def read_moment(text: str, name: str) -> str:
 
 
 def read_leases(data: Mapping[str, Any], name: str, warn: Warn) -> dict[str, Any]:
-    """The settings of a vault server, whose periods (``token_ttl``) know s, m, h and d alone."""
+    """Return a vault server's settings with each TTL, such as ``token_ttl``, in the server's units."""
     settings = dict(data)
     for member, value in data.items():
         if member.endswith("ttl") and isinstance(value, str):

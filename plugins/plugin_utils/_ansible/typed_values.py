@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""How single values of options are read (typed.py): by what the argument spec says, and by the option's name.
+"""Parse single option values for typed.py, according to the argument spec and the option's name.
 
-Each reader returns the value as the modules mean it, warns where a play may rely on something else than was probably
-meant, and raises OptionError for what has no certain meaning.
+Each parser returns the value in the form that the modules expect. It warns if existing plays may rely on a meaning that
+the user probably did not intend, and raises OptionError for an ambiguous value.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import t
 _LINE_ENDS = "\r\n"
 _SURROGATE = re.compile("[\ud800-\udfff]")
 
-#: What else stands for a choice, without the difference of case, blanks, dashes and underscores.
+#: By option, other names for its choices. They are compared without case, spaces, dashes and underscores.
 _SYNONYMS = {
     "usage": {"keyencipherment": "key_transport"},
     "algorithm": {
@@ -49,7 +49,7 @@ _SYNONYMS = {
         "off": "never",
     },
 }
-#: Said where a value is none of the choices.
+#: By option, the hint to append if a value is not one of the choices.
 _HINTS = {
     "usage": "; a key has exactly one usage: for decryption, use key_transport with RSA and key_agreement otherwise",
     "archive": "; true and false are also accepted",
@@ -60,17 +60,16 @@ _KINDS = {kind.lower(): kind for kind in ("DNS", "email", "IP", "URI", "UPN", "o
 
 _DIGESTS = ("request_id", "freeze_id", "key_id", "key_ids", "digest", "fingerprint")
 _OWNERS = ("key_owner", "expected_owner")
-#: Numbers are what they mean.
+#: The string options for which an unquoted number is unambiguous.
 _NUMBERS = ("owner", "group", "mode", "limit")
-#: Texts that are read by people, or that say what is there already: blanks around them are harmless, or their own.
+#: Free text, and names of existing objects: surrounding spaces are harmless there, or part of the name.
 _FREE = ("reason", "title", "public_key", "src", "files", "places")
-#: Files without which a vault is used all the same, but without what they are for: an authority of one's own, signed
-#: events.
+#: If these were empty, the vault would silently be used without the user's own CA, or without signed events.
 _NEVER_EMPTY = ("ca_cert", "log_signing_key")
 
 
 def read_list(option: ArgumentSpec, value: Any, name: str, _warn: typed_times.Warn) -> Any:
-    """A list; what stands alone is its only item, and a text has its items between commas."""
+    """Return the value as a list: a single value becomes its only item, and a string is split at commas."""
     if isinstance(value, (list, tuple)):
         return list(value)
     if isinstance(value, (bool, int, float)) or value == "":
@@ -85,7 +84,7 @@ def read_list(option: ArgumentSpec, value: Any, name: str, _warn: typed_times.Wa
 
 
 def read_single(option: ArgumentSpec, value: Any, name: str, warn: typed_times.Warn) -> Any:
-    """One value of any type but a list."""
+    """Parse one value of any type except a list."""
     kind = option.get("type", "str")
     short_name = re.sub(r".*\.|\[\d+\]$", "", name)
     if kind == "int" and isinstance(value, bool):
@@ -106,12 +105,12 @@ def read_single(option: ArgumentSpec, value: Any, name: str, warn: typed_times.W
 
 
 def _is_dictionary(value: Any) -> bool:
-    """Whether it is one, or a text that Ansible makes one of: JSON, or ``name=value``."""
+    """Return whether a value is a dictionary, or a string that Ansible converts to one: JSON or ``name=value``."""
     return isinstance(value, Mapping) or (isinstance(value, str) and ("=" in value or value.lstrip()[:1] == "{"))
 
 
 def _find_first_member(option: ArgumentSpec) -> str:
-    """The member that such a dictionary is mostly about."""
+    """Return a suboption's name to show in an example: the first required one, or else the first one."""
     members = option.get("options") or {"name": {}}
     for name, member in members.items():
         if member.get("required"):
@@ -120,6 +119,7 @@ def _find_first_member(option: ArgumentSpec) -> str:
 
 
 def _read_choice(option: ArgumentSpec, value: Any, name: str, short_name: str) -> Any:
+    """Return the choice that a value or its synonym names; raise OptionError if there is none."""
     choices = {_fold(choice): choice for choice in option["choices"]}
     folded = _fold(str(value))
     synonym = _SYNONYMS.get(short_name, {}).get(folded, "")
@@ -132,11 +132,12 @@ def _read_choice(option: ArgumentSpec, value: Any, name: str, short_name: str) -
 
 
 def _fold(text: str) -> str:
+    """Return the text in lower case, without spaces, dashes and underscores."""
     return re.sub(r"[\s_-]", "", text).lower()
 
 
 def _read_converted(value: Any, name: str, short_name: str, warn: typed_times.Warn) -> str:
-    """The text that a value is, with a warning where YAML may have changed what was typed."""
+    """Convert a value to a string, with a warning if YAML may have changed what the user typed."""
     if isinstance(value, str):
         return value
     if isinstance(value, (list, tuple)) and short_name == "to":
@@ -158,7 +159,11 @@ def _read_converted(value: Any, name: str, short_name: str, warn: typed_times.Wa
 
 
 def _read_mode(value: int, name: str) -> str:
-    """The octal digits 640, written as a number. YAML makes 416 of 0640, which would be another mode."""
+    """Return the octal digits of an unquoted file mode such as 640.
+
+    YAML reads an unquoted 0640 as 416, which would be another mode. A number is therefore accepted only if it is a
+    plausible mode: the group has no more permissions than the owner, and others no more than the group.
+    """
     digits = str(value)
     if re.fullmatch("[0-7]{3,4}", digits):
         owner, group, others = (int(digit) for digit in digits[-3:])
@@ -168,6 +173,7 @@ def _read_mode(value: int, name: str) -> str:
 
 
 def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_times.Warn) -> str:
+    """Normalize a string or path according to the option's name."""
     if short_name in typed_times.PERIODS:
         return typed_times.read_period(text, name, short_name, warn)
     if short_name == "before":
@@ -185,7 +191,7 @@ def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_tim
     if text == "" and short_name in _NEVER_EMPTY:
         raise OptionError(f"{name}: it is empty; specify a file, or omit the option")
     if kind != "path" and pem.looks_like_pem(text):
-        # What is no UTF-8 in a file (UTF-16, a name in Latin 1) comes as surrogates, and Ansible takes none back.
+        # Bytes that are not UTF-8 (UTF-16, a name in Latin-1) arrive as surrogates, which Ansible cannot pass on.
         is_clean = "\0" not in text and not _SURROGATE.search(text)
         return text if is_clean else pem.remove_nuls(text).decode("utf-8", "replace")
     if short_name not in _FREE:
@@ -196,7 +202,7 @@ def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_tim
 
 
 def _read_subject(value: Any, name: str, warn: typed_times.Warn) -> Any:
-    """A distinguished name, which subjects.py reads."""
+    """Check a distinguished name for stray spaces and unquoted numbers; subjects.py parses it."""
     parts = value if isinstance(value, Mapping) else {"": value}
     for attribute, texts in parts.items():
         full_name = f"{name}.{attribute}" if attribute else name
@@ -208,7 +214,7 @@ def _read_subject(value: Any, name: str, warn: typed_times.Warn) -> Any:
 
 
 def refuse_blanks(texts: Iterable[Any], name: str) -> None:
-    """Raise OptionError for a text with a blank or line break at its end, which nobody sees."""
+    """Raise OptionError if a string begins or ends with a space or line break, which is easily overlooked."""
     for text in texts:
         if isinstance(text, str) and text != text.strip():
             raise OptionError(
@@ -217,13 +223,14 @@ def refuse_blanks(texts: Iterable[Any], name: str) -> None:
 
 
 def _read_blank(text: str) -> str:
+    """Describe the leading or trailing whitespace of a string, for a message."""
     where = "ends" if text != text.rstrip() else "begins"
     edge = text[-1] if where == "ends" else text[0]
     return f"{where} with a {'line break' if edge in _LINE_ENDS else 'space'}"
 
 
 def _read_owner(text: str, name: str, warn: typed_times.Warn) -> str:
-    """The name of an owner, unchanged: keys may be archived for it."""
+    """Return a key owner's name unchanged, since keys may be archived under it; warn if it resembles another name."""
     if text != text.strip():
         warn(f"{name}: {show(text)} {_read_blank(text)}, so it is a different owner from {show(text.strip())}")
     if text != unicodedata.normalize("NFC", text):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Validates options against an argument spec. No message quotes a secret."""
+"""Validate options against an argument spec. No message quotes a secret."""
 
 from __future__ import annotations
 
@@ -18,26 +18,26 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import t
 
 
 def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:
-    """The options with their defaults, and warnings about those that may not mean what was typed.
+    """Return the validated options with their defaults, and warnings about values that may not mean what was typed.
 
     Raises:
-        OptionError: an option is invalid.
+        OptionError: An option is invalid.
     """
     for name, secret in _masking.find_secrets(spec, given):
-        # Converted, 0123 would be another passphrase than the one that was written.
+        # Converting a number such as 0123 to a string would silently change the passphrase.
         if not isinstance(secret, str) or secret == _masking.MASK:
             raise OptionError(f"{name}: it must be a string; put it in quotes (a masked value is not a passphrase)")
     options, warnings = typed.read(spec, given)
     validation = ArgumentSpecValidator(spec).validate(options)
     if validation.error_messages:
-        # Validated once more without secrets, which Ansible's messages quote.
+        # Validate again without the secrets, because Ansible's messages quote values.
         masked = ArgumentSpecValidator(spec).validate(_masking.mask(spec, options))
         raise OptionError("; ".join(map(_make_validation_message, masked.errors)) or "a secret is malformed")
     return validation.validated_parameters, [*warnings, *_mistaken_secrets.make_warnings(spec, given)]
 
 
 def _make_validation_message(error: Exception) -> str:
-    """Ansible's message about a wrong option; of an unsupported option it names only the supported ones."""
+    """Return Ansible's message about an invalid option, adding the word "unsupported" where Ansible omits it."""
     message = str(error)
     if isinstance(error, UnsupportedError) and "nsupported" not in message:
         return f"unsupported option {message}"

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The names of the collection's variables, read from its roles and playbooks: a list beside them would fall behind.
+"""Find mistyped variables. The valid names are read from the roles and playbooks, so no separate list can go stale.
 
-What users set stands in the roles' argument specs, or is used by a playbook that does not make it. Every other name
-with the prefix is for plays to read. Internal names begin with ``__keyops_`` and are not checked.
+A variable that users set is listed in a role's argument spec, or is used by a playbook that does not define it. Every
+other name with the prefix is a result for plays to read. Internal names begin with ``__keyops_`` and are not checked.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _COLLECTION = Path(__file__).parents[3]
 _NAME = re.compile(rf"\b{PREFIX}[a-z0-9_]+")
 #: An option of an argument spec of a role.
 _OPTION = re.compile(rf"^      ({PREFIX}\w+):", re.MULTILINE)
-#: What a playbook makes itself: its ``vars``, and what it registers.
+#: A variable that a playbook defines itself, in ``vars`` or with ``register``.
 _MADE = re.compile(rf"^\s*(?:register: )?({PREFIX}\w+)(?::|$)", re.MULTILINE)
 #: Results that may come back as variables: the role testing approves the request that a play names, and later jobs of a
 #: workflow get the statistics of the playbook verify_log.
@@ -30,10 +30,10 @@ _INPUTS = {"keyops_request", "keyops_log_head"}
 
 
 def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> list[str]:
-    """The names with the prefix that the collection does not know, except registered results.
+    """Return the variable names with the prefix that the collection does not know, except registered results.
 
     Args:
-        given: those that the user has set; among them, names that are only to be read count as unknown.
+        given: The names that the user has set. A read-only variable among them counts as unknown.
     """
     names = {name for name in variables if name.startswith(PREFIX)}
     unknown = names - _list_all()
@@ -42,12 +42,12 @@ def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> 
 
 
 def _is_registered(value: object) -> bool:
-    """Whether it is the result of a task: a play may register what it likes."""
+    """Return whether a value is a task's result, which a play may register under any name."""
     return isinstance(value, Mapping) and "changed" in value
 
 
 def describe_unknown(name: str, hosts: str = "") -> str:
-    """The message about an unknown name."""
+    """Return the warning about an unknown variable, with the most similar known name."""
     nearest = find_nearest(name)
     remedy = f"did you mean {nearest}?" if nearest else "correct its name."
     subject = f"{name} ({hosts})" if hosts else name
@@ -58,8 +58,8 @@ def describe_unknown(name: str, hosts: str = "") -> str:
 
 
 def find_nearest(name: str) -> str:
-    """The variable that was probably meant, or an empty text."""
-    # Without the prefix, which all have in common and which would make every two names alike.
+    """Return the known variable name that is most similar, or an empty string."""
+    # Compare without the common prefix, which would make any two names similar.
     endings = [known.removeprefix(PREFIX) for known in sorted(list_settable())]
     matches = difflib.get_close_matches(name.removeprefix(PREFIX), endings, n=1, cutoff=0.75)
     return PREFIX + matches[0] if matches else ""
@@ -67,7 +67,7 @@ def find_nearest(name: str) -> str:
 
 @functools.cache
 def list_settable() -> frozenset[str]:
-    """The variables that users set."""
+    """Return the names of the variables that users may set."""
     names = _find_names(_OPTION, "roles/*/meta/argument_specs.yml")
     for playbook in _read_texts("playbooks/*.yml"):
         names |= set(_NAME.findall(playbook)) - set(_MADE.findall(playbook))
@@ -76,12 +76,13 @@ def list_settable() -> frozenset[str]:
 
 @functools.cache
 def list_of_playbooks() -> frozenset[str]:
-    """The names that the collection's own plays set."""
+    """Return the names of the variables that the collection's own plays set."""
     return frozenset(_find_names(_MADE, "playbooks/*.yml"))
 
 
 @functools.cache
 def _list_all() -> frozenset[str]:
+    """Return every variable name that the roles and playbooks mention."""
     return frozenset(_find_names(_NAME, "roles/*/*/*.yml") | _find_names(_NAME, "playbooks/**/*.yml"))
 
 
@@ -95,4 +96,5 @@ def _find_names(expression: re.Pattern[str], file_pattern: str) -> set[str]:
 
 @functools.cache
 def _read_texts(pattern: str) -> tuple[str, ...]:
+    """Return the contents of the collection's files that match a glob pattern."""
     return tuple(path.read_text(encoding="utf-8") for path in _COLLECTION.glob(pattern))

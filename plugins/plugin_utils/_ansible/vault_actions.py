@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Bases of the modules that only use a vault, from the controller: nothing reaches a host."""
+"""Base classes of the actions that only use a vault from the controller, and never contact a host."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 
 
 class VaultServerAction(LifecycleAction):
-    """The vault of its processes is a Server."""
+    """An action whose entry file gets a connection to a vault server instead of the archive."""
 
     _requires_connection = False
 
@@ -29,7 +29,7 @@ class VaultServerAction(LifecycleAction):
 
 
 class VaultInfoAction(LifecycleAction):
-    """Opens the vault for reading only."""
+    """An action that opens the vault read-only."""
 
     _requires_connection = False
     vault_required = True

@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Finds mistakes in the variables of a play's hosts, which Ansible itself passes over in silence:
+"""Find mistakes in the variables of a play's hosts that Ansible silently ignores.
 
-- a name with this collection's prefix that the collection does not know, or sets itself;
-- an encryption key that nobody archives, without ``archive: false`` beside it;
-- an owner's name that YAML took for a number, and a value of ``-e`` that was cut at a space; these are warnings only.
+- A name with this collection's prefix that the collection does not know, or that it sets itself.
+- An encryption key that would not be archived, although it does not set ``archive: false``.
+- A key owner's name that YAML has read as a number, and a value of ``-e`` that was cut at a space. These two are
+  only warnings.
 
-Only what says whether a key is archived is evaluated; no value is shown.
+Only the variables that decide whether a key is archived are evaluated, and no value is shown.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.invento
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, variable_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 
-#: Hosts or keys that a message names.
+#: The maximum number of hosts or keys in one message.
 _NAMED = 3
 _OWNER = "keyops_key_owner"
 #: Where Ansible puts the words of ``-e`` that belong to no variable. They are not shown: they may be part of a secret.
@@ -36,9 +37,9 @@ class Host:
     """A host and its variables.
 
     Attributes:
-        variables: as they were written.
-        evaluated: the value of one of them in this host's context, or None.
-        given: names of those from the inventory, the command line and the user's play.
+        variables: The unevaluated variables.
+        evaluated: Returns the value of one variable in this host's context, or None.
+        given: The names of the variables from the inventory, the command line and the user's play.
     """
 
     name: str
@@ -49,12 +50,12 @@ class Host:
 
 @dataclass(frozen=True)
 class Mistake:
-    """One mistake, on all hosts that have it.
+    """One mistake, with all hosts that have it.
 
     Attributes:
         problem: ``unknown_variable`` or ``unarchived_key``.
-        name: of the variable, or the key reference.
-        nearest: the variable that was probably meant, or an empty text.
+        name: The variable's name, or the key's location.
+        nearest: The most similar known variable, or an empty string.
     """
 
     problem: str
@@ -64,10 +65,10 @@ class Mistake:
 
 
 def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
-    """The result of inventory_check.
+    """Return the mistakes in these hosts' variables, as rows and warnings.
 
     Raises:
-        InventoryMistake: there is one, and the task is strict, or a host has ``keyops_strict``.
+        InventoryMistake: There is a mistake, and the task is strict or a host sets ``keyops_strict``.
     """
     is_strict = task.params["strict"] or any(map(_is_strict, hosts))
     if task.params["only_if_strict"] and not is_strict:
@@ -89,7 +90,7 @@ def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
 
 
 def require_variables(names: Sequence[str], hosts: Iterable[Host]) -> None:
-    """Raise InventoryMistake unless a host has all these variables. A mistyped name may be why, so those are listed."""
+    """Raise InventoryMistake unless some host has all these variables. The error lists any mistyped names."""
     unknown: dict[str, list[str]] = {}
     for host in hosts:
         if all(name in host.variables for name in names):
@@ -105,13 +106,14 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host]) -> None:
 
 
 def _is_strict(host: Host) -> bool:
+    """Return whether a host sets ``keyops_strict``."""
     # The option strict is that of the first host, and the others may differ.
     is_named = "keyops_strict" in host.variables
     return is_named and str(host.evaluated("keyops_strict")).lower() in ("true", "yes", "on", "1")
 
 
 def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake], dict[str, list[str]]]:
-    """Unknown variables, keys that nobody archives, and owners that YAML may have changed."""
+    """Return the unknown variables, the keys that would not be archived, and the hosts by warning about their owner."""
     unknown: dict[str, list[str]] = {}
     unarchived: dict[str, list[str]] = {}
     unquoted: dict[str, list[str]] = {}
@@ -130,7 +132,10 @@ def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake],
 
 
 def _report_unquoted(host: Host) -> list[str]:
-    """Here, because a template makes a text of a number before a module gets it (ansible-core before 2.19)."""
+    """Return a warning if YAML has read the host's key owner as a number.
+
+    A module cannot detect this before ansible-core 2.19, where a template converts the number to a string.
+    """
     owner = host.variables.get(_OWNER)
     if not isinstance(owner, (int, float)):
         return []
@@ -139,9 +144,9 @@ def _report_unquoted(host: Host) -> list[str]:
 
 
 def _find_unarchived(host: Host) -> Iterator[str]:
-    """The encryption keys of a host that should be archived, and that nobody archives."""
+    """Yield the locations of a host's keys that should be archived, if it has no vault or no recovery groups."""
     groups = host.evaluated("keyops_recovery_groups")
-    # Groups that cannot be evaluated are no missing ones: whatever uses them fails with the cause.
+    # Groups that cannot be evaluated do not count as missing: the task that uses them fails with the cause.
     has_groups = groups or (groups is None and host.variables.get("keyops_recovery_groups") is not None)
     if not (host.variables.get("keyops_vault") and has_groups):
         for item in host.evaluated("keyops_keys") or []:
@@ -157,6 +162,7 @@ def _is_to_be_archived(item: object) -> bool:
 
 
 def _report_unarchived(mistakes: list[Mistake]) -> str:
+    """Return the warning about encryption keys that would not be archived."""
     keys = []
     for mistake in mistakes:
         keys += [f"{host}:{mistake.name}" for host in mistake.hosts]
@@ -167,5 +173,6 @@ def _report_unarchived(mistakes: list[Mistake]) -> str:
 
 
 def _list_first(names: list[str]) -> str:
+    """Join the first few names for a message, followed by the number of the others."""
     more = len(names) - _NAMED
     return ", ".join(names[:_NAMED]) + (f" and {more} more" if more > 0 else "")
