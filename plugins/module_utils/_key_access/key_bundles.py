@@ -43,7 +43,9 @@ def is_wanted(item: KeyItem | CertificateItem) -> bool:
     """Whether an item keeps its certificate in the key's own file."""
     key = item.get("key")
     certificate = item.get("certificate")
-    return bool(key and certificate) and os.path.normpath(str(key)) == os.path.normpath(str(certificate))
+    if not key or not certificate:
+        return False
+    return os.path.normpath(str(key)) == os.path.normpath(str(certificate))
 
 
 def is_keystore(content: bytes) -> bool:
@@ -60,7 +62,9 @@ def import_keystores() -> Any:
 
 def read_facts(content: bytes, passphrase: str | None) -> KeyFacts:
     """The public facts of the file's key; raises KeyUnreadable or WrongPassphrase."""
-    return load(content, passphrase).facts if is_keystore(content) else key_file.facts_of(content, passphrase)
+    if is_keystore(content):
+        return load(content, passphrase).facts
+    return key_file.facts_of(content, passphrase)
 
 
 def load(content: bytes, passphrase: str | None) -> PrivateKey:
@@ -80,18 +84,23 @@ def compose(template: bytes, key: bytes, certificates: Sequence[bytes], passphra
     """
     if is_keystore(template):
         keystores = import_keystores()
-        store = replace(keystores.read(template, passphrase), key=load(key, passphrase))
+        store = keystores.read(template, passphrase)
+        store = replace(store, key=load(key, passphrase))
         return keystores.write(store, certificates, passphrase)
     if not pem.looks_like_pem(template):
         raise KeyUnreadable("a key in DER cannot share its file with a certificate; give certificate another path")
-    new = {
-        "key": pem.read_private_key_block(key).text,
-        "certificates": b"".join(pem.write("CERTIFICATE", certificate) for certificate in certificates),
-    }
+
+    # Each replaces the first block of its kind. Without such a block, it comes first.
+    new_key = pem.read_private_key_block(key).text
+    new_certificates = b"".join(pem.write("CERTIFICATE", certificate) for certificate in certificates)
     blocks = []
-    for piece in pem.split(template):
-        if piece.label.endswith("PRIVATE KEY") or piece.label in pem.CERTIFICATE:
-            blocks.append(new.pop("certificates" if piece.label in pem.CERTIFICATE else "key", b""))
-        elif piece.label != "EC PARAMETERS" or key == template:  # these belong to the old key
-            blocks.append(pem.write(piece.label, piece.content, piece.headers))
-    return b"".join([*new.values(), *blocks])
+    for block in pem.split(template):
+        if block.label in pem.CERTIFICATE:
+            blocks.append(new_certificates)
+            new_certificates = b""
+        elif block.label.endswith("PRIVATE KEY"):
+            blocks.append(new_key)
+            new_key = b""
+        elif block.label != "EC PARAMETERS" or key == template:  # EC parameters belong to the old key
+            blocks.append(pem.write(block.label, block.content, block.headers))
+    return new_key + new_certificates + b"".join(blocks)

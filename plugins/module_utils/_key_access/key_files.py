@@ -112,9 +112,13 @@ def choose_next_protection(
     mode is ``new_mode``.
     """
     if old is None:
-        return {"mode": new_mode if mode is None else mode, "owner": owner, "group": group}
+        if mode is None:
+            mode = new_mode
+        return {"mode": mode, "owner": owner, "group": group}
+
     protection = safe_files.choose_next_protection(old, mode, owner, group)
-    return {**protection, "mode": protection["mode"] & widest | 0o400}
+    limited_mode = (protection["mode"] & widest) | 0o400
+    return {**protection, "mode": limited_mode}
 
 
 def check_new_passphrase(passphrase: str | None) -> None:
@@ -147,4 +151,6 @@ def read_private_key(text: str, passphrase: str | None, option: str) -> object:
 
 def lock_folder(state_dir: str, check_mode: bool) -> str | None:
     """The state folder whose other users wait while a token is used; None in check mode before there are locks."""
-    return None if check_mode and not os.path.isdir(os.path.join(state_dir, "locks")) else state_dir
+    if check_mode and not os.path.isdir(os.path.join(state_dir, "locks")):
+        return None
+    return state_dir

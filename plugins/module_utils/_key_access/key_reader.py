@@ -35,13 +35,15 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-if TYPE_CHECKING:  # most keys are in files of their own, for which no certificate is read here
+if TYPE_CHECKING:  # certificates are read only from PKCS#12 files, which are rare
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 
 def is_encrypted(content: bytes) -> bool:
     """Whether the key in a file's content needs a passphrase; raises KeyUnreadable when it holds none."""
-    return _load_pkcs12_code().is_encrypted(content) if is_keystore(content) else key_file.is_encrypted(content)
+    if is_keystore(content):
+        return _load_pkcs12_code().is_encrypted(content)
+    return key_file.is_encrypted(content)
 
 
 def _load_pkcs12_code() -> Any:
@@ -60,8 +62,10 @@ def _load_to_decrypt(content: bytes, passphrase: str | None) -> PrivateKey:
 
         if not isinstance(error.__cause__, key_opening.TypeHidden):
             raise
-    load = "load_pem_private_key" if pem.looks_like_pem(content) else "load_der_private_key"
-    return key_file.load(pkcs8.compose(key_opening.open_by_library(load, content, passphrase)))
+
+    loader_name = "load_pem_private_key" if pem.looks_like_pem(content) else "load_der_private_key"
+    info = key_opening.open_by_library(loader_name, content, passphrase)
+    return key_file.load(pkcs8.compose(info))
 
 
 def load_proven(key: PrivateKey) -> Any:
@@ -72,8 +76,8 @@ def load_proven(key: PrivateKey) -> Any:
     """
     try:
         info = pkcs8.parse(key.pkcs8)
-        plain = pkcs8.compose(replace(info, attributes=()))
-        loaded = serialization.load_der_private_key(plain, None, unsafe_skip_rsa_key_validation=True)
+        without_attributes = pkcs8.compose(replace(info, attributes=()))
+        loaded = serialization.load_der_private_key(without_attributes, None, unsafe_skip_rsa_key_validation=True)
         soundness.check(loaded, info, key.facts.public_key)
     except (TypeError, ValueError, UnsupportedAlgorithm, FormatError):  # cryptography before 39; or a damaged key
         return key_file.check_fully(key)
@@ -102,7 +106,7 @@ class KeyReader:
             KeyUnreadable, WrongPassphrase: with the path in front.
             FileError: when it cannot be read.
         """
-        path, dummy = reference.parse_stored(key)
+        path, _name = reference.parse_stored(key)
         existing = safe_files.read_key_file(path, KEY_FILE_LIMIT)
         if existing is None:
             return None
@@ -117,36 +121,44 @@ class KeyReader:
 
     def load(self, key: str, passphrase: str | None) -> PrivateKey:
         """The key itself, not fully checked; raises as ``facts``, and FileMissing when there is no such file."""
-        path, dummy = reference.parse_stored(key)
+        path, _name = reference.parse_stored(key)
         content = read_content(path)
         with path_in_errors(path):
             if is_keystore(content):
                 return self._from_bundle(content, key, passphrase)
-            return _load_to_decrypt(content, passphrase) if self._only_decrypts else key_file.load(content, passphrase)
+            if self._only_decrypts:
+                return _load_to_decrypt(content, passphrase)
+            return key_file.load(content, passphrase)
 
     def load_sound(self, key: str, passphrase: str | None) -> tuple[PrivateKey, object]:
         """The key fully checked, and its cryptography object; raises as ``load``."""
         loaded = self.load(key, passphrase)
-        with path_in_errors(reference.parse_stored(key)[0]):
+        path, _name = reference.parse_stored(key)
+        with path_in_errors(path):
             return loaded, key_file.check_fully(loaded)
 
     def _from_bundle(self, content: bytes, key: str, passphrase: str | None) -> PrivateKey:
         """The key in a PKCS#12 file that a reference names."""
         path, name = reference.parse_stored(key)
         if (content, passphrase) not in self._bundles:
-            # Not at the top: see above.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, reading
+            self._cache_pkcs12(content, path, passphrase)
 
-            bundle = self._bundles[content, passphrase] = _load_pkcs12_code().read(content, passphrase)
-            try:
-                self.certificates += [
-                    certificate_reading.read_tolerantly(certificate, reading.show(path))
-                    for certificate in bundle.certificates
-                ]
-            except FormatError as error:
-                raise KeyUnreadable(f"a certificate in the PKCS#12 file cannot be read: {error}") from error
-            self.opened.add(hashlib.sha256(content).hexdigest())
+        bundle = self._bundles[content, passphrase]
         if not self._only_decrypts:
-            self._bundles[content, passphrase].require_type()
-        private_key: PrivateKey = self._bundles[content, passphrase].key(name, path)
+            bundle.require_type()
+        private_key: PrivateKey = bundle.key(name, path)
         return private_key
+
+    def _cache_pkcs12(self, content: bytes, path: str, passphrase: str | None) -> None:
+        """Decrypt and cache a PKCS#12 file, and collect its certificates."""
+        # Imported lazily: most keys are not in PKCS#12 files.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, reading
+
+        bundle = _load_pkcs12_code().read(content, passphrase)
+        self._bundles[content, passphrase] = bundle
+        source = reading.show(path)
+        try:
+            self.certificates += [certificate_reading.read_tolerantly(der, source) for der in bundle.certificates]
+        except FormatError as error:
+            raise KeyUnreadable(f"a certificate in the PKCS#12 file cannot be read: {error}") from error
+        self.opened.add(hashlib.sha256(content).hexdigest())

@@ -106,16 +106,20 @@ def inspect(candidates: Sequence[Candidate], state_dir: str) -> list[Removal]:
     evidence, unreadable = _gather_evidence(candidates, state_dir)
     removals = []
     for index, candidate in enumerate(candidates):
-        reasons = (encryption_evidence.may_have_encrypted(item) for item in evidence[index])
-        reason = unreadable.get(index) or next(filter(None, reasons), None)
+        reason = unreadable.get(index)
+        for item in evidence[index]:
+            if not reason:
+                reason = encryption_evidence.may_have_encrypted(item)
+
         receipt = _receipts.read_receipt(state_dir, candidate.facts.key_id)
+        usage = candidate.facts.bound_usage or candidate.declared_usage
         removals.append(
             Removal(
                 key=candidate.key,
                 key_id=candidate.facts.key_id,
                 reason=reason,
                 sealed_key=receipt.sealed_key if receipt else None,
-                is_signing_key=(candidate.facts.bound_usage or candidate.declared_usage) in SIGNING,
+                is_signing_key=usage in SIGNING,
                 is_waived=candidate.is_waived,
             )
         )
@@ -137,14 +141,18 @@ def _gather_evidence(
         if not encryption_evidence.depends_on_certificates(candidate.facts, candidate.declared_usage):
             evidence[index].append(Evidence(candidate.facts, candidate.declared_usage))
             continue
+
+        existing_paths = [path for path in candidate.certificates if os.path.lexists(path)]
         try:
-            named = evidence_gathering.read_named([path for path in candidate.certificates if os.path.lexists(path)])
+            certificates = evidence_gathering.read_named(existing_paths)
         except (FileError, FormatError) as error:
             unreadable[index] = f"its certificate or CSR cannot be read, and may allow encryption: {error}"
             continue
-        named += tuple(candidate.embedded)
+        certificates += tuple(candidate.embedded)
         for path in candidate.paths or [""]:
-            subjects.append((index, evidence_gathering.Subject(candidate.facts, path, candidate.declared_usage, named)))
+            subject = evidence_gathering.Subject(candidate.facts, path, candidate.declared_usage, certificates)
+            subjects.append((index, subject))
+
     gathered = evidence_gathering.gather([subject for _index, subject in subjects], state_dir)
     for (index, _subject), item in zip(subjects, gathered.evidence):
         evidence[index].append(item)
@@ -171,10 +179,10 @@ def authorize(removal: Removal, confirmed: Mapping[str, str]) -> Permit:
     return Permit(removal.key_id)
 
 
-def remove_file(permit: Permit, facts: KeyFacts, path: str, seen: safe_files.ExistingFile | None = None) -> None:
+def remove_file(permit: Permit, facts: KeyFacts, path: str, observed: safe_files.ExistingFile | None = None) -> None:
     """Delete a key file; with ``seen``, only if it is unchanged."""
     _require_same_key(permit, facts.key_id)
-    safe_files.remove(path, seen)
+    safe_files.remove(path, observed)
 
 
 def replace_files(replacements: Sequence[Replacement]) -> None:

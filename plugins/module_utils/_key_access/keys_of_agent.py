@@ -39,7 +39,10 @@ def opened(params: AgentKeyOptions) -> Iterator[release.AgentKeys]:
         KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError, OptionError, TokenError: with the
             option's name in front.
     """
-    options = ["encryption_key", "signing_key", *(["wrapping_key"] if params["wrapping_key"] is not None else [])]
+    options = ["encryption_key", "signing_key"]
+    if params["wrapping_key"] is not None:
+        options.append("wrapping_key")
+
     load = choose_post_quantum_key(params, "encryption_key")
     with ExitStack() as stack:
         keys = stack.enter_context(personal_keys.opened(params, options))
@@ -47,23 +50,32 @@ def opened(params: AgentKeyOptions) -> Iterator[release.AgentKeys]:
         yield release.read_agent_keys(params["agent"], *keys, allow_file=allow_file, load_post_quantum_key=load)
 
 
-def choose_post_quantum_key(params: PostQuantumKeyOptions, other: str) -> Callable[[], Any] | None:
+def choose_post_quantum_key(params: PostQuantumKeyOptions, other_option: str) -> Callable[[], Any] | None:
     """What loads the ML-KEM key object, once; None for an agent without such a key.
 
     Args:
         other: the option of another key. Where the task names none, it is the file that the role agent made beside that
             one, with the same passphrase.
     """
+    by_name: Mapping[str, Any] = params  # the caller chooses the other option
     path = params["post_quantum_key"]
     passphrase = params["post_quantum_key_passphrase"]
-    by_name: Mapping[str, Any] = params  # the caller chooses the other option
-    if path is None and not reference.is_token(by_name[other]):
-        beside = os.path.join(os.path.dirname(reference.parse_path(by_name[other]).path), _NAME)
-        path = beside if os.path.lexists(beside) else None
-    passphrase = by_name[f"{other}_passphrase"] if passphrase is None else passphrase
-    load = functools.cache(functools.partial(_load_post_quantum_key, path, passphrase)) if path else None
+    if path is None and not reference.is_token(by_name[other_option]):
+        other_path = reference.parse_path(by_name[other_option]).path
+        default_path = os.path.join(os.path.dirname(other_path), _NAME)
+        if os.path.lexists(default_path):
+            path = default_path
+    if passphrase is None:
+        passphrase = by_name[f"{other_option}_passphrase"]
+
+    load = None
+    if path:
+        load = functools.cache(functools.partial(_load_post_quantum_key, path, passphrase))
+
     ring = cast(_ExtraOptions, params).get("key_ring")
-    return ring.keys.setdefault("post_quantum_key", load) if ring else load
+    if ring:
+        return ring.keys.setdefault("post_quantum_key", load)
+    return load
 
 
 def _load_post_quantum_key(path: str, passphrase: str | None) -> Any:

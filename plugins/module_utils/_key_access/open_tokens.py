@@ -97,9 +97,12 @@ class OpenToken:
         Raises:
             TokenError: the token fails.
         """
-        # A key that is named by its ID alone may have any label.
-        in_full = in_full or any(key.uri.label is None for key in self.asked)
-        labels = None if in_full else {str(key.uri.label) for key in self.asked} | {*_LEFTOVERS}
+        labels = None
+        # A key that is identified only by its ID may have any label.
+        if not in_full and all(key.uri.label is not None for key in self.asked):
+            labels = {str(key.uri.label) for key in self.asked}
+            labels.update(_LEFTOVERS)
+
         with libraries.token_errors(f"reading the objects of the token {self.facts.label!r}"):
             present = objects.survey(self.session, labels)
         self.leftovers = [item for item in present if item.label in _LEFTOVERS]
@@ -124,20 +127,17 @@ class OpenToken:
 
     def private(self, label: str | None) -> list[TokenObject]:
         """The private keys with this label; without one, all."""
-        return [
-            token_object
-            for token_object in self.objects
-            if token_object.kind == "private_key" and label in (None, token_object.label)
-        ]
+        private_keys = [item for item in self.objects if item.kind == "private_key"]
+        if label is None:
+            return private_keys
+        return [item for item in private_keys if item.label == label]
 
     def pair(self, private: TokenObject) -> Pair:
         """The private key with its public half, where the token has one."""
-        halves = (
-            token_object
-            for token_object in self.objects
-            if token_object.kind == "public_key" and token_object.object_id == private.object_id
-        )
-        return Pair(private, next(halves, None))
+        for item in self.objects:
+            if item.kind == "public_key" and item.object_id == private.object_id:
+                return Pair(private, item)
+        return Pair(private, None)
 
     def key(self, uri: TokenUri) -> Pair | None:
         """The key that the URI names, or None.
@@ -146,34 +146,38 @@ class OpenToken:
             KeyExists: its label belongs to a key with another ID.
             TokenAmbiguous: the token has several keys of this label.
         """
-        mine = self.private(uri.label)
+        matches = self.private(uri.label)
         if uri.object_id is not None:
-            others = [private for private in mine if private.object_id != uri.object_id.hex()]
-            mine = [private for private in mine if private not in others]
-            if uri.label and others and not mine:
+            object_id = uri.object_id.hex()
+            others = [private for private in matches if private.object_id != object_id]
+            matches = [private for private in matches if private.object_id == object_id]
+            if uri.label and others and not matches:
                 raise KeyExists(
                     f"the label {uri.label!r} belongs to the key with the ID {others[0].object_id} on the token; "
                     "give that id=, or another object="
                 )
-        if len(mine) > 1:
+
+        if not matches:
+            return None
+        if len(matches) > 1:
             raise TokenAmbiguous(
-                f"the URI matches several keys; name one by its id=: {objects.tell_private_keys(mine)}"
+                f"the URI matches several keys; name one by its id=: {objects.tell_private_keys(matches)}"
             )
-        return self.pair(mine[0]) if mine else None
+        return self.pair(matches[0])
 
 
 class OpenTokens:
     """The tokens of one task; a context in which they are open."""
 
-    def __init__(self, asked: Sequence[Asked], lock_in: str | None, missing_ok: bool = False) -> None:
+    def __init__(self, requested: Sequence[Asked], lock_directory: str | None, missing_ok: bool = False) -> None:
         """
         Args:
             asked: every key of the task that is on a token.
             lock_in: the state folder that holds the locks; None to take none (check mode makes no folder).
             missing_ok: a missing token is no error; in check mode the same run would have made it.
         """
-        self._asked = asked
-        self._lock_in = lock_in
+        self._asked = requested
+        self._lock_in = lock_directory
         self._missing_ok = missing_ok
         self._of: dict[str, OpenToken] = {}
         self._known: dict[tuple[str | None, ...], OpenToken] = {}
@@ -192,11 +196,11 @@ class OpenTokens:
             OptionError: two items disagree about the PIN of one token.
         """
         with contextlib.ExitStack() as stack:
-            libraries_of_keys = [str(asked.uri.module_path) for asked in self._asked]
-            stack.enter_context(libraries.locked(self._lock_in, libraries_of_keys))
-            for asked in self._asked:
-                with named(asked.key):
-                    self._find(asked)
+            library_paths = [str(requested.uri.module_path) for requested in self._asked]
+            stack.enter_context(libraries.locked(self._lock_in, library_paths))
+            for requested in self._asked:
+                with named(requested.key):
+                    self._find(requested)
             for token in self.all:
                 # Writable also for a task that only looks: what a probe makes are session objects.
                 token.session = stack.enter_context(session.opened(token.token, token.pin, writable=True))
@@ -207,29 +211,37 @@ class OpenTokens:
         """Log out and unlock."""
         self._stack.close()
 
-    def _find(self, asked: Asked) -> None:
+    def _find(self, requested: Asked) -> None:
         try:
-            token = self._find_token(asked.uri, asked.pin)
+            token = self._find_token(requested.uri, requested.pin)
         except TokenMissing:
             if self._missing_ok:
                 return
             raise
-        if not hmac.compare_digest(token.pin.encode(), asked.pin.encode()):
+
+        if not hmac.compare_digest(token.pin.encode(), requested.pin.encode()):
             raise OptionError("pin: another item gives a different PIN for the same token; one of them is wrong")
-        token.asked.append(asked)
-        self._of[asked.key] = token
+        token.asked.append(requested)
+        self._of[requested.key] = token
 
     def _find_token(self, uri: TokenUri, pin: str) -> OpenToken:
         path = str(uri.module_path)
         parts = {part: getattr(uri, part) for part in _TOKEN_PARTS}
-        name = (path, *parts.values())
-        if name not in self._known:
-            facts, token = libraries.find(libraries.load(path), parts)
-            # Two items may name one token differently.
-            same = [known for known in self.all if (known.library, known.facts.slot_id) == (path, facts.slot_id)]
-            self._known[name] = same[0] if same else OpenToken(path, facts, token, pin)
-            self.all += [] if same else [self._known[name]]
-        return self._known[name]
+        selector = (path, *parts.values())
+        if selector in self._known:
+            return self._known[selector]
+
+        facts, handle = libraries.find(libraries.load(path), parts)
+        # Two items may select one token with different URIs.
+        for known in self.all:
+            if known.library == path and known.facts.slot_id == facts.slot_id:
+                self._known[selector] = known
+                return known
+
+        token = OpenToken(path, facts, handle, pin)
+        self._known[selector] = token
+        self.all.append(token)
+        return token
 
 
 @contextlib.contextmanager

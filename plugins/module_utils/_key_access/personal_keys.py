@@ -41,25 +41,35 @@ def opened(params: Mapping[str, Any], options: Sequence[str], lock_in: str | Non
         KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError, OptionError, TokenError: with the
             option's name in front.
     """
-    if ring := params.get("key_ring"):
-        new = [name for name in options if name not in ring.keys]
-        ring.keys.update(zip(new, ring.enter_context(opened({**params, "key_ring": None}, new, lock_in))))
+    ring = params.get("key_ring")
+    if ring:
+        missing = [name for name in options if name not in ring.keys]
+        params_without_ring = {**params, "key_ring": None}
+        new_keys = ring.enter_context(opened(params_without_ring, missing, lock_in))
+        ring.keys.update(zip(missing, new_keys))
         yield [ring.keys[name] for name in options]
         return
+
     on_tokens = [name for name in options if reference.is_token(params[name])]
+    in_files = [name for name in options if name not in on_tokens]
     for name in options:
         _check(params, name, name in on_tokens)
-    # Files first: a wrong passphrase must not cost a login.
-    keys = _read_files(params, [name for name in options if name not in on_tokens])
+
+    # Files come first, so that a wrong passphrase does not waste a login.
+    keys = _read_files(params, in_files)
     if not on_tokens:
         yield [keys[name] for name in options]
         return
+
     # Not at the top: an agent with key files loads nothing of tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card
 
-    asked = [card.Asked(name, _parse_uri(params[name], name), params.get(f"{name}_pin")) for name in on_tokens]
-    with card.opened(asked, lock_in) as opened_keys:
-        keys.update(zip(on_tokens, opened_keys))
+    requested = []
+    for name in on_tokens:
+        uri = _parse_uri(params[name], name)
+        requested.append(card.Asked(name, uri, params.get(f"{name}_pin")))
+    with card.opened(requested, lock_in) as token_keys:
+        keys.update(zip(on_tokens, token_keys))
         yield [keys[name] for name in options]
 
 

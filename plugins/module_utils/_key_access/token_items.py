@@ -35,16 +35,19 @@ def read_token(item: TokenItem) -> tuple[TokenUri, str | None]:
     Raises:
         KeyopsError: it names no library, or an object, or the PIN is for no one token.
     """
-    named = uri.parse(item["uri"])
-    if named.module_path is None:
+    parsed = uri.parse(item["uri"])
+    if parsed.module_path is None:
         raise OptionError("uri: name the PKCS#11 library in the URI: pkcs11:...?module-path=/path/of/library.so")
-    if named.label is not None or named.object_id is not None:
+    if parsed.label is not None or parsed.object_id is not None:
         raise OptionError("uri: it names an object; name the token only")
-    if item["pin"] is not None and named.pin_file is not None:
+    if item["pin"] is not None and parsed.pin_file is not None:
         raise OptionError("pin: is given although the URI has a pin-source; give one of them")
-    pin = session.read_pin_file(named.pin_file) if named.pin_file else item["pin"]
+
+    pin = item["pin"]
+    if parsed.pin_file:
+        pin = session.read_pin_file(parsed.pin_file)
     if cast(_ProbeOption, item).get("probe") and pin is None:
         raise OptionError("probe: it needs the user PIN; give pin, or a pin-source in the URI")
-    if pin is not None and not any(getattr(named, part) for part in TOKEN_PARTS):
+    if pin is not None and not any(getattr(parsed, part) for part in TOKEN_PARTS):
         raise OptionError("pin: it applies to a single token; name that token in the URI by token= or serial=")
-    return named, pin
+    return parsed, pin

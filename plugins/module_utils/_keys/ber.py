@@ -35,12 +35,13 @@ class _Reader:
         self._data = data
         self._left = _MOST_ELEMENTS
 
-    def element(self, place: int, depth: int) -> tuple[bytes, int]:
+    def element(self, offset: int, depth: int) -> tuple[bytes, int]:
         """The DER of the element at a place, and the place behind it."""
-        tag, size, start = self._header(place)
+        tag, size, start = self._header(offset)
         self._left -= 1
         if depth > _DEEPEST or not self._left:
             raise FormatError("BER: too many elements, or nested too deeply")
+
         end = None if size is None else start + size
         if end is not None and end > len(self._data):
             raise FormatError("BER: truncated")
@@ -48,32 +49,33 @@ class _Reader:
             if end is None:
                 raise FormatError("BER: a primitive element has no length")
             return der.write(tag, self._data[start:end]), end
-        parts, behind = self._parts(start, end, depth)
+
+        children, next_offset = self._parts(start, end, depth)
         if tag == der.OCTET_STRING | _CONSTRUCTED:
-            return der.write(
-                der.OCTET_STRING, *(der.read(part).expect(der.OCTET_STRING).body for part in parts)
-            ), behind
-        return der.write(tag, *parts), behind
+            segments = [der.read(child).expect(der.OCTET_STRING).body for child in children]
+            return der.write(der.OCTET_STRING, *segments), next_offset
+        return der.write(tag, *children), next_offset
 
-    def _parts(self, place: int, end: int | None, depth: int) -> tuple[list[bytes], int]:
-        parts: list[bytes] = []
-        while place != end:
-            if end is None and self._data[place : place + 2] == _END:
-                return parts, place + 2
-            part, place = self.element(place, depth + 1)
-            parts.append(part)
-            if end is not None and place > end:
+    def _parts(self, offset: int, end: int | None, depth: int) -> tuple[list[bytes], int]:
+        children: list[bytes] = []
+        while offset != end:
+            if end is None and self._data[offset : offset + 2] == _END:
+                return children, offset + 2
+            child, offset = self.element(offset, depth + 1)
+            children.append(child)
+            if end is not None and offset > end:
                 raise FormatError("BER: an element is longer than its parent")
-        return parts, place
+        return children, offset
 
-    def _header(self, place: int) -> tuple[int, int | None, int]:
+    def _header(self, offset: int) -> tuple[int, int | None, int]:
         """Tag, length (None: up to an end mark) and the place of the content."""
         data = self._data
-        if len(data) < place + 2 or data[place] & 0x1F == 0x1F:
+        if len(data) < offset + 2 or data[offset] & 0x1F == 0x1F:
             raise FormatError("BER: truncated, or an unsupported tag")
-        tag = data[place]
-        size = data[place + 1]
-        start = place + 2
+
+        tag = data[offset]
+        size = data[offset + 1]
+        start = offset + 2
         if size == 0x80:
             return tag, None, start
         if size & 0x80:

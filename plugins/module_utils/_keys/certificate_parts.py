@@ -59,41 +59,46 @@ def read(data: bytes, tolerant: bool) -> Parts:
     Raises:
         FormatError: it is neither.
     """
-    whole, (kind, fields, public_key, lists) = _take_apart(data)
+    outer, signed_parts = _take_apart(data)
+    kind, fields, public_key, read_extension_lists = signed_parts
     try:
-        extensions = _read_extensions(lists())
+        extensions = _read_extensions(read_extension_lists())
     except FormatError:
         if not tolerant:
             raise
         extensions = None
-    return Parts(kind, fields, public_key.whole, extensions, whole.whole)
+    return Parts(kind, fields, public_key.whole, extensions, outer.whole)
 
 
 def read_public_key(data: bytes) -> tuple[bytes, bytes]:
     """``public_key`` and ``der`` of a tolerant ``read``, in half of its time."""
-    whole, parts = _take_apart(data)
-    return parts[2].whole, whole.whole
+    outer, signed_parts = _take_apart(data)
+    _kind, _fields, public_key, _read_lists = signed_parts
+    return public_key.whole, outer.whole
 
 
 def _take_apart(data: bytes) -> tuple[Element, _SignedParts]:
-    # Read as a row of elements: OpenSSL's TRUSTED CERTIFICATE is a certificate and a second element, its settings.
-    row = der.read(der.write(der.SEQUENCE, data)).children()
-    if not row:
+    # OpenSSL's TRUSTED CERTIFICATE has a second element, the trust settings.
+    elements = der.read(der.write(der.SEQUENCE, data)).children()
+    if not elements:
         raise FormatError("it has no END line, or is not base64")
-    whole = row[0].expect(der.SEQUENCE)
-    signed, *outer = whole.children() or [whole]
-    if [element.tag for element in (signed, *outer)] != [der.SEQUENCE, der.SEQUENCE, der.BIT_STRING]:
+
+    outer = elements[0].expect(der.SEQUENCE)
+    children = outer.children()
+    if [child.tag for child in children] != [der.SEQUENCE, der.SEQUENCE, der.BIT_STRING]:
         raise FormatError("it is neither a certificate nor a CSR")
-    fields = signed.children()
-    take_apart = _request_fields if len(fields) < 5 else _read_certificate_fields
-    return whole, take_apart(fields)
+
+    fields = children[0].children()
+    if len(fields) < 5:
+        return outer, _request_fields(fields)
+    return outer, _read_certificate_fields(fields)
 
 
 def _read_certificate_fields(fields: list[Element]) -> _SignedParts:
     """TBSCertificate (RFC 5280 section 4.1): the version is absent in X.509 v1; identifiers and extensions may be."""
     if fields[0].tag == _VERSION:
         fields = fields[1:]
-    if [element.tag for element in fields[:6]] != [der.INTEGER, *([der.SEQUENCE] * 5)]:
+    if [element.tag for element in fields[:6]] != [der.INTEGER] + [der.SEQUENCE] * 5:
         raise FormatError("it is neither a certificate nor a CSR")
     tagged = [element for element in fields[6:] if element.tag == _EXTENSIONS]
     return CERTIFICATE, fields, fields[5], lambda: [der.read(element.body) for element in tagged]
@@ -108,26 +113,35 @@ def _request_fields(fields: list[Element]) -> _SignedParts:
     return REQUEST, fields, fields[2], lambda: _read_requested_extensions(fields[3:])
 
 
-def _read_requested_extensions(attributes: list[Element]) -> list[Element]:
-    extensions = []
-    for attribute in [attribute for field in attributes for attribute in field.children()]:
+def _read_requested_extensions(attribute_sets: list[Element]) -> list[Element]:
+    attributes = []
+    for attribute_set in attribute_sets:
+        attributes += attribute_set.children()
+
+    extension_lists = []
+    for attribute in attributes:
         members = attribute.expect(der.SEQUENCE).children()
         if [member.tag for member in members] != [der.OID, der.SET]:
             raise FormatError("an attribute is malformed")
         if der.read_dotted(members[0]) in _EXTENSION_REQUESTS:
-            extensions += members[1].children()
-    return extensions
+            extension_lists += members[1].children()
+    return extension_lists
 
 
-def _read_extensions(lists: list[Element]) -> dict[str, bytes]:
+def _read_extensions(extension_lists: list[Element]) -> dict[str, bytes]:
     """Extension ::= SEQUENCE {OID, critical BOOLEAN DEFAULT FALSE, OCTET STRING}; the same one twice is an error."""
-    contents: dict[str, bytes] = {}
-    for extension in [extension for extensions in lists for extension in extensions.expect(der.SEQUENCE).children()]:
+    extensions = []
+    for extension_list in extension_lists:
+        extensions += extension_list.expect(der.SEQUENCE).children()
+
+    values: dict[str, bytes] = {}
+    for extension in extensions:
+        # Extension ::= SEQUENCE {OID, critical BOOLEAN DEFAULT FALSE, OCTET STRING}
         fields = [element for element in extension.expect(der.SEQUENCE).children() if element.tag != _BOOLEAN]
         if [element.tag for element in fields] != [der.OID, der.OCTET_STRING]:
             raise FormatError("an extension is malformed")
-        name = der.read_dotted(fields[0])
-        if name in contents:
-            raise FormatError(f"it has the extension {name} twice")
-        contents[name] = fields[1].body
-    return contents
+        oid = der.read_dotted(fields[0])
+        if oid in values:
+            raise FormatError(f"it has the extension {oid} twice")
+        values[oid] = fields[1].body
+    return values

@@ -33,20 +33,25 @@ def sign(builder: Any, key: Any) -> Any:
     Raises:
         TokenError: the token does not sign.
     """
-    return _sign_on_token(builder, key) if getattr(key, "on_token", False) else _in_memory(builder, key)
+    if getattr(key, "on_token", False):
+        return _sign_on_token(builder, key)
+    return _in_memory(builder, key)
 
 
 def identify_issuer(public_key: Any, certificate: x509.Certificate | None) -> x509.AuthorityKeyIdentifier:
     """The authority key identifier of what this key signs: its certificate's subject key identifier, if it has one."""
-    values = [extension.value for extension in certificate.extensions] if certificate else []
-    own = [value for value in values if isinstance(value, x509.SubjectKeyIdentifier)]
-    identifier = own[0] if own else x509.SubjectKeyIdentifier.from_public_key(public_key)
+    if certificate:
+        for extension in certificate.extensions:
+            if isinstance(extension.value, x509.SubjectKeyIdentifier):
+                return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(extension.value)
+    identifier = x509.SubjectKeyIdentifier.from_public_key(public_key)
     return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
 
 
 def _in_memory(builder: Any, key: Any) -> Any:
-    edwards = _algorithms.find_signature_scheme(key, "Private") == _algorithms.EDDSA
-    return builder.sign(key, None if edwards else hashes.SHA256())
+    if _algorithms.find_signature_scheme(key, "Private") == _algorithms.EDDSA:
+        return builder.sign(key, None)
+    return builder.sign(key, hashes.SHA256())
 
 
 def _sign_on_token(builder: Any, key: Any) -> Any:
@@ -57,18 +62,21 @@ def _sign_on_token(builder: Any, key: Any) -> Any:
     arguments: tuple[object, ...]
     scheme = _algorithms.find_signature_scheme(key, "Private")
     if scheme == _algorithms.RSA_SIGNATURE:
-        made = _in_memory(builder, rsa.generate_private_key(65537, 2048))
+        template = _in_memory(builder, rsa.generate_private_key(65537, 2048))
         arguments = (padding.PKCS1v15(), hashes.SHA256())
     elif scheme == _algorithms.ECDSA:
-        made = _in_memory(builder, ec.generate_private_key(ec.SECP256R1()))
+        template = _in_memory(builder, ec.generate_private_key(ec.SECP256R1()))
         arguments = (ec.ECDSA(hashes.SHA256()),)
     else:
-        made = _in_memory(builder, ed25519.Ed25519PrivateKey.generate())
+        template = _in_memory(builder, ed25519.Ed25519PrivateKey.generate())
         arguments = ()
-    content, method, dummy = (part.whole for part in der.read_sequence(made.public_bytes(serialization.Encoding.DER)))
-    signed = der.write(der.SEQUENCE, content, method, der.write_bits(key.sign(content, *arguments)))
-    is_certificate = isinstance(builder, x509.CertificateBuilder)
-    return x509.load_der_x509_certificate(signed) if is_certificate else x509.load_der_x509_crl(signed)
+
+    content, algorithm, _signature = der.read_sequence(template.public_bytes(serialization.Encoding.DER))
+    signature = key.sign(content.whole, *arguments)
+    signed = der.write(der.SEQUENCE, content.whole, algorithm.whole, der.write_bits(signature))
+    if isinstance(builder, x509.CertificateBuilder):
+        return x509.load_der_x509_certificate(signed)
+    return x509.load_der_x509_crl(signed)
 
 
 def is_signed_by(signed: Any, key: Any) -> bool:
@@ -89,8 +97,8 @@ def _verify(signed: Any, key: Any) -> bool:
         return False
     scheme = _algorithms.find_signature_scheme(key, "Public")
     if scheme == _algorithms.RSA_SIGNATURE:
-        used = getattr(signed, "signature_algorithm_parameters", None) or padding.PKCS1v15()
-        key.verify(signed.signature, content, used, algorithm)
+        rsa_padding = getattr(signed, "signature_algorithm_parameters", None) or padding.PKCS1v15()
+        key.verify(signed.signature, content, rsa_padding, algorithm)
     elif scheme == _algorithms.ECDSA:
         key.verify(signed.signature, content, ec.ECDSA(algorithm))
     elif scheme == _algorithms.EDDSA:

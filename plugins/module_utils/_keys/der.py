@@ -43,10 +43,11 @@ class Element(NamedTuple):
             FormatError: the content is not a row of DER elements.
         """
         elements = []
-        place = 0
-        while place < len(self.body):
-            elements.append(_read_at(self.body, place))
-            place += len(elements[-1].whole)
+        offset = 0
+        while offset < len(self.body):
+            element = _read_at(self.body, offset)
+            elements.append(element)
+            offset += len(element.whole)
             if len(elements) > _MOST_CHILDREN:
                 raise FormatError("DER: too many elements")
         return elements
@@ -96,13 +97,13 @@ def read(data: bytes) -> Element:
     return element
 
 
-def read_first(data: bytes, place: int = 0) -> Element:
+def read_first(data: bytes, offset: int = 0) -> Element:
     """The element with which ``data`` begins, or that begins at a place; what follows it is the caller's to look at.
 
     Raises:
         FormatError: none begins there.
     """
-    return _read_at(data, place)
+    return _read_at(data, offset)
 
 
 def read_sequence(data: bytes) -> list[Element]:
@@ -169,15 +170,17 @@ def _read_dotted(body: bytes) -> str:
             numbers.append(number)
             number = 0
     first = min(numbers[0] // 40, 2)
-    return ".".join(str(number) for number in (first, numbers[0] - 40 * first, *numbers[1:]))
+    second = numbers[0] - 40 * first
+    return ".".join(str(number) for number in (first, second, *numbers[1:]))
 
 
-def _read_at(data: bytes, place: int) -> Element:
+def _read_at(data: bytes, offset: int) -> Element:
     """The element that begins at a place."""
-    if len(data) < place + 2 or data[place] & 0x1F == 0x1F:
+    if len(data) < offset + 2 or data[offset] & 0x1F == 0x1F:
         raise FormatError("DER: truncated, or not DER")
-    size = data[place + 1]
-    start = place + 2
+
+    size = data[offset + 1]
+    start = offset + 2
     if size & 0x80:
         count = size & 0x7F
         length = data[start : start + count]
@@ -187,6 +190,7 @@ def _read_at(data: bytes, place: int) -> Element:
         size = int.from_bytes(length, "big")
         if size < 0x80:
             raise FormatError("DER: a length is not in its shortest form")
+
     if start + size > len(data):
         raise FormatError("DER: truncated")
-    return Element(data[place], data[start : start + size], data[place : start + size])
+    return Element(data[offset], data[start : start + size], data[offset : start + size])

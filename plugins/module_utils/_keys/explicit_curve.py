@@ -46,12 +46,16 @@ def read(parameters: der.Element) -> tuple[str, bytes]:
     coefficients = fields[2].children()[:2]
     if _list_tags([*field, *coefficients]) != [der.OID, der.INTEGER, der.OCTET_STRING, der.OCTET_STRING]:
         raise FormatError(_UNKNOWN)
-    a, b = (int.from_bytes(element.body, "big") for element in coefficients)
-    numbers = (field[1].integer(), a, b, fields[4].integer())
-    name = hashlib.sha256(b"".join(der.write_integer(number) for number in numbers)).hexdigest()
-    if name not in _KNOWN:
+
+    prime = field[1].integer()
+    a = int.from_bytes(coefficients[0].body, "big")
+    b = int.from_bytes(coefficients[1].body, "big")
+    order = fields[4].integer()
+    encoded = b"".join(der.write_integer(number) for number in (prime, a, b, order))
+    digest = hashlib.sha256(encoded).hexdigest()
+    if digest not in _KNOWN:
         raise FormatError(_UNKNOWN)
-    return _KNOWN[name], fields[3].body
+    return _KNOWN[digest], fields[3].body
 
 
 def _list_tags(elements: list[der.Element]) -> list[int]:

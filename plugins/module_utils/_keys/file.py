@@ -36,6 +36,13 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
+#: The valid PEM labels, by container.
+_LABELS = {
+    "pkcs8": ("PRIVATE KEY",),
+    "encrypted-pkcs8": ("ENCRYPTED PRIVATE KEY",),
+    "traditional": ("RSA PRIVATE KEY", "EC PRIVATE KEY", "DSA PRIVATE KEY"),
+}
+
 
 def facts_of(data: bytes, passphrase: str | None = None, compare: bool = False) -> KeyFacts:
     """The public facts of the one private key in a file's content.
@@ -98,10 +105,12 @@ def is_encrypted(data: bytes) -> bool:
 def check_only_key(data: bytes) -> None:
     """Raise KeyUnreadable unless the file holds its private key alone, so that nothing else is lost with it."""
     with _readable():
-        if pem.looks_like_pem(data):
-            others = [label for label in pem.read_private_key_block(data).others if not label.endswith("PARAMETERS")]
-            if others:
-                raise FormatError(f"the file also holds {', '.join(others)}, which would be lost")
+        if not pem.looks_like_pem(data):
+            return
+        block = pem.read_private_key_block(data)
+        others = [label for label in block.others if not label.endswith("PARAMETERS")]
+        if others:
+            raise FormatError(f"the file also holds {', '.join(others)}, which would be lost")
 
 
 def serialize(key: PrivateKey, passphrase: str | None = None) -> bytes:
@@ -128,7 +137,9 @@ def bind_usage(key: PrivateKey, usage: str) -> PrivateKey:
 def from_cryptography(private_key: Any, usage: str | None = None) -> PrivateKey:
     """The private key of a cryptography object, bound to the usage if there is one."""
     info = pkcs8.take_from_library(private_key)
-    return _read_key(pkcs8.bind_usage(info, usage) if usage else info, "pkcs8")
+    if usage:
+        info = pkcs8.bind_usage(info, usage)
+    return _read_key(info, "pkcs8")
 
 
 def to_cryptography(key: PrivateKey) -> Any:
@@ -137,10 +148,11 @@ def to_cryptography(key: PrivateKey) -> Any:
     Raises:
         KeyUnreadable: the library refuses it.
     """
-    # The attributes are left out: they are ours to read, and no library then has an opinion on them.
-    plain = pkcs8.compose(replace(pkcs8.parse(key.pkcs8), attributes=()))
+    # The attributes are removed, so that no library interprets them.
+    info = pkcs8.parse(key.pkcs8)
+    without_attributes = pkcs8.compose(replace(info, attributes=()))
     with _readable():
-        return serialization.load_der_private_key(plain, None)
+        return serialization.load_der_private_key(without_attributes, None)
 
 
 def check_fully(key: PrivateKey) -> Any:
@@ -184,19 +196,13 @@ def _recognize(data: bytes) -> _Source:
     return replace(source, block=block)
 
 
-_LABELS = {
-    "pkcs8": ("PRIVATE KEY",),
-    "encrypted-pkcs8": ("ENCRYPTED PRIVATE KEY",),
-    "traditional": ("RSA PRIVATE KEY", "EC PRIVATE KEY", "DSA PRIVATE KEY"),
-}
-
-
 def _recognize_der(data: bytes) -> _Source:
     try:
         tags = [element.tag for element in der.read_sequence(data)]
     except FormatError as error:
-        why = error if data[:1] == b"\x30" else pem.explain_none(data, "PRIVATE KEY")
-        raise FormatError(f"not a private key in PEM or DER: {why}") from error
+        cause = error if data[:1] == b"\x30" else pem.explain_none(data, "PRIVATE KEY")
+        raise FormatError(f"not a private key in PEM or DER: {cause}") from error
+
     if tags[:3] == [der.INTEGER, der.SEQUENCE, der.OCTET_STRING]:
         return _Source("pkcs8", False, data)
     if tags == [der.SEQUENCE, der.OCTET_STRING]:
@@ -225,9 +231,12 @@ def _open(source: _Source, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
 
     if source.container == "encrypted-pkcs8":
         return key_opening.open_pkcs8(source.content, passphrase or "")
-    load = "load_ssh_private_key" if source.container == "openssh" else "load_pem_private_key"
+
+    loader_name = "load_ssh_private_key" if source.container == "openssh" else "load_pem_private_key"
     text = source.block.text + b"\n" if source.block else b""
-    return key_opening.open_by_library(load, text, passphrase if source.encrypted else None)
+    if not source.encrypted:
+        passphrase = None
+    return key_opening.open_by_library(loader_name, text, passphrase)
 
 
 def _read_key(info: pkcs8.PrivateKeyInfo, container: str) -> PrivateKey:
@@ -237,7 +246,8 @@ def _read_key(info: pkcs8.PrivateKeyInfo, container: str) -> PrivateKey:
 
 def _facts_of(info: pkcs8.PrivateKeyInfo, container: str) -> KeyFacts:
     public_key = pkcs8.read_public_half(info)
-    facts = _make_facts(public_key, pkcs8.find_algorithm_word(info, public_key), info.usage, container)
+    algorithm = pkcs8.find_algorithm_word(info, public_key)
+    facts = _make_facts(public_key, algorithm, info.usage, container)
     return replace(facts, allows_everything=info.allows_everything)
 
 

@@ -28,7 +28,7 @@ except ImportError as error:
 _EXPONENT = 65537
 
 
-def generate(wanted: Sequence[tuple[str, str]]) -> list[PrivateKey]:
+def generate(specs: Sequence[tuple[str, str]]) -> list[PrivateKey]:
     """One new key for each pair of algorithm and usage.
 
     RSA uses every core: the library releases the interpreter's lock while it looks for primes.
@@ -36,16 +36,27 @@ def generate(wanted: Sequence[tuple[str, str]]) -> list[PrivateKey]:
     Raises:
         AlgorithmError: an algorithm cannot be made, or cannot have the usage; nothing was generated.
     """
-    for algorithm, usage in wanted:
+    rsa_sizes: dict[int, int] = {}
+    for index, (algorithm, usage) in enumerate(specs):
         check_new(algorithm, usage)
-    slow = [number for number, (algorithm, _usage) in enumerate(wanted) if algorithm.startswith("rsa-")]
-    made: dict[int, PrivateKey] = {}
-    if len(slow) > 1:
-        # The longest first, so that no core ends up with one alone.
-        slow.sort(key=lambda number: -int(wanted[number][0].split("-")[1]))
-        with ThreadPoolExecutor(min(len(slow), _platform.count_cores())) as pool:
-            made = dict(zip(slow, pool.map(lambda number: _generate(*wanted[number]), slow)))
-    return [made.get(number) or _generate(*pair) for number, pair in enumerate(wanted)]
+        if algorithm.startswith("rsa-"):
+            rsa_sizes[index] = int(algorithm.split("-")[1])
+
+    generated: dict[int, PrivateKey] = {}
+    if len(rsa_sizes) > 1:
+        # Start with the largest keys, so that the cores finish at about the same time.
+        indexes = sorted(rsa_sizes, key=lambda index: -rsa_sizes[index])
+        with ThreadPoolExecutor(min(len(indexes), _platform.count_cores())) as pool:
+            rsa_keys = pool.map(lambda index: _generate(*specs[index]), indexes)
+            generated = dict(zip(indexes, rsa_keys))
+
+    keys = []
+    for index, (algorithm, usage) in enumerate(specs):
+        if index in generated:
+            keys.append(generated[index])
+        else:
+            keys.append(_generate(algorithm, usage))
+    return keys
 
 
 def _generate_on_curve(algorithm: str) -> Any:
@@ -60,16 +71,17 @@ def _generate_on_curve(algorithm: str) -> Any:
 
 
 def _generate(algorithm: str, usage: str) -> PrivateKey:
-    family, dummy, size = algorithm.partition("-")
-    key: Any
+    family, _separator, size = algorithm.partition("-")
+    key_object: Any
     if family == "rsa":
-        key = rsa.generate_private_key(_EXPONENT, int(size))
+        key_object = rsa.generate_private_key(_EXPONENT, int(size))
     elif family == "ec":
-        key = _generate_on_curve(algorithm)
+        key_object = _generate_on_curve(algorithm)
     else:
-        key = BY_WORD[algorithm].keys("Private").generate()
-    made = key_file.from_cryptography(key, usage)
+        key_object = BY_WORD[algorithm].keys("Private").generate()
+
+    key = key_file.from_cryptography(key_object, usage)
     if usage in NONSIGNING:
-        return made
-    # Here, where the library's object is at hand: to load an RSA key again would cost as much as to make it.
-    return replace(made, signing_proof=signing_proof.require_proof(key, made.facts.key_id))
+        return key
+    # Sign now, because loading an RSA key again costs as much as generating it.
+    return replace(key, signing_proof=signing_proof.require_proof(key_object, key.facts.key_id))

@@ -47,7 +47,8 @@ def identify(public_key: bytes) -> tuple[str, str]:
         FormatError: as ``key_id``.
     """
     parts = _split(public_key)
-    return hashlib.sha256(_write_canonical(public_key, parts)).hexdigest(), _name_algorithm(parts)
+    canonical = _write_canonical(public_key, parts)
+    return hashlib.sha256(canonical).hexdigest(), _name_algorithm(parts)
 
 
 def secret_id(public_key: bytes) -> str:
@@ -82,10 +83,10 @@ def public_key_of_certificate(certificate: bytes) -> bytes:
     parts = der.read_sequence(certificate)
     to_be_signed = parts[0].expect(der.SEQUENCE).children() if parts else []
     # The version is [0] and optional; then follow serial number, signature, issuer, validity, subject, public key.
-    place = 6 if to_be_signed and to_be_signed[0].tag == 0xA0 else 5
-    if len(to_be_signed) <= place:
+    index = 6 if to_be_signed and to_be_signed[0].tag == 0xA0 else 5
+    if len(to_be_signed) <= index:
         raise FormatError("not a certificate")
-    return to_be_signed[place].whole
+    return to_be_signed[index].whole
 
 
 def key_id_of_public_key(public_key: Any) -> str:
@@ -110,7 +111,9 @@ def make_canonical(public_key: bytes) -> bytes:
 def _write_canonical(public_key: bytes, parts: _Parts) -> bytes:
     # DER has one encoding of one value, and der.py reads no other. So what has the canonical algorithm is canonical.
     if parts.kind in (RSA, RSASSA_PSS):
-        return public_key if parts.is_canonical else encode_rsa_public_key(*parts.numbers)
+        if parts.is_canonical:
+            return public_key
+        return encode_rsa_public_key(*parts.numbers)
     if parts.kind == EC:
         if parts.is_canonical and parts.key[:1] == b"\x04" and len(parts.key) % 2:
             return public_key
@@ -140,15 +143,21 @@ def algorithm_of(public_key: bytes) -> str:
 
 
 def _name_algorithm(parts: _Parts) -> str:
-    kind = parts.kind
-    if kind == RSASSA_PSS:
+    oid = parts.kind
+    if oid == RSASSA_PSS:
         return "rsassa-pss"
-    if kind == RSA:
+    if oid == RSA:
         return f"rsa-{parts.numbers[0].bit_length()}"
-    if kind == EC:
+    if oid == EC:
         curve = curve_of(parts.parameters)
-        return CURVES[curve].word if curve in CURVES else f"ec-{curve}"
-    return PLAIN[kind].word if kind in PLAIN else {**ML_DSA, DSA: "dsa"}.get(kind, kind)
+        if curve in CURVES:
+            return CURVES[curve].word
+        return f"ec-{curve}"
+    if oid in PLAIN:
+        return PLAIN[oid].word
+    if oid == DSA:
+        return "dsa"
+    return ML_DSA.get(oid, oid)
 
 
 def curve_of(parameters: der.Element | None) -> str:
@@ -173,10 +182,9 @@ def curve_of(parameters: der.Element | None) -> str:
 @functools.lru_cache(maxsize=len(CURVES))
 def _compute_generator(curve: str) -> bytes:
     """The curve's generator as a public key: that of the private number 1."""
-    point = ec.derive_private_key(1, load_curve(curve)).public_key()
-    return encode_ec_public_key(
-        curve, point.public_bytes(serialization.Encoding.X962, serialization.PublicFormat.UncompressedPoint)
-    )
+    key = ec.derive_private_key(1, load_curve(curve)).public_key()
+    point = key.public_bytes(serialization.Encoding.X962, serialization.PublicFormat.UncompressedPoint)
+    return encode_ec_public_key(curve, point)
 
 
 def encode_rsa_public_key(modulus: int, exponent: int) -> bytes:
@@ -239,12 +247,12 @@ class _Parts(NamedTuple):
 
 def _split(public_key: bytes) -> _Parts:
     algorithm, bits = _read_pair(der.read_sequence(public_key))
-    kind, parameters, is_canonical = _read_algorithm(algorithm)
+    oid, parameters, is_canonical = _read_algorithm(algorithm)
     key = bits.bits()
-    if kind not in (RSA, RSASSA_PSS):
-        return _Parts(kind, parameters, is_canonical, key)
+    if oid not in (RSA, RSASSA_PSS):
+        return _Parts(oid, parameters, is_canonical, key)
     modulus, exponent = _read_pair(der.read_sequence(key))
-    return _Parts(kind, parameters, is_canonical, key, (modulus.integer(), exponent.integer()))
+    return _Parts(oid, parameters, is_canonical, key, (modulus.integer(), exponent.integer()))
 
 
 @functools.lru_cache(maxsize=64)  # most keys of a fleet are of a few types
@@ -252,14 +260,15 @@ def _read_algorithm(algorithm: der.Element) -> tuple[str, der.Element | None, bo
     fields = algorithm.expect(der.SEQUENCE).children()
     if not 1 <= len(fields) <= 2:
         raise FormatError("not a public key")
-    kind = der.read_dotted(fields[0])
+    oid = der.read_dotted(fields[0])
     parameters = fields[1] if len(fields) == 2 else None
+
     canonical = b""
-    if kind == RSA:
+    if oid == RSA:
         canonical = der.oid(RSA) + der.write(der.NULL)
-    elif kind == EC and parameters is not None and parameters.tag == der.OID:
+    elif oid == EC and parameters is not None and parameters.tag == der.OID:
         canonical = der.oid(EC) + der.oid(der.read_dotted(parameters))
-    return kind, parameters, algorithm.body == canonical
+    return oid, parameters, algorithm.body == canonical
 
 
 def _read_pair(elements: list[der.Element]) -> list[der.Element]:

@@ -20,7 +20,9 @@ except ImportError as error:
 
 def load_triple_des(key: bytes) -> Any:
     """Triple DES with a key of 24 or 16 bytes."""
-    return _load_algorithm("TripleDES", key if len(key) == 24 else key + key[:8])
+    if len(key) != 24:
+        key = key + key[:8]
+    return _load_algorithm("TripleDES", key)
 
 
 def load_camellia(key: bytes) -> Any:
@@ -29,11 +31,13 @@ def load_camellia(key: bytes) -> Any:
 
 
 def _load_algorithm(name: str, key: bytes) -> Any:
-    places: list[Any] = [algorithms]
+    decrepit = None
     with contextlib.suppress(ImportError):
         from cryptography.hazmat.decrepit.ciphers import algorithms as moved
 
-        places.insert(0, moved)
+        decrepit = moved
+
     with warnings.catch_warnings():
-        warnings.simplefilter("ignore")  # of their age
-        return next(getattr(place, name) for place in places if hasattr(place, name))(key)
+        warnings.simplefilter("ignore")  # deprecation warnings
+        package = decrepit if hasattr(decrepit, name) else algorithms
+        return getattr(package, name)(key)

@@ -64,8 +64,10 @@ class Piece:
         """
         if not self.whole:
             raise FormatError(f"a PEM block is truncated: its last line, -----END {self.label}-----, is missing")
+
+        _headers, text = self._split()
         try:
-            return base64.b64decode(b"".join(self._split()[1].split()), validate=True)
+            return base64.b64decode(b"".join(text.split()), validate=True)
         except (ValueError, binascii.Error) as error:
             # Not at the top: most files are PEM as it should be.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem_causes
@@ -76,7 +78,8 @@ class Piece:
         text = self.body.lstrip()
         headers = b""
         while match := _HEADER.match(text):
-            headers += b"".join(line.rstrip() + b"\n" for line in match.group().splitlines() if line.strip())
+            lines = [line.rstrip() + b"\n" for line in match.group().splitlines() if line.strip()]
+            headers += b"".join(lines)
             text = text[match.end() :]
         return headers, text
 
@@ -102,10 +105,14 @@ class Block:
 
 def remove_nuls(data: Text) -> bytes:
     """The text as ASCII has it, whatever wrote it: in UTF-16 it is the same with NULs between."""
-    # A lookup gives what is no UTF-8 as surrogates: only marks and text around the blocks are lost with them.
-    data = data.encode("utf-8", "replace") if isinstance(data, str) else data
-    data = data.replace(b"\0", b"") if b"\0" in data else data
-    return _LINE_END.sub(b"\n", data) if b"\r" in data else data
+    if isinstance(data, str):
+        # Lookups return invalid UTF-8 as surrogates. Only byte-order marks and text around the blocks are lost.
+        data = data.encode("utf-8", "replace")
+    if b"\0" in data:
+        data = data.replace(b"\0", b"")
+    if b"\r" in data:
+        data = _LINE_END.sub(b"\n", data)
+    return data
 
 
 def looks_like_pem(data: Text) -> bool:
@@ -123,11 +130,14 @@ def split(data: Text) -> Iterator[Piece]:
     data = remove_nuls(data)
     begin = _BEGIN.search(data)
     while begin:
+        label = begin.group(1)
         following = _BEGIN.search(data, begin.end())
         stop = following.start() if following else len(data)
-        end = data.find(b"-----END " + begin.group(1) + b"-----", begin.end(), stop)
-        body = data[begin.end() : end if end >= 0 else stop]
-        yield Piece(begin.group(1).decode("ascii"), _join_lines(body), end >= 0)
+        end = data.find(b"-----END " + label + b"-----", begin.end(), stop)
+        is_complete = end >= 0
+        if not is_complete:
+            end = stop
+        yield Piece(label.decode("ascii"), _join_lines(data[begin.end() : end]), is_complete)
         begin = following
 
 
@@ -173,16 +183,18 @@ def read_private_key_block(data: bytes) -> Block:
     """
     data = remove_nuls(data)
     blocks = list(split(data))
-    if not all(piece.whole for piece in blocks) or len(blocks) != data.count(_MARK):
+    if not all(block.whole for block in blocks) or len(blocks) != data.count(_MARK):
         raise FormatError("a PEM block is truncated")
-    keys = [piece for piece in blocks if piece.label.endswith("PRIVATE KEY")]
-    if len(keys) != 1:
-        what = (
-            "several private keys" if keys else "no private key, only " + ", ".join(piece.label for piece in blocks[:9])
-        )
-        raise FormatError(f"the file holds {what}")
+
+    keys = [block for block in blocks if block.label.endswith("PRIVATE KEY")]
+    if len(keys) > 1:
+        raise FormatError("the file holds several private keys")
+    if not keys:
+        labels = ", ".join(block.label for block in blocks[:9])
+        raise FormatError(f"the file holds no private key, only {labels}")
+
     key = keys[0]
-    others = tuple(piece.label for piece in blocks if piece.label != key.label)
+    others = tuple(block.label for block in blocks if block.label != key.label)
     text = write(key.label, key.content, key.headers)
     return Block(key.label, text, b"ENCRYPTED" in key.headers, key.content, others)
 
@@ -190,10 +202,15 @@ def read_private_key_block(data: bytes) -> Block:
 def write(label: str, content: bytes, headers: bytes = b"") -> bytes:
     """One PEM block."""
     text = base64.b64encode(content)
-    lines = [text[start : start + 64] for start in range(0, len(text), 64)]
     name = label.encode("ascii")
-    above = [headers] if headers else []
-    return b"\n".join((b"-----BEGIN " + name + b"-----", *above, *lines, b"-----END " + name + b"-----", b""))
+
+    lines = [b"-----BEGIN " + name + b"-----"]
+    if headers:
+        lines.append(headers)
+    for start in range(0, len(text), 64):
+        lines.append(text[start : start + 64])
+    lines.append(b"-----END " + name + b"-----")
+    return b"\n".join(lines) + b"\n"
 
 
 def _join_lines(body: bytes) -> bytes:

@@ -72,7 +72,9 @@ def explain_none(data: bytes, label: str) -> str:
     labels = [name.decode("ascii") for name in _LABEL.findall(data)]
     if labels:
         remedy = "; extract them with openssl pkcs7 -print_certs" if {"PKCS7", "CMS"} & set(labels) else ""
-        return f"it contains no {label}, only {', '.join(dict.fromkeys(labels[:9]))}{remedy}"
+        distinct_labels = ", ".join(dict.fromkeys(labels[:9]))
+        return f"it contains no {label}, only {distinct_labels}{remedy}"
+
     for pattern, cause in _IN_TEXT:
         if re.search(pattern, data):
             return cause.format(label=label)
@@ -83,4 +85,7 @@ def explain_none(data: bytes, label: str) -> str:
 
 def explain_body(body: bytes) -> str:
     """Why what is between the first and the last line of a block is no base64; empty when that does not show."""
-    return next((cause for pattern, cause in _IN_BODY if re.search(pattern, body)), "")
+    for pattern, cause in _IN_BODY:
+        if re.search(pattern, body):
+            return cause
+    return ""

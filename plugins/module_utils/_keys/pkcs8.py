@@ -25,9 +25,11 @@ except ImportError as error:
     note_missing_library(error)
 
 #: [0] IMPLICIT SET OF Attribute, and [1] IMPLICIT BIT STRING.
-_ATTRIBUTES, _PUBLIC_KEY = 0xA0, 0x81
+_ATTRIBUTES = 0xA0
+_PUBLIC_KEY = 0x81
 #: [0] in an ECPrivateKey.
 _CURVE = 0xA0
+_EC_PUBLIC_KEY = 0xA1
 _RSA_LIMIT = 16384
 _DSA_LIMIT = 8192
 _DSA_ORDER_LIMIT = 512
@@ -74,15 +76,15 @@ def parse(data: bytes) -> PrivateKeyInfo:
     algorithm = fields[1].expect(der.SEQUENCE).children()
     if not 1 <= len(algorithm) <= 2:
         raise FormatError("not a PKCS#8 private key")
+
     attributes, public_key = _read_optional(fields[3:], fields[0].integer())
-    info = PrivateKeyInfo(
-        der.read_dotted(algorithm[0]),
-        algorithm[1] if len(algorithm) == 2 else None,
-        fields[2].expect(der.OCTET_STRING).body,
-        attributes,
-        public_key,
-    )
-    return name_curve(info) if info.kind == identity.EC else info
+    oid = der.read_dotted(algorithm[0])
+    parameters = algorithm[1] if len(algorithm) == 2 else None
+    key = fields[2].expect(der.OCTET_STRING).body
+    info = PrivateKeyInfo(oid, parameters, key, attributes, public_key)
+    if oid == identity.EC:
+        return name_curve(info)
+    return info
 
 
 def take_from_library(private_key: Any) -> PrivateKeyInfo:
@@ -96,7 +98,8 @@ def _read_optional(fields: list[der.Element], version: int) -> tuple[tuple[der.E
     attributes: tuple[der.Element, ...] = ()
     public_key = None
     if fields and fields[0].tag == _ATTRIBUTES:
-        attributes = tuple(attribute.expect(der.SEQUENCE) for attribute in fields.pop(0).children())
+        attribute_set = fields.pop(0)
+        attributes = tuple(attribute.expect(der.SEQUENCE) for attribute in attribute_set.children())
     if fields and fields[0].tag == _PUBLIC_KEY and version == 1:
         body = fields.pop(0).body
         if body[:1] != b"\x00":
@@ -109,15 +112,15 @@ def _read_optional(fields: list[der.Element], version: int) -> tuple[tuple[der.E
 
 def compose(info: PrivateKeyInfo) -> bytes:
     """The DER PrivateKeyInfo, version 0."""
-    algorithm = der.oid(info.kind) + (info.parameters.whole if info.parameters else b"")
+    algorithm = der.oid(info.kind)
+    if info.parameters:
+        algorithm += info.parameters.whole
+
+    fields = [der.write_integer(0), der.write(der.SEQUENCE, algorithm), der.write(der.OCTET_STRING, info.key)]
     attributes = b"".join(attribute.whole for attribute in info.attributes)
-    return der.write(
-        der.SEQUENCE,
-        der.write_integer(0),
-        der.write(der.SEQUENCE, algorithm),
-        der.write(der.OCTET_STRING, info.key),
-        der.write(_ATTRIBUTES, attributes) if attributes else b"",
-    )
+    if attributes:
+        fields.append(der.write(_ATTRIBUTES, attributes))
+    return der.write(der.SEQUENCE, *fields)
 
 
 def bind_usage(info: PrivateKeyInfo, usage: str) -> PrivateKeyInfo:
@@ -128,7 +131,9 @@ def bind_usage(info: PrivateKeyInfo, usage: str) -> PrivateKeyInfo:
 
 def find_algorithm_word(info: PrivateKeyInfo, public_key: bytes) -> str:
     """The algorithm word: by the private key's own type, because the public half of RSASSA-PSS is named like RSA's."""
-    return "rsassa-pss" if info.kind == identity.RSASSA_PSS else identity.algorithm_of(public_key)
+    if info.kind == identity.RSASSA_PSS:
+        return "rsassa-pss"
+    return identity.algorithm_of(public_key)
 
 
 def read_public_half(info: PrivateKeyInfo) -> bytes:
@@ -170,23 +175,26 @@ def _derive_by_library(info: PrivateKeyInfo) -> bytes:
 def _read_rsa(key: bytes) -> bytes:
     """RFC 8017 appendix A.1.2; version 1 has more than two primes."""
     fields = der.read_sequence(key)
+    # Version 1 has a tenth field, with further primes.
     if len(fields) not in (9, 10) or fields[0].integer() != len(fields) - 9:
         raise FormatError("not an RSA private key")
+
     numbers = [number.integer() for number in fields[1:9]]
-    if numbers[0].bit_length() > _RSA_LIMIT or numbers[1] < 3 or not numbers[1] & 1:
+    modulus, exponent = numbers[:2]
+    if modulus.bit_length() > _RSA_LIMIT or exponent < 3 or not exponent & 1:
         raise FormatError("the RSA key's size or public exponent is not supported")
-    return identity.encode_rsa_public_key(numbers[0], numbers[1])
+    return identity.encode_rsa_public_key(modulus, exponent)
 
 
 def read_rsa_factors(info: PrivateKeyInfo) -> tuple[int, list[int]]:
     """The modulus and the primes of an RSA key that ``read_public_half`` accepted."""
     fields = der.read_sequence(info.key)
-    others = fields[9].children() if len(fields) == 10 else []
-    return fields[1].integer(), [
-        fields[4].integer(),
-        fields[5].integer(),
-        *(each.children()[0].integer() for each in others),
-    ]
+    modulus = fields[1].integer()
+    primes = [fields[4].integer(), fields[5].integer()]
+    if len(fields) == 10:
+        for prime_info in fields[9].children():
+            primes.append(prime_info.children()[0].integer())
+    return modulus, primes
 
 
 def _read_ec(info: PrivateKeyInfo) -> bytes:
@@ -199,7 +207,7 @@ def _read_ec(info: PrivateKeyInfo) -> bytes:
     for extra in fields[2:]:
         if extra.tag == _CURVE and extra.body != der.oid(curve):
             raise FormatError("the EC private key names two different curves")
-        if extra.tag == 0xA1:
+        if extra.tag == _EC_PUBLIC_KEY:
             return identity.encode_ec_public_key(curve, der.read(extra.body).bits())
     return derive_ec(curve, secret)
 
@@ -237,7 +245,8 @@ def name_curve(info: PrivateKeyInfo) -> PrivateKeyInfo:
         return info
     # The key inside may repeat the curve; what names it stands outside.
     fields = [member.whole for member in der.read_sequence(info.key) if member.tag != _CURVE]
-    return replace(info, parameters=der.read(der.oid(_read_curve(info))), key=der.write(der.SEQUENCE, *fields))
+    named_curve = der.read(der.oid(_read_curve(info)))
+    return replace(info, parameters=named_curve, key=der.write(der.SEQUENCE, *fields))
 
 
 def _read_dsa(info: PrivateKeyInfo) -> bytes:
@@ -246,15 +255,19 @@ def _read_dsa(info: PrivateKeyInfo) -> bytes:
         raise FormatError("not a DSA private key")
     numbers = [number.integer() for number in info.parameters.expect(der.SEQUENCE).children()]
     secret = der.read(info.key).integer()
-    if len(numbers) != 3 or not 0 < secret < numbers[1] < numbers[0] or not numbers[0] & 1:
+    if len(numbers) != 3:
         raise FormatError("not a DSA private key")
-    # FIPS 186-4 has 3072 and 256 bits. What is far larger would take seconds.
-    if numbers[0].bit_length() > _DSA_LIMIT or numbers[1].bit_length() > _DSA_ORDER_LIMIT:
+
+    p, q, g = numbers
+    if not 0 < secret < q < p or not p & 1:
         raise FormatError("not a DSA private key")
-    public = pow(numbers[2], secret, numbers[0])
-    return identity.encode_subject_public_key_info(
-        der.oid(info.kind) + info.parameters.whole, der.write_integer(public)
-    )
+    # FIPS 186-4 allows 3072 and 256 bits. Much larger numbers would take seconds.
+    if p.bit_length() > _DSA_LIMIT or q.bit_length() > _DSA_ORDER_LIMIT:
+        raise FormatError("not a DSA private key")
+
+    public = pow(g, secret, p)
+    algorithm = der.oid(info.kind) + info.parameters.whole
+    return identity.encode_subject_public_key_info(algorithm, der.write_integer(public))
 
 
 def _read_plain(info: PrivateKeyInfo) -> bytes:

@@ -76,13 +76,13 @@ def make_challenge(public_key: bytes, key_id: str) -> tuple[Challenge, str]:
         raise PossessionNotProven(f"key {key_id}: the public key that the host sent does not match this key ID")
     nonce = os.urandom(16).hex()
     try:
-        challenge, secret = _challenge(_load(public_key), key_id, nonce)
+        material, secret = _challenge(_load(public_key), key_id, nonce)
     except (FormatError, ValueError) as error:
         raise PossessionNotProven(
             f"key {key_id}: this public key supports neither encryption nor key agreement; only these can be "
             f"archived: RSA keys, {list_fitting('key_agreement')}"
         ) from error
-    return {"nonce": nonce, **challenge}, _answer(secret, key_id, nonce)
+    return {"nonce": nonce, **material}, _answer(secret, key_id, nonce)
 
 
 def answer_challenge(private_key: Any, key_id: str, challenge: Challenge) -> str:
@@ -96,14 +96,18 @@ def answer_challenge(private_key: Any, key_id: str, challenge: Challenge) -> str
     Raises:
         PossessionNotProven: when the challenge is not one for this key.
     """
-    if canonical.hash_bytes(_encode_public_key(private_key.public_key())) != key_id:
+    public_key = _encode_public_key(private_key.public_key())
+    if canonical.hash_bytes(public_key) != key_id:
         raise PossessionNotProven(f"key {key_id}: the challenge is for a different key")
+
     try:
         is_rsa = _find_challenge_type(private_key, "Private") == RSA_OAEP
-        canonical.check_fields(challenge, {"nonce": str, "ciphertext" if is_rsa else "ephemeral_key": str}, "challenge")
+        member = "ciphertext" if is_rsa else "ephemeral_key"
+        canonical.check_fields(challenge, {"nonce": str, member: str}, "challenge")
         if not _NONCE.fullmatch(challenge["nonce"]):
             raise FormatError("challenge: the nonce is not 32 hexadecimal digits")
-        secret = (_decrypt if is_rsa else _agree_with)(private_key, key_id, challenge)
+        recover_secret = _decrypt if is_rsa else _agree_with
+        secret = recover_secret(private_key, key_id, challenge)
     # One outcome for every wrong challenge; "from None", so that no inner error shows what happened to it.
     except (FormatError, ValueError, TypeError, UnsupportedAlgorithm):
         raise PossessionNotProven(f"key {key_id}: the possession challenge was not created for this key") from None
@@ -142,11 +146,13 @@ def _challenge(public_key: Any, key_id: str, nonce: str) -> tuple[ChallengeMater
     """The challenge without its nonce, and the secret Z."""
     if _find_challenge_type(public_key, "Public") == RSA_OAEP:
         secret = os.urandom(_SECRET_SIZE)
-        return {"ciphertext": canonical.encode(public_key.encrypt(secret, _make_oaep(key_id, nonce)))}, secret
+        ciphertext = public_key.encrypt(secret, _make_oaep(key_id, nonce))
+        return {"ciphertext": canonical.encode(ciphertext)}, secret
+
     ephemeral = _make_ephemeral_for(public_key)
-    return {"ephemeral_key": canonical.encode(_encode_public_key(ephemeral.public_key()))}, _agree(
-        ephemeral, public_key
-    )
+    ephemeral_public_key = _encode_public_key(ephemeral.public_key())
+    secret = _agree(ephemeral, public_key)
+    return {"ephemeral_key": canonical.encode(ephemeral_public_key)}, secret
 
 
 def _decrypt(private_key: Any, key_id: str, challenge: Challenge) -> bytes:
@@ -158,7 +164,8 @@ def _decrypt(private_key: Any, key_id: str, challenge: Challenge) -> bytes:
 
 
 def _agree_with(private_key: Any, _key_id: str, challenge: Challenge) -> bytes:
-    return _agree(private_key, _load(canonical.decode(challenge["ephemeral_key"])))
+    ephemeral_key = _load(canonical.decode(challenge["ephemeral_key"]))
+    return _agree(private_key, ephemeral_key)
 
 
 def _agree(private_key: Any, public_key: Any) -> bytes:
@@ -177,10 +184,10 @@ def _find_algorithm(public_key: Any) -> Algorithm:
     Raises:
         FormatError: it is of another type.
     """
-    word = identity.algorithm_of(_encode_public_key(public_key))
-    if "key_agreement" not in usages_of(word) or BY_WORD[word].challenge not in (ECDH, XDH):
+    name = identity.algorithm_of(_encode_public_key(public_key))
+    if "key_agreement" not in usages_of(name) or BY_WORD[name].challenge not in (ECDH, XDH):
         raise FormatError("challenge: this key type does not support key agreement")
-    return BY_WORD[word]
+    return BY_WORD[name]
 
 
 def _make_ephemeral_for(public_key: Any) -> Any:

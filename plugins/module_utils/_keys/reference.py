@@ -37,14 +37,14 @@ def parse(text: str) -> KeyReference:
     # Not at the top: plays on key files load nothing of tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 
-    named = uri.parse(text)
-    if named.module_path is None:
+    parsed = uri.parse(text)
+    if parsed.module_path is None:
         raise KeyReferenceError("key: specify the PKCS#11 library: pkcs11:...?module-path=/path/of/library.so")
-    if named.token is None and named.serial is None:
+    if parsed.token is None and parsed.serial is None:
         raise KeyReferenceError("key: specify the token with token= (its label) or serial= in the PKCS#11 URI")
-    if named.label is None and named.object_id is None:
+    if parsed.label is None and parsed.object_id is None:
         raise KeyReferenceError("key: specify the key with object= (its label) or id= in the PKCS#11 URI")
-    return KeyReference(text=text, path="", uri=named)
+    return KeyReference(text=text, path="", uri=parsed)
 
 
 def parse_path(text: str) -> KeyReference:
@@ -55,8 +55,8 @@ def parse_path(text: str) -> KeyReference:
     """
     if is_token(text):
         raise KeyReferenceError("key: a key on a token (pkcs11: URI) cannot be used here; give an absolute file path")
-    stored = _STORED.fullmatch(text)
-    if stored and stored[2]:
+    pkcs12_match = _STORED.fullmatch(text)
+    if pkcs12_match and pkcs12_match[2]:
         raise KeyReferenceError(
             f"key: {_show(text)} refers to a key in a PKCS#12 file, which only key_archive, private_key_info and "
             "data_recovery accept; for other modules, extract the key with openssl pkcs12 -nocerts"
@@ -79,8 +79,10 @@ def parse_stored(text: str) -> tuple[str, str]:
     Raises:
         KeyReferenceError: as ``parse_path``.
     """
-    stored = _STORED.fullmatch(text)
-    return (parse_path(stored[1]).path, stored[2] or "") if stored else (parse_path(text).path, "")
+    pkcs12_match = _STORED.fullmatch(text)
+    if not pkcs12_match:
+        return parse_path(text).path, ""
+    return parse_path(pkcs12_match[1]).path, pkcs12_match[2] or ""
 
 
 def is_stored(text: str) -> bool:
@@ -89,5 +91,6 @@ def is_stored(text: str) -> bool:
 
 
 def _show(text: str) -> str:
-    # Whoever puts a key's content into this option does not want to read it in a log.
-    return repr(text) if len(text) <= 200 and "PRIVATE" not in text else "the value"
+    if len(text) > 200 or "PRIVATE" in text:
+        return "the value"
+    return repr(text)

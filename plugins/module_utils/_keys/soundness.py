@@ -39,10 +39,10 @@ def check(loaded: Any, info: pkcs8.PrivateKeyInfo, public_key: bytes) -> None:
     Raises:
         FormatError, ValueError: they do not.
     """
-    own_half = loaded.public_key().public_bytes(
+    loaded_public_key = loaded.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
-    if identity.make_canonical(own_half) != public_key:
+    if identity.make_canonical(loaded_public_key) != public_key:
         raise FormatError("the public key does not match the private key")
     compare_halves(info, public_key)
     if isinstance(loaded, rsa.RSAPrivateKey):
@@ -57,13 +57,14 @@ def compare_halves(info: pkcs8.PrivateKeyInfo, public_key: bytes) -> None:
         public_key: what that returned.
     """
     if info.kind == identity.EC:
-        fits = pkcs8.derive_ec(*pkcs8.read_ec_secret(info)) == public_key
+        curve, secret = pkcs8.read_ec_secret(info)
+        matches = pkcs8.derive_ec(curve, secret) == public_key
     elif info.kind in (identity.RSA, identity.RSASSA_PSS):
         modulus, primes = pkcs8.read_rsa_factors(info)
-        fits = modulus == math.prod(primes)
+        matches = modulus == math.prod(primes)
     else:
         return
-    if not fits:
+    if not matches:
         raise FormatError("the public key does not match the private key")
 
 
@@ -74,12 +75,19 @@ def _check_rsa(key: Any) -> None:
     d = numbers.d
     p = numbers.p
     q = numbers.q
-    fits = p * q == n and d * e % (p - 1) == d * e % (q - 1) == 1 and numbers.iqmp * q % p == 1
-    if not fits or (numbers.dmp1, numbers.dmq1) != (d % (p - 1), d % (q - 1)):
+    is_consistent = (
+        p * q == n
+        and d * e % (p - 1) == d * e % (q - 1) == 1
+        and numbers.iqmp * q % p == 1
+        and (numbers.dmp1, numbers.dmq1) == (d % (p - 1), d % (q - 1))
+    )
+    if not is_consistent:
         raise FormatError("the RSA key's parameters are inconsistent")
+
     # Encryption and not a signature: an encryption key never signs, not even a probe. Keys below 700 bits have no room
     # for it and are refused.
     scheme = padding.OAEP(padding.MGF1(hashes.SHA256()), hashes.SHA256(), None)
     probe = os.urandom(16)
-    if key.decrypt(key.public_key().encrypt(probe, scheme), scheme) != probe:
+    ciphertext = key.public_key().encrypt(probe, scheme)
+    if key.decrypt(ciphertext, scheme) != probe:
         raise FormatError("the RSA key failed an encryption and decryption test")

@@ -97,10 +97,14 @@ class Pool:
         self._only_sign: set[str] = set()
         self._unrestricted: set[str] = set()
         for item in token_objects:
-            if item.kind == "private_key" and item.key_id is not None:
-                self._usages.setdefault(item.key_id, set()).add(find_usage_of_attributes(item.attributes))
-                if may_sign(item.attributes):
-                    (self._unrestricted if allows_everything(item.attributes) else self._only_sign).add(item.key_id)
+            if item.kind != "private_key" or item.key_id is None:
+                continue
+            usages = self._usages.setdefault(item.key_id, set())
+            usages.add(find_usage_of_attributes(item.attributes))
+            if allows_everything(item.attributes):
+                self._unrestricted.add(item.key_id)
+            elif may_sign(item.attributes):
+                self._only_sign.add(item.key_id)
 
     def facts(self, facts: KeyFacts) -> KeyFacts:
         """A key's facts, with the usage of all its objects: of differing ones the worst."""
@@ -109,7 +113,8 @@ class Pool:
         facts = replace(facts, allows_everything=is_unrestricted and facts.key_id not in self._only_sign)
         if len(usages) == 1:
             return facts
-        for worst in ("signature", CONFLICT, None):
-            if worst in usages:
-                return replace(facts, bound_usage=worst)
+
+        for usage in ("signature", CONFLICT, None):
+            if usage in usages:
+                return replace(facts, bound_usage=usage)
         return replace(facts, bound_usage=CONFLICT)

@@ -56,7 +56,8 @@ def prove(private: TokenObject) -> None:
             signing_proof.verify(proof, public_key, key_id)
         else:
             challenge, expected = possession.make_challenge(public_key, key_id)
-            possession.check_answer(expected, possession.answer_challenge(key, key_id, challenge))
+            answer = possession.answer_challenge(key, key_id, challenge)
+            possession.check_answer(expected, answer)
     except (PossessionNotProven, FormatError):
         objects.require_fitting(replace(private, problem="the private key does not match its public key"))
 
@@ -79,14 +80,11 @@ def require_own(private: TokenObject) -> None:
         prove(private)
     except TokenError:
         if len(private.object_id) == _OWN_ID:
-            objects.require_fitting(
-                replace(
-                    private, problem="its ID is not a prefix of its key ID, and nothing else proves that the keys match"
-                )
-            )
+            problem = "its ID is not a prefix of its key ID, and nothing else proves that the keys match"
+            objects.require_fitting(replace(private, problem=problem))
 
 
-def require_whole(leftover: TokenObject, present: Iterable[TokenObject]) -> None:
+def require_whole(leftover: TokenObject, others: Iterable[TokenObject]) -> None:
     """Raise unless what is destroyed with this leftover is its own key, and no other (_tokens/leftovers.py).
 
     Args:
@@ -101,10 +99,13 @@ def require_whole(leftover: TokenObject, present: Iterable[TokenObject]) -> None
     content = _read_content(leftover)
     if not content:
         raise KeyUnreadable("it refers to no object")
+
     if leftover.kind == "private_key":
         prove(leftover)
-    elif any(other.kind == leftover.kind and _read_content(other) == content for other in present):
-        raise KeyUnreadable("another entry refers to the same object")
+        return
+    for other in others:
+        if other.kind == leftover.kind and _read_content(other) == content:
+            raise KeyUnreadable("another entry refers to the same object")
 
 
 def _read_content(item: TokenObject) -> bytes | None:
@@ -118,14 +119,14 @@ def judge_as_seen(private: TokenObject) -> TokenObject:
 
     Other keys are not worked with: a card's owner does not expect that of a look.
     """
-    made_here = len(private.object_id) == _OWN_ID and private.attributes.get("modifiable") is False
-    if private.kind != "private_key" or private.problem or private.unfinished or not made_here:
+    generated_here = len(private.object_id) == _OWN_ID and private.attributes.get("modifiable") is False
+    if private.kind != "private_key" or private.problem or private.unfinished or not generated_here:
         return private
     try:
         require_own(private)
-        return private
     except HalvesDiffer:
         return replace(private, problem="the private key does not match its public key")
+    return private
 
 
 def _is_named(private: TokenObject) -> bool:

@@ -26,8 +26,15 @@ CONFLICT = "conflict"
 
 #: RFC 5280 section 4.2.1.3: names by bit number.
 KEY_USAGE_BITS = (
-    *("digitalSignature", "nonRepudiation", "keyEncipherment", "dataEncipherment", "keyAgreement"),
-    *("keyCertSign", "cRLSign", "encipherOnly", "decipherOnly"),
+    "digitalSignature",
+    "nonRepudiation",
+    "keyEncipherment",
+    "dataEncipherment",
+    "keyAgreement",
+    "keyCertSign",
+    "cRLSign",
+    "encipherOnly",
+    "decipherOnly",
 )
 
 #: The bits that a key of each usage carries. Certificates: see _usage/usages.py.
@@ -61,25 +68,31 @@ def read(attributes: Sequence[der.Element]) -> str | None:
         return None
     if len(stated) > 1:
         return CONFLICT
-    own = [usage for usage in USAGE_BITS if stated[0].whole == encode(usage)]
-    return own[0] if own else _read_foreign(stated[0])
+
+    for usage in USAGE_BITS:
+        if stated[0].whole == encode(usage):
+            return usage
+    return _read_foreign(stated[0])
 
 
 def allows_everything(attributes: Sequence[der.Element]) -> bool:
     """Whether the key has Windows' mark for all uses, and no other."""
-    return [_read_value(attribute) for attribute in attributes if is_usage_attribute(attribute)] == [_EVERYTHING]
+    values = [_read_value(attribute) for attribute in attributes if is_usage_attribute(attribute)]
+    return values == [_EVERYTHING]
 
 
 def _read_foreign(attribute: der.Element) -> str | None:
     """What another program's attribute says against a key; None when it says nothing against it."""
     usage = usage_of(_read_value(attribute))
-    return None if usage in NONSIGNING or allows_everything([attribute]) else usage
+    if usage in NONSIGNING or allows_everything([attribute]):
+        return None
+    return usage
 
 
 def _read_value(attribute: der.Element) -> frozenset[str]:
     """The bits of a usage attribute; none if it is malformed, which ``usage_of`` takes for a conflict."""
     try:
-        dummy, values = attribute.expect(der.SEQUENCE).children()
+        _oid, values = attribute.expect(der.SEQUENCE).children()
         (value,) = values.expect(der.SET).children()
         return _read_bits(value)
     except (FormatError, ValueError):
@@ -104,15 +117,20 @@ def _write_bits(names: frozenset[str]) -> bytes:
     body = bytearray((size + 7) // 8)
     for number in numbers:
         body[number // 8] |= 0x80 >> number % 8
-    return der.write(der.BIT_STRING, bytes((-size % 8,)), bytes(body))
+    unused_bits = -size % 8
+    return der.write(der.BIT_STRING, bytes([unused_bits]), bytes(body))
 
 
 def _read_bits(value: der.Element) -> frozenset[str]:
     body = value.expect(der.BIT_STRING).body
     if not body or body[0] > 7 or len(body) > 3:
         raise FormatError("DER: not a key usage")
-    count = 8 * (len(body) - 1) - body[0]
-    numbers = [number for number in range(count) if body[1 + number // 8] & 0x80 >> number % 8]
-    if any(number >= len(KEY_USAGE_BITS) for number in numbers):
-        raise FormatError("DER: an unknown key usage bit")
-    return frozenset(KEY_USAGE_BITS[number] for number in numbers)
+
+    names = set()
+    bit_count = 8 * (len(body) - 1) - body[0]
+    for number in range(bit_count):
+        if body[1 + number // 8] & (0x80 >> number % 8):
+            if number >= len(KEY_USAGE_BITS):
+                raise FormatError("DER: an unknown key usage bit")
+            names.add(KEY_USAGE_BITS[number])
+    return frozenset(names)

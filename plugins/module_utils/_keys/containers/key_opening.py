@@ -12,8 +12,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     WrongPassphrase,
@@ -43,19 +41,20 @@ def open_pkcs8(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo:
         FormatError: it is none, or is encrypted in a way that this host does not read.
     """
     try:
-        opened = pbes2.decrypt(data, passphrase)
+        decrypted = pbes2.decrypt(data, passphrase)
     except pbes2.OldScheme:
         return _open_old(data, passphrase)
     except pbes2.UnknownScheme as scheme:
         return _open_unknown(data, passphrase, str(scheme))
+
     try:
-        return pkcs8.parse(opened)
+        return pkcs8.parse(decrypted)
     except FormatError as error:
         # One in 256 wrong passphrases passes the padding and shows here.
         raise WrongPassphrase(_WRONG) from error
 
 
-def open_by_library(load: str, data: bytes, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
+def open_by_library(loader_name: str, data: bytes, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
     """The key as cryptography loads it; a usage attribute does not survive it.
 
     Args:
@@ -68,13 +67,15 @@ def open_by_library(load: str, data: bytes, passphrase: str | None) -> pkcs8.Pri
         ValueError, TypeError: the key is damaged.
     """
     try:
-        key: Any = getattr(serialization, load)(data, None if passphrase is None else passphrase.encode("utf-8"))
+        password = None if passphrase is None else passphrase.encode("utf-8")
+        load = getattr(serialization, loader_name)
+        key = load(data, password)
     except (ValueError, TypeError) as error:
         if passphrase is not None:
             raise WrongPassphrase(_WRONG) from error
         raise
     except UnsupportedAlgorithm as error:
-        if load == "load_ssh_private_key" and passphrase is not None:
+        if loader_name == "load_ssh_private_key" and passphrase is not None:
             raise FormatError(
                 "it is a passphrase-protected OpenSSH key: install Python's bcrypt on this host, or remove the "
                 "passphrase (ssh-keygen -p)"
@@ -99,9 +100,10 @@ def _open_old(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo:
     try:
         return pkcs8.parse(pkcs12.decrypt(data, passphrase))
     except (FormatError, WrongPassphrase):
-        opened = _decrypt_by_pycryptodome(data, passphrase)
-    if opened is not None:
-        return pkcs8.parse(opened)
+        decrypted = _decrypt_by_pycryptodome(data, passphrase)
+    if decrypted is not None:
+        return pkcs8.parse(decrypted)
+
     info = open_by_library("load_der_private_key", data, passphrase)
     if info.kind == identity.RSA:
         raise TypeHidden(
@@ -115,11 +117,11 @@ def _decrypt_by_pycryptodome(data: bytes, passphrase: str) -> bytes | None:
     """PBES1 (RFC 8018 section 6.1), which OpenSSL wrote by default before 1.1; None for what is not opened here."""
     try:
         from Cryptodome.IO import PKCS8
-    except ImportError:  # not every host has it; the caller says what is needed where it matters
+    except ImportError:  # optional; the caller reports it where it is needed
         return None
     try:
-        algorithm, key, parameters = PKCS8.unwrap(data, passphrase.encode("utf-8"))
+        oid, key, parameters = PKCS8.unwrap(data, passphrase.encode("utf-8"))
     except (ValueError, TypeError, IndexError):  # its PbesError is a ValueError
         return None
-    kind = der.write(der.SEQUENCE, der.oid(algorithm), parameters or der.write(der.NULL))
-    return der.write(der.SEQUENCE, der.write_integer(0), kind, der.write(der.OCTET_STRING, key))
+    algorithm = der.write(der.SEQUENCE, der.oid(oid), parameters or der.write(der.NULL))
+    return der.write(der.SEQUENCE, der.write_integer(0), algorithm, der.write(der.OCTET_STRING, key))

@@ -18,6 +18,7 @@ CONTAINERS = {b"\xfe\xed\xfe\xed": "jks", b"\xce\xce\xce\xce": "jceks"}
 _KEY = 1
 _CERTIFICATE = 2
 _MOST_ENTRIES = 5000
+_MAX_CHAIN_LENGTH = 100
 
 
 @dataclass(frozen=True)
@@ -38,25 +39,27 @@ class Contents:
 def read(data: bytes) -> Contents:
     """The public contents of a keystore that begins with one of the magic numbers, as far as they can be read."""
     reader = _Reader(data[4:])
-    keys: list[tuple[bytes, ...]] = []
+    chains: list[tuple[bytes, ...]] = []
     certificates: list[bytes] = []
     try:
         version = reader.number(4)
         count = reader.number(4)
-        for dummy in range(min(count, _MOST_ENTRIES)):
+        for _entry in range(min(count, _MOST_ENTRIES)):
             kind = reader.number(4)
-            reader.text(reader.number(2))  # its alias
-            reader.number(8)  # the time at which it was made
+            reader.text(reader.number(2))  # the alias
+            reader.number(8)  # the creation time
             if kind == _KEY:
                 reader.text(reader.number(4))  # the encrypted key
-                keys.append(tuple(reader.certificate(version) for other in range(min(reader.number(4), 100))))
+                chain_length = min(reader.number(4), _MAX_CHAIN_LENGTH)
+                chain = [reader.certificate(version) for _index in range(chain_length)]
+                chains.append(tuple(chain))
             elif kind == _CERTIFICATE:
                 certificates.append(reader.certificate(version))
             else:
-                return Contents(tuple(keys), tuple(certificates), False)
+                return Contents(tuple(chains), tuple(certificates), False)
     except FormatError:
-        return Contents(tuple(keys), tuple(certificates), False)
-    return Contents(tuple(keys), tuple(certificates), count <= _MOST_ENTRIES)
+        return Contents(tuple(chains), tuple(certificates), False)
+    return Contents(tuple(chains), tuple(certificates), count <= _MOST_ENTRIES)
 
 
 class _Reader:

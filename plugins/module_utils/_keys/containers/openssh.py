@@ -16,7 +16,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der,
 _MAGIC = b"openssh-key-v1\0"
 _CERTIFICATE = b"-cert-v01@openssh.com"
 _ED25519 = BY_WORD["ed25519"].oid
-_CURVES = {b"ecdsa-sha2-nistp" + size: BY_WORD["ec-p" + size.decode()].oid for size in (b"256", b"384", b"521")}
+_CURVES = {
+    b"ecdsa-sha2-nistp256": BY_WORD["ec-p256"].oid,
+    b"ecdsa-sha2-nistp384": BY_WORD["ec-p384"].oid,
+    b"ecdsa-sha2-nistp521": BY_WORD["ec-p521"].oid,
+}
 
 
 def read_public_half(content: bytes) -> bytes:
@@ -43,7 +47,8 @@ def is_encrypted(content: bytes) -> bool:
     Raises:
         FormatError: it is not in this format.
     """
-    return _read_header(content)[0] != b"none"
+    cipher, _rest = _read_header(content)
+    return cipher != b"none"
 
 
 def read_public_key(blob: bytes) -> bytes:
@@ -78,9 +83,8 @@ def _read_dsa(prime: bytes, rest: bytes) -> bytes:
     generator, rest = _read_string(rest)
     public, _rest = _read_string(rest)
     parameters = [der.write_integer(int.from_bytes(number, "big")) for number in (prime, order, generator)]
-    return identity.encode_subject_public_key_info(
-        der.oid(identity.DSA) + der.write(der.SEQUENCE, *parameters), der.write_integer(int.from_bytes(public, "big"))
-    )
+    algorithm = der.oid(identity.DSA) + der.write(der.SEQUENCE, *parameters)
+    return identity.encode_subject_public_key_info(algorithm, der.write_integer(int.from_bytes(public, "big")))
 
 
 def _read_header(content: bytes) -> tuple[bytes, bytes]:

@@ -49,6 +49,7 @@ _HASHES = {
     "1.2.840.113549.2.10": "sha384",
     "1.2.840.113549.2.11": "sha512",
 }
+_SHA1 = "1.2.840.113549.2.7"
 _SHA256 = "1.2.840.113549.2.9"
 _AES256 = "2.16.840.1.101.3.4.1.42"
 _TRIPLE_DES = "1.2.840.113549.3.7"
@@ -67,12 +68,15 @@ class OldScheme(UnknownScheme):
 def encrypt(pkcs8: bytes, passphrase: str, iterations: int = ITERATIONS) -> bytes:
     """The DER EncryptedPrivateKeyInfo of a DER PrivateKeyInfo."""
     salt = secrets.token_bytes(_SALT_SIZE)
-    start = secrets.token_bytes(16)
+    iv = secrets.token_bytes(16)
     key = hashlib.pbkdf2_hmac("sha256", passphrase.encode("utf-8"), salt, iterations, 32)
+
     padder = padding.PKCS7(128).padder()
-    encryptor = Cipher(algorithms.AES(key), modes.CBC(start)).encryptor()
-    encrypted = encryptor.update(padder.update(pkcs8) + padder.finalize()) + encryptor.finalize()
-    derivation = der.write(
+    encryptor = Cipher(algorithms.AES(key), modes.CBC(iv)).encryptor()
+    padded = padder.update(pkcs8) + padder.finalize()
+    encrypted = encryptor.update(padded) + encryptor.finalize()
+
+    kdf_parameters = der.write(
         der.SEQUENCE,
         der.write(der.OCTET_STRING, salt),
         der.write_integer(iterations),
@@ -80,8 +84,8 @@ def encrypt(pkcs8: bytes, passphrase: str, iterations: int = ITERATIONS) -> byte
     )
     parameters = der.write(
         der.SEQUENCE,
-        _encode_algorithm(_PBKDF2, derivation),
-        _encode_algorithm(_AES256, der.write(der.OCTET_STRING, start)),
+        _encode_algorithm(_PBKDF2, kdf_parameters),
+        _encode_algorithm(_AES256, der.write(der.OCTET_STRING, iv)),
     )
     return der.write(der.SEQUENCE, _encode_algorithm(_PBES2, parameters), der.write(der.OCTET_STRING, encrypted))
 
@@ -100,24 +104,28 @@ def decrypt(data: bytes, passphrase: str | None, limits: tuple[int, int, int] = 
         FormatError: it is no EncryptedPrivateKeyInfo.
     """
     scheme, encrypted = _read_pair(der.read(data))
-    kind, parameters = _read_identified(scheme)
-    if kind != _PBES2:
-        raise (OldScheme if kind.startswith(_OLD) else UnknownScheme)(f"the scheme {kind}")
+    scheme_oid, parameters = _read_identified(scheme)
+    if scheme_oid != _PBES2:
+        error_class = OldScheme if scheme_oid.startswith(_OLD) else UnknownScheme
+        raise error_class(f"the scheme {scheme_oid}")
     if passphrase is None:
         raise WrongPassphrase("the key is encrypted; give its passphrase in the option passphrase")
-    derivation, cipher = _read_pair(parameters)
-    cipher_kind, start = _read_identified(cipher)
-    if cipher_kind not in _CIPHERS:
-        raise UnknownScheme(f"the cipher {cipher_kind}")
-    key = _derive(derivation, _CIPHERS[cipher_kind], limits)(passphrase.encode("utf-8"))
-    algorithm = old_ciphers.load_triple_des(key) if cipher_kind == _TRIPLE_DES else algorithms.AES(key)
-    return _decrypt_cbc(algorithm, start.expect(der.OCTET_STRING).body, encrypted.expect(der.OCTET_STRING).body)
+
+    kdf, cipher = _read_pair(parameters)
+    cipher_oid, iv = _read_identified(cipher)
+    if cipher_oid not in _CIPHERS:
+        raise UnknownScheme(f"the cipher {cipher_oid}")
+
+    derive_key = _derive(kdf, _CIPHERS[cipher_oid], limits)
+    key = derive_key(passphrase.encode("utf-8"))
+    algorithm = old_ciphers.load_triple_des(key) if cipher_oid == _TRIPLE_DES else algorithms.AES(key)
+    return _decrypt_cbc(algorithm, iv.expect(der.OCTET_STRING).body, encrypted.expect(der.OCTET_STRING).body)
 
 
-def _decrypt_cbc(algorithm: Any, start: bytes, encrypted: bytes) -> bytes:
-    if len(start) * 8 != algorithm.block_size:
+def _decrypt_cbc(algorithm: Any, iv: bytes, encrypted: bytes) -> bytes:
+    if len(iv) * 8 != algorithm.block_size:
         raise FormatError("the encrypted key's initialisation vector has the wrong size")
-    decryptor = Cipher(algorithm, modes.CBC(start)).decryptor()
+    decryptor = Cipher(algorithm, modes.CBC(iv)).decryptor()
     unpadder = padding.PKCS7(algorithm.block_size).unpadder()
     try:
         padded = decryptor.update(encrypted) + decryptor.finalize()
@@ -126,55 +134,66 @@ def _decrypt_cbc(algorithm: Any, start: bytes, encrypted: bytes) -> bytes:
         raise WrongPassphrase("the passphrase does not decrypt the key, or the file is damaged") from error
 
 
-def _derive(derivation: der.Element, size: int, limits: tuple[int, int, int]) -> Callable[[bytes], bytes]:
-    kind, parameters = _read_identified(derivation)
-    if kind == _PBKDF2:
-        return _read_pbkdf2(parameters.expect(der.SEQUENCE).children(), size, limits[0])
-    if kind == _SCRYPT:
-        return _read_scrypt(parameters.expect(der.SEQUENCE).children(), size, *limits[1:])
-    raise UnknownScheme(f"the key derivation {kind}")
+def _derive(kdf: der.Element, key_size: int, limits: tuple[int, int, int]) -> Callable[[bytes], bytes]:
+    max_iterations, max_memory, max_parallel = limits
+    oid, parameters = _read_identified(kdf)
+    if oid == _PBKDF2:
+        return _read_pbkdf2(parameters.expect(der.SEQUENCE).children(), key_size, max_iterations)
+    if oid == _SCRYPT:
+        return _read_scrypt(parameters.expect(der.SEQUENCE).children(), key_size, max_memory, max_parallel)
+    raise UnknownScheme(f"the key derivation {oid}")
 
 
-def _read_pbkdf2(fields: list[der.Element], size: int, most_iterations: int) -> Callable[[bytes], bytes]:
+def _read_pbkdf2(fields: list[der.Element], key_size: int, max_iterations: int) -> Callable[[bytes], bytes]:
     """RFC 8018 appendix A.2: salt, iterations, key length (optional), PRF (default HMAC-SHA-1)."""
     if len(fields) < 2:
         raise FormatError("not PBKDF2 parameters")
     salt = fields[0].expect(der.OCTET_STRING).body
     iterations = fields[1].integer()
-    rest = fields[2:]
-    if rest and rest[0].tag == der.INTEGER and rest.pop(0).integer() != size:
-        raise FormatError("the size of the derived key does not match the cipher")
-    prf = der.read_dotted(rest[0].expect(der.SEQUENCE).children()[0]) if rest else "1.2.840.113549.2.7"
+
+    optional = fields[2:]
+    if optional and optional[0].tag == der.INTEGER:
+        key_length = optional.pop(0).integer()
+        if key_length != key_size:
+            raise FormatError("the size of the derived key does not match the cipher")
+    prf = _SHA1
+    if optional:
+        prf = der.read_dotted(optional[0].expect(der.SEQUENCE).children()[0])
+
     if prf not in _HASHES:
         raise UnknownScheme(f"the key derivation PBKDF2 with {prf}")
-    if not 1 <= iterations <= most_iterations:
+    if not 1 <= iterations <= max_iterations:
         raise FormatError("the encrypted key asks for an unreasonable number of iterations")
-    return lambda passphrase: hashlib.pbkdf2_hmac(_HASHES[prf], passphrase, salt, iterations, size)
+    return lambda passphrase: hashlib.pbkdf2_hmac(_HASHES[prf], passphrase, salt, iterations, key_size)
 
 
 def _read_scrypt(
-    fields: list[der.Element], size: int, most_memory: int, most_parallel: int
+    fields: list[der.Element], key_size: int, max_memory: int, max_parallel: int
 ) -> Callable[[bytes], bytes]:
     """RFC 7914 section 7.1: salt, cost, block size, parallelization, key length (optional)."""
-    if not 4 <= len(fields) <= 5 or (len(fields) == 5 and fields[4].integer() != size):
+    if not 4 <= len(fields) <= 5 or (len(fields) == 5 and fields[4].integer() != key_size):
         raise FormatError("not scrypt parameters")
     salt = fields[0].expect(der.OCTET_STRING).body
-    cost, block, parallel = (number.integer() for number in fields[1:4])
-    memory = 128 * block * (cost + parallel + 2)
-    if cost < 2 or cost & (cost - 1) or not block or not 1 <= parallel <= most_parallel or memory > most_memory:
+    cost = fields[1].integer()
+    block_size = fields[2].integer()
+    parallel = fields[3].integer()
+
+    memory = 128 * block_size * (cost + parallel + 2)
+    is_power_of_two = cost >= 2 and not cost & (cost - 1)
+    if not is_power_of_two or not block_size or not 1 <= parallel <= max_parallel or memory > max_memory:
         raise FormatError("the encrypted key asks for an unreasonable amount of memory or work")
     return lambda passphrase: hashlib.scrypt(
-        passphrase, salt=salt, n=cost, r=block, p=parallel, dklen=size, maxmem=memory + 1024 * 1024
+        passphrase, salt=salt, n=cost, r=block_size, p=parallel, dklen=key_size, maxmem=memory + 1024 * 1024
     )
 
 
-def _encode_algorithm(kind: str, parameters: bytes) -> bytes:
-    return der.write(der.SEQUENCE, der.oid(kind), parameters)
+def _encode_algorithm(oid: str, parameters: bytes) -> bytes:
+    return der.write(der.SEQUENCE, der.oid(oid), parameters)
 
 
 def _read_identified(element: der.Element) -> tuple[str, der.Element]:
-    kind, parameters = _read_pair(element)
-    return der.read_dotted(kind), parameters
+    oid, parameters = _read_pair(element)
+    return der.read_dotted(oid), parameters
 
 
 def _read_pair(element: der.Element) -> list[der.Element]:

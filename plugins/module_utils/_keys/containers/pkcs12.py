@@ -26,7 +26,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 _DATA = "1.2.840.113549.1.7.1"
 _ENCRYPTED = "1.2.840.113549.1.7.6"
 _BAGS = "1.2.840.113549.1.12.10.1."
-_KEY, _SHROUDED, _CERTIFICATE, _NESTED = (_BAGS + number for number in "1236")
+_KEY = _BAGS + "1"
+_SHROUDED = _BAGS + "2"
+_CERTIFICATE = _BAGS + "3"
+_NESTED = _BAGS + "6"
 _X509 = "1.2.840.113549.1.9.22.1"
 
 #: Java's default was 100,000, OpenSSL's is 2,048, Windows's 2,000. A million costs half a second.
@@ -105,11 +108,12 @@ def decrypt(data: bytes, passphrase: str) -> bytes:
     fields = der.read_sequence(data)
     if len(fields) != 2:
         raise FormatError("not an encrypted private key")
+
     scheme = fields[0].expect(der.SEQUENCE).children()
-    kind = der.read_dotted(scheme[0]) if scheme else ""
-    if kind in pkcs12_ciphers.SCHEMES and len(scheme) == 2:
+    oid = der.read_dotted(scheme[0]) if scheme else ""
+    if oid in pkcs12_ciphers.SCHEMES and len(scheme) == 2:
         encrypted = fields[1].expect(der.OCTET_STRING).body
-        return pkcs12_ciphers.decrypt(kind, scheme[1], encrypted, passphrase, _MOST_ITERATIONS)
+        return pkcs12_ciphers.decrypt(oid, scheme[1], encrypted, passphrase, _MOST_ITERATIONS)
     return pbes2.decrypt(data, passphrase, _LIMITS)
 
 
@@ -125,20 +129,22 @@ class _Reader:
         self.algorithms: list[bytes] = []
         self.names: list[bytes] = []
         self.closed_rows: list[int] = []
-        self.closed = self.other_bags = 0
+        self.closed = 0
+        self.other_bags = 0
 
     def read_part(self, part: der.Element) -> None:
         """One ContentInfo of the AuthenticatedSafe."""
-        kind, content = _read_content(part)
-        if kind == _DATA:
+        content_type, content = _read_content(part)
+        if content_type == _DATA:
             self._read_bags(_read_octets(content), 0)
-        elif kind == _ENCRYPTED:
+        elif content_type == _ENCRYPTED:
             encrypted = _read_encrypted_content(content)
-            opened = self._open(encrypted)
-            if opened is not None:
-                self._read_bags(opened, 0)
+            decrypted = self._open(encrypted)
+            if decrypted is not None:
+                self._read_bags(decrypted, 0)
             else:
-                self.closed_rows.append(len(_read_octets(der.read_sequence(encrypted)[1])))
+                ciphertext = _read_octets(der.read_sequence(encrypted)[1])
+                self.closed_rows.append(len(ciphertext))
         else:
             self.closed += 1
             self.closed_rows.append(0)
@@ -148,30 +154,34 @@ class _Reader:
             self._left -= 1
             if depth > _DEEPEST or self._left < 0:
                 raise FormatError("the PKCS#12 file has too many entries")
-            kind, value = _read_content(bag)
+
+            bag_type, value = _read_content(bag)
             attributes = _read_attributes(bag)
-            if kind in (_KEY, _SHROUDED):
-                self.names.append(b"".join(attributes.whole for attributes in bag.children()[2:]))
-                opened = value.whole if kind == _KEY else self._open(value.whole)
-                if opened is not None:
-                    self.keys.append(opened)
+            if bag_type in (_KEY, _SHROUDED):
+                self.names.append(b"".join(element.whole for element in bag.children()[2:]))
+                key = value.whole if bag_type == _KEY else self._open(value.whole)
+                if key is not None:
+                    self.keys.append(key)
                     self.key_attributes.append(attributes)
-            elif kind == _CERTIFICATE:
+            elif bag_type == _CERTIFICATE:
                 for certificate in _read_certificate(value):
                     self.certificates.append(certificate)
                     self.certificate_attributes.append(attributes)
-            elif kind == _NESTED:
+            elif bag_type == _NESTED:
                 self._read_bags(value.whole, depth + 1)
             else:
                 self.other_bags += 1
 
     def _open(self, encrypted: bytes) -> bytes | None:
         """The content of an EncryptedPrivateKeyInfo; None, and counted, when it stays closed."""
-        self.algorithms += [algorithm.whole for algorithm in der.read_sequence(encrypted)[:1]]
+        fields = der.read_sequence(encrypted)
+        if fields:
+            self.algorithms.append(fields[0].whole)
+
         if self._passphrase is not None and self._go_on():
-            # Whatever is wrong with it, it stays closed and is counted.
             with contextlib.suppress(FormatError, WrongPassphrase, ValueError, TypeError, LookupError):
-                return der.read_first(decrypt(encrypted, self._passphrase)).expect(der.SEQUENCE).whole
+                decrypted = decrypt(encrypted, self._passphrase)
+                return der.read_first(decrypted).expect(der.SEQUENCE).whole
         self.closed += 1
         return None
 
@@ -186,12 +196,16 @@ def _read_content(element: der.Element) -> tuple[str, der.Element]:
 
 def _read_attributes(bag: der.Element) -> dict[str, bytes]:
     """The attributes of a SafeBag; of several values the first, and of what is malformed nothing."""
-    by_kind = {}
-    for attribute in bag.children()[2].children() if len(bag.children()) > 2 else []:
+    fields = bag.children()
+    if len(fields) <= 2:
+        return {}
+
+    by_oid = {}
+    for attribute in fields[2].children():
         with contextlib.suppress(FormatError, IndexError):
-            kind, values = attribute.expect(der.SEQUENCE).children()[:2]
-            by_kind[der.read_dotted(kind)] = values.expect(der.SET).children()[0].whole
-    return by_kind
+            oid, values = attribute.expect(der.SEQUENCE).children()[:2]
+            by_oid[der.read_dotted(oid)] = values.expect(der.SET).children()[0].whole
+    return by_oid
 
 
 def _read_octets(element: der.Element) -> bytes:
@@ -201,12 +215,16 @@ def _read_octets(element: der.Element) -> bytes:
 def _read_encrypted_content(element: der.Element) -> bytes:
     """EncryptedData's {algorithm, [0] content}, in the form of an EncryptedPrivateKeyInfo."""
     fields = element.expect(der.SEQUENCE).children()
-    inner = fields[1].expect(der.SEQUENCE).children() if len(fields) > 1 else []
-    if len(inner) != 3 or inner[2].tag & 0x9F != 0x80:
+    content_info = fields[1].expect(der.SEQUENCE).children() if len(fields) > 1 else []
+    if len(content_info) != 3 or content_info[2].tag & 0x9F != 0x80:
         raise FormatError("the PKCS#12 file is damaged")
-    # In BER it may come in pieces: [0] with OCTET STRINGs in it.
-    pieces = [_read_octets(piece) for piece in inner[2].children()] if inner[2].tag & 0x20 else [inner[2].body]
-    return der.write(der.SEQUENCE, inner[1].whole, der.write(der.OCTET_STRING, *pieces))
+
+    _content_type, algorithm, ciphertext = content_info
+    if ciphertext.tag & 0x20:  # BER allows a constructed [0] of OCTET STRINGs
+        segments = [_read_octets(segment) for segment in ciphertext.children()]
+    else:
+        segments = [ciphertext.body]
+    return der.write(der.SEQUENCE, algorithm.whole, der.write(der.OCTET_STRING, *segments))
 
 
 def _read_certificate(value: der.Element) -> Iterator[bytes]:

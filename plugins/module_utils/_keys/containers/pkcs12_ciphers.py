@@ -26,27 +26,32 @@ except ImportError as error:
 
 #: The cipher and its key size in bytes, by OID.
 SCHEMES = {
-    f"1.2.840.113549.1.12.1.{number}": scheme
-    for number, scheme in enumerate([("rc4", 16), ("rc4", 5), ("3des", 24), ("3des", 16), ("rc2", 16), ("rc2", 5)], 1)
+    "1.2.840.113549.1.12.1.1": ("rc4", 16),
+    "1.2.840.113549.1.12.1.2": ("rc4", 5),
+    "1.2.840.113549.1.12.1.3": ("3des", 24),
+    "1.2.840.113549.1.12.1.4": ("3des", 16),
+    "1.2.840.113549.1.12.1.5": ("rc2", 16),
+    "1.2.840.113549.1.12.1.6": ("rc2", 5),
 }
 _BLOCK = 8
 
 
-def decrypt(kind: str, parameters: der.Element, encrypted: bytes, passphrase: str, most_iterations: int) -> bytes:
+def decrypt(oid: str, parameters: der.Element, encrypted: bytes, passphrase: str, max_iterations: int) -> bytes:
     """The ASN.1 SEQUENCE that was encrypted with one of ``SCHEMES``.
 
     Raises:
         WrongPassphrase: no encoding of the passphrase decrypts it.
         FormatError: it is damaged, asks for too much work, or this host lacks the cipher.
     """
-    cipher, size = SCHEMES[kind]
+    cipher, key_size = SCHEMES[oid]
     salt, rounds = parameters.expect(der.SEQUENCE).children()[:2]
     iterations = rounds.integer()
-    if not 1 <= iterations <= most_iterations or (cipher != "rc4" and len(encrypted) % _BLOCK):
+    if not 1 <= iterations <= max_iterations or (cipher != "rc4" and len(encrypted) % _BLOCK):
         raise FormatError("the encrypted part is damaged, or asks for an unreasonable number of iterations")
+
     for password in pkcs12_kdf.list_encodings(passphrase):
         derive = pkcs12_kdf.Derivation(password, salt.expect(der.OCTET_STRING).body, iterations, "sha1")
-        decrypted = _run_cipher(cipher, derive(pkcs12_kdf.KEY, size), derive, encrypted)
+        decrypted = _run_cipher(cipher, derive(pkcs12_kdf.KEY, key_size), derive, encrypted)
         # RC4 has no padding, and a wrong key passes that of the others once in 256 times: the structure decides.
         with contextlib.suppress(FormatError):
             content = decrypted if cipher == "rc4" else _remove_padding(decrypted)
@@ -65,8 +70,8 @@ def _run_cipher(cipher: str, key: bytes, derive: pkcs12_kdf.Derivation, encrypte
         raise FormatError("RC2 and RC4 require pycryptodomex (role keyops.lifecycle.prepare)") from error
     if cipher == "rc4":
         return ARC4.new(key).decrypt(encrypted)
-    start = derive(pkcs12_kdf.START, _BLOCK)
-    rc2 = ARC2.new(key, ARC2.MODE_CBC, start, effective_keylen=8 * len(key))  # noqa: S304 - it only decrypts old files
+    iv = derive(pkcs12_kdf.START, _BLOCK)
+    rc2 = ARC2.new(key, ARC2.MODE_CBC, iv, effective_keylen=8 * len(key))  # noqa: S304 - it only decrypts old files
     return rc2.decrypt(encrypted)
 
 

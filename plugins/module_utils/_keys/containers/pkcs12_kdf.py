@@ -12,8 +12,10 @@ from __future__ import annotations
 
 import hashlib
 
-#: What is derived (appendix B.3).
-KEY, START, MAC = 1, 2, 3
+#: The purposes of derived bytes (appendix B.3).
+KEY = 1
+START = 2
+MAC = 3
 #: Bytes of a hash function's block.
 _BLOCKS = {"sha1": 64, "sha224": 64, "sha256": 64, "sha384": 128, "sha512": 128}
 
@@ -23,43 +25,55 @@ def list_encodings(passphrase: str) -> list[bytes]:
 
     Windows takes no bytes at all for a file without a password. OpenSSL before 1.1 widened each byte of the UTF-8.
     """
+    encodings = [(passphrase + "\0").encode("utf-16-be")]
+    # OpenSSL before 1.1 widened each byte of the UTF-8.
     widened = passphrase.encode("utf-8").decode("latin-1")
-    encodings = [(text + "\0").encode("utf-16-be") for text in dict.fromkeys((passphrase, widened))]
-    return encodings if passphrase else [*encodings, b""]
+    if widened != passphrase:
+        encodings.append((widened + "\0").encode("utf-16-be"))
+    # Windows uses no bytes at all for a file without a password.
+    if not passphrase:
+        encodings.append(b"")
+    return encodings
 
 
 class Derivation:
     """Keys of one passphrase (a text, or one of ``list_encodings``), salt and number of iterations."""
 
-    def __init__(self, passphrase: str | bytes, salt: bytes, iterations: int, name: str) -> None:
-        self._name = name
+    def __init__(self, passphrase: str | bytes, salt: bytes, iterations: int, hash_name: str) -> None:
+        self._name = hash_name
         self._iterations = iterations
-        self._block = _BLOCKS[name]
+        self._block = _BLOCKS[hash_name]
         password = list_encodings(passphrase)[0] if isinstance(passphrase, str) else passphrase
         self._input = self._fill(salt) + self._fill(password)
 
     def __call__(self, purpose: int, size: int) -> bytes:
         """So many bytes for one purpose."""
-        width = self._block
-        made = b""
+        block_size = self._block
+        derived = b""
         current = self._input
-        while len(made) < size:
-            digest = self._hash_rounds(bytes([purpose]) * width + current)
-            made += digest
-            adder = int.from_bytes(self._fill(digest), "big") + 1
-            pieces = [current[start : start + width] for start in range(0, len(current), width)]
-            sums = [(int.from_bytes(piece, "big") + adder) % (1 << 8 * width) for piece in pieces]
-            current = b"".join(number.to_bytes(width, "big") for number in sums)
-        return made[:size]
+        while len(derived) < size:
+            digest = self._hash_rounds(bytes([purpose]) * block_size + current)
+            derived += digest
 
-    def _hash_rounds(self, text: bytes) -> bytes:
+            addend = int.from_bytes(self._fill(digest), "big") + 1
+            blocks = []
+            for start in range(0, len(current), block_size):
+                block = int.from_bytes(current[start : start + block_size], "big")
+                total = (block + addend) % (1 << 8 * block_size)
+                blocks.append(total.to_bytes(block_size, "big"))
+            current = b"".join(blocks)
+        return derived[:size]
+
+    def _hash_rounds(self, data: bytes) -> bytes:
         function = getattr(hashlib, self._name)
-        digest: bytes = function(text, usedforsecurity=False).digest()
-        for dummy in range(1, self._iterations):
+        digest: bytes = function(data, usedforsecurity=False).digest()
+        for _round in range(1, self._iterations):
             digest = function(digest, usedforsecurity=False).digest()
         return digest
 
-    def _fill(self, text: bytes) -> bytes:
+    def _fill(self, data: bytes) -> bytes:
         """The text, repeated up to a multiple of the block."""
-        size = -(-len(text) // self._block) * self._block
-        return (text * (size // len(text) + 1))[:size] if text else b""
+        if not data:
+            return b""
+        size = len(data) + -len(data) % self._block
+        return (data * (size // len(data) + 1))[:size]

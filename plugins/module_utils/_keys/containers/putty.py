@@ -34,11 +34,13 @@ def read_public_half(data: bytes) -> bytes:
     Raises:
         FormatError: the file is damaged, or the key of a type that is not known here.
     """
-    lines = _PUBLIC.search(data)
-    if lines is None:
+    header = _PUBLIC.search(data)
+    if header is None:
         raise FormatError("the PuTTY key is damaged")
-    text = data[lines.end() :].splitlines()[: int(lines.group(1))]
+
+    line_count = int(header.group(1))
+    lines = data[header.end() :].splitlines()[:line_count]
     try:
-        return openssh.read_public_key(base64.b64decode(b"".join(text), validate=True))
+        return openssh.read_public_key(base64.b64decode(b"".join(lines), validate=True))
     except (ValueError, binascii.Error) as error:
         raise FormatError("the PuTTY key is damaged") from error
