@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Files in which a key lives together with its certificate: a combined PEM file, or a PKCS#12 keystore.
+"""Read and write files that hold a key together with its certificate: combined PEM files and PKCS#12 keystores.
 
-An item asks for one by naming the key's own path as ``certificate``. The content of an existing file decides which kind
-it is, and the name of a new one. The functions that read take any key file.
+An item requests one by giving the key's own path as ``certificate``. The format depends on the content of an existing
+file, or the name of a new one. The reading functions accept any key file.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
 
-#: SEQUENCE with the version 3, which no other file with a key has.
+#: A SEQUENCE that starts with version 3, which no other key format has.
 _PKCS12 = re.compile(rb"\x30(?:\x80|[\x00-\x7f]|\x81.|\x82..|\x83...)\x02\x01\x03\x30", re.DOTALL)
 
 
@@ -40,7 +40,7 @@ class CertificateItem(TypedDict):
 
 
 def is_wanted(item: KeyItem | CertificateItem) -> bool:
-    """Whether an item keeps its certificate in the key's own file."""
+    """Return whether an item gives the same path for its key and its certificate."""
     key = item.get("key")
     certificate = item.get("certificate")
     if not key or not certificate:
@@ -49,38 +49,38 @@ def is_wanted(item: KeyItem | CertificateItem) -> bool:
 
 
 def is_keystore(content: bytes) -> bool:
-    """Whether it is PKCS#12."""
+    """Return whether a file's content starts like PKCS#12."""
     return _PKCS12.match(content) is not None
 
 
 def import_keystores() -> Any:
-    """The module _delivery/service_keystores.py, which most hosts do not need."""
+    """Import and return _delivery/service_keystores.py, which most hosts do not need."""
     from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import service_keystores
 
     return service_keystores
 
 
 def read_facts(content: bytes, passphrase: str | None) -> KeyFacts:
-    """The public facts of the file's key; raises KeyUnreadable or WrongPassphrase."""
+    """Return the public facts of the key in a key file or keystore; raise KeyUnreadable or WrongPassphrase."""
     if is_keystore(content):
         return load(content, passphrase).facts
     return key_file.facts_of(content, passphrase)
 
 
 def load(content: bytes, passphrase: str | None) -> PrivateKey:
-    """The file's key, not fully checked; raises as ``read_facts``."""
+    """Return the key in a key file or keystore, without full validation; raise as ``read_facts`` does."""
     if is_keystore(content):
         return import_keystores().read(content, passphrase).key
     return key_file.load(content, passphrase)
 
 
 def compose(template: bytes, key: bytes, certificates: Sequence[bytes], passphrase: str | None) -> bytes:
-    """A file like ``template`` with the key of the file ``key``, and these DER certificates.
+    """Return the PEM or PKCS#12 file ``template`` with the key from the file ``key`` and these DER certificates.
 
-    Whatever else the template holds stays: DH parameters, trusted certificates, the alias, the order of PEM blocks.
+    Everything else is kept: DH parameters, trusted certificates, the alias, and the order of PEM blocks.
 
     Raises:
-        KeyUnreadable, WrongPassphrase, OptionError, FormatError: one of the files cannot be read or rewritten.
+        KeyUnreadable, WrongPassphrase, OptionError, FormatError: A file cannot be read or rewritten.
     """
     if is_keystore(template):
         keystores = import_keystores()

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Key files and their options, as several flows read them."""
+"""Read key files, and validate the options that several modules have for them."""
 
 from __future__ import annotations
 
@@ -23,20 +23,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
 
-#: Nobody but owner and group ever gets at a key.
+#: Only the owner and the group may ever access a key.
 WIDEST_MODE = 0o660
-#: Of a new file that no mode is named for.
+#: The default mode of a new file.
 NEW_MODE = 0o600
 #: An RSA-16384 key in PEM has 13 kB. Firefox's key4.db, whose error names the export command, has 288 kB.
 KEY_FILE_LIMIT = 1024 * 1024
 
 
 def read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
-    """The public facts of an existing key file, or None when there is none.
+    """Return the public facts of the key in a file, or None if the file does not exist.
 
     Raises:
-        KeyUnreadable, WrongPassphrase: with the path in front.
-        FileError: when it cannot be read.
+        KeyUnreadable, WrongPassphrase: The message starts with the path.
+        FileError: The file cannot be read.
     """
     existing = safe_files.read_key_file(path, KEY_FILE_LIMIT)
     if existing is None:
@@ -46,11 +46,11 @@ def read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
 
 
 def read_content(path: str) -> bytes:
-    """The content of a key file, behind a link too.
+    """Return the content of a key file, following symbolic links.
 
     Raises:
-        FileMissing: there is none.
-        FileError: it cannot be read, or somebody else could change the link.
+        FileMissing: The file does not exist.
+        FileError: The file cannot be read, or another user could change the link.
     """
     existing = safe_files.read_key_file(path, KEY_FILE_LIMIT)
     if existing is None:
@@ -59,11 +59,11 @@ def read_content(path: str) -> bytes:
 
 
 def load_sound(path: str, passphrase: str | None) -> tuple[PrivateKey, object]:
-    """An existing key file's key, fully checked, and its cryptography object.
+    """Load and fully validate a key file, and return the key and its cryptography object.
 
     Raises:
-        KeyUnreadable, WrongPassphrase: with the path in front.
-        FileError: when it cannot be read, or does not exist.
+        KeyUnreadable, WrongPassphrase: The message starts with the path.
+        FileError: The file cannot be read, or does not exist.
     """
     content = read_content(path)
     with path_in_errors(path):
@@ -73,7 +73,7 @@ def load_sound(path: str, passphrase: str | None) -> tuple[PrivateKey, object]:
 
 @contextmanager
 def path_in_errors(path: str) -> Iterator[None]:
-    """Put the path in front of what is wrong with its key."""
+    """Prefix the message of any KeyUnreadable with the path."""
     try:
         yield
     except KeyUnreadable as error:
@@ -81,10 +81,10 @@ def path_in_errors(path: str) -> Iterator[None]:
 
 
 def read_mode(text: str) -> int:
-    """The permission bits of a key file's option ``mode``.
+    """Parse the option ``mode`` of a key file into permission bits.
 
     Raises:
-        OptionError: it is not octal, or opens the file to others.
+        OptionError: The mode is not octal, exceeds ``WIDEST_MODE``, or does not let the owner read.
     """
     try:
         mode = int(text, 8)
@@ -106,10 +106,10 @@ def choose_next_protection(
     new_mode: int = NEW_MODE,
     widest: int = WIDEST_MODE,
 ) -> safe_files.Protection:
-    """Mode, owner and group of a file that is written: as named, else as the file in its place has them.
+    """Return the mode, owner and group for a file to write: as given, or else those of the file that it replaces.
 
-    But not more than ``widest``: a new key is not open to everybody because the old one was. Without an old file the
-    mode is ``new_mode``.
+    A replacement's mode is limited to ``widest``, so that a new key does not inherit public access. Without an old
+    file, the default mode is ``new_mode``.
     """
     if old is None:
         if mode is None:
@@ -122,22 +122,20 @@ def choose_next_protection(
 
 
 def check_new_passphrase(passphrase: str | None) -> None:
-    """Raise OptionError when a key file would be encrypted with nothing."""
+    """Raise OptionError if the passphrase for a new key file is empty."""
     if passphrase == "":
         raise OptionError("passphrase: is empty; give one, or leave the option out")
 
 
 def read_private_key(text: str, passphrase: str | None, option: str) -> object:
-    """The cryptography key object of an existing key file, fully checked.
+    """Load and fully validate a key file, and return its cryptography object.
 
     Args:
-        text: the key reference.
-        passphrase: of an encrypted key, or None.
-        option: name of the option that holds the reference, for the message.
+        text: The key reference.
+        option: The name of the option with the reference, which is prefixed to every error message.
 
     Raises:
-        KeyNotFound: when there is none.
-        KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError: with the option's name in front.
+        KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError: The key cannot be loaded.
     """
     try:
         existing = safe_files.read_key_file(reference.parse_path(text).path, KEY_FILE_LIMIT)
@@ -150,7 +148,7 @@ def read_private_key(text: str, passphrase: str | None, option: str) -> object:
 
 
 def lock_folder(state_dir: str, check_mode: bool) -> str | None:
-    """The state folder whose other users wait while a token is used; None in check mode before there are locks."""
+    """Return the state directory for token locks, or None in check mode if it has no lock directory yet."""
     if check_mode and not os.path.isdir(os.path.join(state_dir, "locks")):
         return None
     return state_dir

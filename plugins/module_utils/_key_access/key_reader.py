@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The key files that a task names, PKCS#12 files among them. They are only read, a PKCS#12 file once for all its keys.
+"""Read the key files of a task, including PKCS#12 files, each of which is decrypted once for all its keys.
 
-The certificates in PKCS#12 files are evidence about every key of the task, as those that lie beside a key are.
+Certificates in PKCS#12 files are usage evidence for every key of the task, like those in a key's directory.
 """
 
 from __future__ import annotations
@@ -40,24 +40,25 @@ if TYPE_CHECKING:  # certificates are read only from PKCS#12 files, which are ra
 
 
 def is_encrypted(content: bytes) -> bool:
-    """Whether the key in a file's content needs a passphrase; raises KeyUnreadable when it holds none."""
+    """Return whether the key in a file's content needs a passphrase; raise KeyUnreadable if there is no key."""
     if is_keystore(content):
         return _load_pkcs12_code().is_encrypted(content)
     return key_file.is_encrypted(content)
 
 
 def _load_pkcs12_code() -> Any:
-    # Not at the top: see above.
+    # Imported lazily: most keys are not in PKCS#12 files.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_keys
 
     return pkcs12_keys
 
 
 def _load_to_decrypt(content: bytes, passphrase: str | None) -> PrivateKey:
+    """Load a key only for decrypting data, even if its legacy encryption hides whether it is RSASSA-PSS."""
     try:
         return key_file.load(content, passphrase)
     except KeyUnreadable as error:
-        # Not at the top: many keys have no passphrase.
+        # Imported lazily: many keys have no passphrase.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import key_opening
 
         if not isinstance(error.__cause__, key_opening.TypeHidden):
@@ -69,10 +70,10 @@ def _load_to_decrypt(content: bytes, passphrase: str | None) -> PrivateKey:
 
 
 def load_proven(key: PrivateKey) -> Any:
-    """The cryptography object of a key, with halves that belong together.
+    """Return a key's cryptography object for decryption, after checking that it matches its public key.
 
-    Whether the factors of an RSA key are prime is not looked at where that can be left out: it takes as long as a
-    hundred mails, and a key with others opens nothing. Nothing is ever sealed or written with these.
+    The RSA primality test is skipped where possible: it takes as long as decrypting a hundred mails, and a key that
+    would fail it decrypts nothing. The result is never sealed or written.
     """
     try:
         info = pkcs8.parse(key.pkcs8)
@@ -85,26 +86,26 @@ def load_proven(key: PrivateKey) -> Any:
 
 
 class KeyReader:
-    """The key files of one task. The same content of a PKCS#12 file is decrypted once.
+    """A reader for the key files of one task, which caches decrypted PKCS#12 files by content.
 
     Attributes:
-        certificates: those in the PKCS#12 files that were opened.
-        opened: SHA-256 of these files.
+        certificates: The certificates in the PKCS#12 files that were decrypted.
+        opened: The SHA-256 digests of these files.
     """
 
     def __init__(self, only_decrypts: bool = False) -> None:
-        """With ``only_decrypts``, a key is loaded even if its encryption hides whether it may sign."""
+        """Create a reader; with ``only_decrypts``, it loads a key even if its encryption hides whether it may sign."""
         self._only_decrypts = only_decrypts
         self._bundles: dict[tuple[bytes, str | None], Any] = {}
         self.certificates: list[CertificateFacts] = []
         self.opened: set[str] = set()
 
     def facts(self, key: str, passphrase: str | None) -> KeyFacts | None:
-        """The public facts of the key that a reference names, or None when there is no such file.
+        """Return the public facts of the key with this reference, or None if its file does not exist.
 
         Raises:
-            KeyUnreadable, WrongPassphrase: with the path in front.
-            FileError: when it cannot be read.
+            KeyUnreadable, WrongPassphrase: The message starts with the path.
+            FileError: The file cannot be read.
         """
         path, _name = reference.parse_stored(key)
         existing = safe_files.read_key_file(path, KEY_FILE_LIMIT)
@@ -114,13 +115,13 @@ class KeyReader:
             return self.facts_in(existing.content, key, passphrase)
 
     def facts_in(self, content: bytes, key: str, passphrase: str | None) -> KeyFacts:
-        """The same from the content of its file, without the path in front."""
+        """Return the public facts of the key with this reference, given the content of its file."""
         if is_keystore(content):
             return self._from_bundle(content, key, passphrase).facts
         return key_file.facts_of(content, passphrase, compare=True)
 
     def load(self, key: str, passphrase: str | None) -> PrivateKey:
-        """The key itself, not fully checked; raises as ``facts``, and FileMissing when there is no such file."""
+        """Return the key with this reference, without full validation; raise FileMissing, or as ``facts`` does."""
         path, _name = reference.parse_stored(key)
         content = read_content(path)
         with path_in_errors(path):
@@ -131,14 +132,14 @@ class KeyReader:
             return key_file.load(content, passphrase)
 
     def load_sound(self, key: str, passphrase: str | None) -> tuple[PrivateKey, object]:
-        """The key fully checked, and its cryptography object; raises as ``load``."""
+        """Load and fully validate a key, and return it with its cryptography object; raise as ``load`` does."""
         loaded = self.load(key, passphrase)
         path, _name = reference.parse_stored(key)
         with path_in_errors(path):
             return loaded, key_file.check_fully(loaded)
 
     def _from_bundle(self, content: bytes, key: str, passphrase: str | None) -> PrivateKey:
-        """The key in a PKCS#12 file that a reference names."""
+        """Return the key with this reference from the content of a PKCS#12 file."""
         path, name = reference.parse_stored(key)
         if (content, passphrase) not in self._bundles:
             self._cache_pkcs12(content, path, passphrase)

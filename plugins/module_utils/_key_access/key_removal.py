@@ -5,8 +5,8 @@
 """The only code on a host that removes or overwrites what may be the last copy of a private key.
 
 1. ``inspect`` finds out whether each key may have encrypted data (_usage/encryption_evidence.py).
-2. For a key that may have, the flow asks the controller, which confirms the archive only if today's agents can recover
-   it (plugin_utils/_status/removal_check.py).
+2. For a key that may have, the flow asks the controller, which confirms the archive only if the current agents can
+   recover it (plugin_utils/_status/removal_check.py).
 3. ``authorize`` decides, and returns a ``Permit``.
 4. The functions that destroy take a ``Permit``.
 
@@ -36,11 +36,11 @@ class Candidate:
     """A key that a flow wants to remove or overwrite.
 
     Attributes:
-        key: its key reference.
-        paths: its file, and any earlier path of it. Certificates in these directories are evidence.
-        certificates: files with further certificates or CSRs. They need not exist.
-        embedded: the certificates in the key's own file.
-        is_waived: ``destroy_unarchived`` is set.
+        key: The key reference.
+        paths: The key's current and earlier paths. Certificates in these directories are evidence.
+        certificates: The paths of further certificates or CSRs, which need not exist.
+        embedded: The certificates in the key's own file.
+        is_waived: Whether ``destroy_unarchived`` is set.
     """
 
     key: str
@@ -54,12 +54,12 @@ class Candidate:
 
 @dataclass(frozen=True)
 class Removal:
-    """What the host knows about losing one key.
+    """The host's assessment of removing one key.
 
     Attributes:
-        reason: why the key may have encrypted data; None if it has only signed.
-        sealed_key: the archive that this host's receipt names, or None.
-        is_signing_key: it carries or is declared with a signing usage, so it cannot be archived.
+        reason: Why the key may have encrypted data; None if it has only signed.
+        sealed_key: The digest of the sealed key in this host's receipt, or None.
+        is_signing_key: Whether the key has a bound or declared signing usage, so that it cannot be archived.
     """
 
     key: str
@@ -71,13 +71,13 @@ class Removal:
 
     @property
     def needs_archive(self) -> bool:
-        """Return whether the controller must confirm its archive."""
+        """Whether the controller must confirm that the key is archived before it is removed."""
         return self.reason is not None and not self.is_waived
 
 
 @dataclass(frozen=True)
 class Permit:
-    """The result of ``authorize``, which alone creates one."""
+    """The permission to destroy one key. Only ``authorize`` creates one."""
 
     key_id: str
 
@@ -93,14 +93,14 @@ class Replacement:
 
 
 def inspect(candidates: Sequence[Candidate], state_dir: str) -> list[Removal]:
-    """Evaluate the evidence about each key.
+    """Determine for each key to be removed whether it may have encrypted data, and whether it has an archive receipt.
 
     Raises:
-        FileError, StateError: a receipt cannot be read.
+        FileError, StateError: A receipt cannot be read.
     """
     if not candidates:
         return []
-    # Not at the top: most runs remove nothing.
+    # Imported lazily: most runs remove nothing.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import encryption_evidence
 
     evidence, unreadable = _gather_evidence(candidates, state_dir)
@@ -129,7 +129,7 @@ def inspect(candidates: Sequence[Candidate], state_dir: str) -> list[Removal]:
 def _gather_evidence(
     candidates: Sequence[Candidate], state_dir: str
 ) -> tuple[dict[int, list[Evidence]], dict[int, str]]:
-    """Return, by index, the evidence for each path of a key, and the reason if a named file cannot be read."""
+    """Return, by candidate index, the usage evidence for each path, and the error if a certificate is unreadable."""
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import encryption_evidence, evidence_gathering
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
@@ -160,14 +160,14 @@ def _gather_evidence(
 
 
 def authorize(removal: Removal, confirmed: Mapping[str, str]) -> Permit:
-    """Decide whether a key may be removed or overwritten.
+    """Return the permit to remove or overwrite a key, unless it must be archived first.
 
     Args:
-        confirmed: by key ID, the sealed keys that the controller has confirmed. This host's receipt must name the same
+        confirmed: By key ID, the sealed keys that the controller has confirmed. This host's receipt must name the same
             one: neither the vault nor the receipt is enough alone.
 
     Raises:
-        NotArchivedRefused: the key may have encrypted data, and its archive is not confirmed.
+        NotArchivedRefused: The key may have encrypted data, and its archive is not confirmed.
     """
     is_confirmed = removal.sealed_key is not None and confirmed.get(removal.key_id) == removal.sealed_key
     if removal.needs_archive and not is_confirmed:
@@ -180,7 +180,7 @@ def authorize(removal: Removal, confirmed: Mapping[str, str]) -> Permit:
 
 
 def remove_file(permit: Permit, facts: KeyFacts, path: str, observed: safe_files.ExistingFile | None = None) -> None:
-    """Delete a key file; with ``seen``, only if it is unchanged."""
+    """Delete a key file; if ``observed`` is given, only if the file has not changed since."""
     _require_same_key(permit, facts.key_id)
     safe_files.remove(path, observed)
 
@@ -194,7 +194,7 @@ def replace_files(replacements: Sequence[Replacement]) -> None:
 
 def destroy_on_token(permit: Permit, facts: KeyFacts, pair: Pair) -> None:
     """Destroy the private and the public key object."""
-    # Not at the top: keys in files need nothing of tokens.
+    # Imported lazily: keys in files need no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
 
     _require_same_key(permit, facts.key_id)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The keys of a recovery agent on its own machine, from the options of _options.AGENT_KEYS."""
+"""Load a recovery agent's keys on the agent's own machine, from the options in _options.AGENT_KEYS."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ class _ExtraOptions(TypedDict, total=False):
 
 @contextmanager
 def opened(params: AgentKeyOptions) -> Iterator[release.AgentKeys]:
-    """The agent's keys. Those on tokens can be used within the block only.
+    """Yield a recovery agent's private keys. Keys on tokens are usable only within the block.
 
     Raises:
-        KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError, OptionError, TokenError: with the
-            option's name in front.
+        KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError, OptionError, TokenError: The message
+            starts with the option's name.
     """
     options = ["encryption_key", "signing_key"]
     if params["wrapping_key"] is not None:
@@ -51,11 +51,11 @@ def opened(params: AgentKeyOptions) -> Iterator[release.AgentKeys]:
 
 
 def choose_post_quantum_key(params: PostQuantumKeyOptions, other_option: str) -> Callable[[], Any] | None:
-    """What loads the ML-KEM key object, once; None for an agent without such a key.
+    """Return a caching function that loads the agent's ML-KEM key, or None if the agent has no such key.
 
     Args:
-        other: the option of another key. Where the task names none, it is the file that the role agent made beside that
-            one, with the same passphrase.
+        other_option: The option of another key. By default, the ML-KEM key is the file that the role agent created in
+            that key's directory, and has the same passphrase.
     """
     by_name: Mapping[str, Any] = params  # the caller chooses the other option
     path = params["post_quantum_key"]
@@ -79,12 +79,12 @@ def choose_post_quantum_key(params: PostQuantumKeyOptions, other_option: str) ->
 
 
 def _load_post_quantum_key(path: str, passphrase: str | None) -> Any:
-    """The ML-KEM key object of a key file.
+    """Load an ML-KEM private key object from a file.
 
     Raises:
-        FileError, KeyUnreadable, WrongPassphrase, MissingLibrary: with the option's name in front.
+        FileError, KeyUnreadable, WrongPassphrase, MissingLibrary: The message starts with the option's name.
     """
-    # Not at the top: many agents have no such key.
+    # Imported lazily: many agents have no such key.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
 
     try:

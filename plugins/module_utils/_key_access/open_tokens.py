@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The tokens of one task, open: their libraries locked for other processes, each found, and logged in to once.
+"""Open the tokens of one task: lock their libraries against other processes, find each token, and log in once.
 
-The locks come first, since a library may already look at its tokens when it starts, and in one order, so that two tasks
-never wait for each other. All tokens are found before the first login. A wrong PIN ends the task; it was tried once.
+The locks are taken first, because a library may access its tokens when it starts, and in a fixed order, to prevent
+deadlocks. All tokens are found before the first login. A wrong PIN fails the task after one attempt.
 """
 
 from __future__ import annotations
@@ -35,19 +35,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
-#: Labels of what is no key yet, or no more.
+#: The labels of objects whose creation or removal was interrupted.
 _LEFTOVERS = (objects.UNFINISHED, objects.REMOVED)
 _TOKEN_PARTS = ("token", "manufacturer", "model", "serial")
 
 
 @dataclass(frozen=True)
 class Asked:
-    """A key on a token that a task names.
+    """A key on a token that a task refers to.
 
     Attributes:
-        key: the reference as the user wrote it, for messages and look-ups.
-        uri: the same, parsed.
-        pin: the user PIN.
+        key: The reference as the user wrote it, for messages and look-ups.
+        pin: The user PIN.
     """
 
     key: str
@@ -57,16 +56,15 @@ class Asked:
 
 @dataclass
 class OpenToken:
-    """A token that is logged in to.
+    """A token with a logged-in session.
 
     Attributes:
-        library: path of its library.
-        facts, token: as it says of itself.
-        pin: that it is logged in to with.
-        asked: the keys of the task that are on it.
-        session: writable, with the user logged in.
-        objects: those with labels or IDs of the task in full, or all.
-        leftovers: what is no key yet, or no more; nothing works with them.
+        library: The path of its PKCS#11 library.
+        facts: The token's description of itself.
+        asked: The task's keys on this token.
+        session: A writable session.
+        objects: The objects that ``survey`` has read.
+        leftovers: The objects whose creation or removal was interrupted. They are never used as keys.
     """
 
     library: str
@@ -80,7 +78,7 @@ class OpenToken:
 
     @cached_property
     def copies(self) -> bool:
-        """Whether the token copies objects; cards do not, and keep what is made in a session."""
+        """Whether the token can copy objects. Smart cards cannot, and they also keep session objects."""
         return calls.copies_objects(self.library)
 
     @cached_property
@@ -89,13 +87,10 @@ class OpenToken:
         return not self.copies and not calls.sets_attributes(self.library)
 
     def survey(self, in_full: bool = False) -> None:
-        """Read the objects, in one pass.
+        """Read the token's objects in one pass; raise TokenError if the token fails.
 
         Args:
-            in_full: every object, since any may be evidence about a key.
-
-        Raises:
-            TokenError: the token fails.
+            in_full: Read the details of all objects, since any may be usage evidence, and not only of the task's keys.
         """
         labels = None
         # A key that is identified only by its ID may have any label.
@@ -109,7 +104,7 @@ class OpenToken:
         self.objects = [item for item in present if item.label not in _LEFTOVERS]
 
     def remove_leftovers(self) -> list[str]:
-        """Destroy what is no key yet, or no more; warnings about what stays."""
+        """Destroy the objects whose creation or removal was interrupted, and return a warning for each that remains."""
         warnings = []
         for leftover in sorted(self.leftovers, key=lambda item: item.kind != "private_key"):
             others = [other for other in (*self.objects, *self.leftovers) if other is not leftover]
@@ -126,25 +121,25 @@ class OpenToken:
         return warnings
 
     def private(self, label: str | None) -> list[TokenObject]:
-        """The private keys with this label; without one, all."""
+        """Return the private key objects with this label, or all of them for None."""
         private_keys = [item for item in self.objects if item.kind == "private_key"]
         if label is None:
             return private_keys
         return [item for item in private_keys if item.label == label]
 
     def pair(self, private: TokenObject) -> Pair:
-        """The private key with its public half, where the token has one."""
+        """Return a private key object paired with the public key object of the same ID, if there is one."""
         for item in self.objects:
             if item.kind == "public_key" and item.object_id == private.object_id:
                 return Pair(private, item)
         return Pair(private, None)
 
     def key(self, uri: TokenUri) -> Pair | None:
-        """The key that the URI names, or None.
+        """Return the key pair that a PKCS#11 URI identifies, or None.
 
         Raises:
-            KeyExists: its label belongs to a key with another ID.
-            TokenAmbiguous: the token has several keys of this label.
+            KeyExists: The label belongs to a key with another ID.
+            TokenAmbiguous: Several keys match.
         """
         matches = self.private(uri.label)
         if uri.object_id is not None:
@@ -167,14 +162,14 @@ class OpenToken:
 
 
 class OpenTokens:
-    """The tokens of one task; a context in which they are open."""
+    """A context manager that keeps the tokens of one task open."""
 
     def __init__(self, requested: Sequence[Asked], lock_directory: str | None, missing_ok: bool = False) -> None:
-        """
+        """Prepare to open the tokens that hold the requested keys.
+
         Args:
-            asked: every key of the task that is on a token.
-            lock_in: the state folder that holds the locks; None to take none (check mode makes no folder).
-            missing_ok: a missing token is no error; in check mode the same run would have made it.
+            lock_directory: The state directory with the locks, or None to take none (check mode creates nothing).
+            missing_ok: Ignore a missing token; in check mode, the same run might have created it.
         """
         self._asked = requested
         self._lock_in = lock_directory
@@ -185,15 +180,15 @@ class OpenTokens:
         self._stack = contextlib.ExitStack()
 
     def of(self, key: str) -> OpenToken | None:
-        """The token of a key, by its reference; None when it is missing."""
+        """Return the token for a key reference, or None if the token is missing."""
         return self._of.get(key)
 
     def __enter__(self) -> OpenTokens:
-        """Find, lock and log in.
+        """Lock the libraries, find the tokens, and log in.
 
         Raises:
-            TokenError: a token is missing, or refuses; WrongPin among them.
-            OptionError: two items disagree about the PIN of one token.
+            TokenError: A token is missing or refuses, for example with WrongPin.
+            OptionError: Two items give different PINs for one token.
         """
         with contextlib.ExitStack() as stack:
             library_paths = [str(requested.uri.module_path) for requested in self._asked]
@@ -202,7 +197,7 @@ class OpenTokens:
                 with named(requested.key):
                     self._find(requested)
             for token in self.all:
-                # Writable also for a task that only looks: what a probe makes are session objects.
+                # Even a read-only task needs a writable session, because probes create session objects.
                 token.session = stack.enter_context(session.opened(token.token, token.pin, writable=True))
             self._stack = stack.pop_all()
         return self
@@ -212,6 +207,7 @@ class OpenTokens:
         self._stack.close()
 
     def _find(self, requested: Asked) -> None:
+        """Find the token of a requested key, and register the key with it."""
         try:
             token = self._find_token(requested.uri, requested.pin)
         except TokenMissing:
@@ -225,6 +221,7 @@ class OpenTokens:
         self._of[requested.key] = token
 
     def _find_token(self, uri: TokenUri, pin: str) -> OpenToken:
+        """Return the token that a URI selects, with one instance per library and slot."""
         path = str(uri.module_path)
         parts = {part: getattr(uri, part) for part in _TOKEN_PARTS}
         selector = (path, *parts.values())
@@ -246,7 +243,7 @@ class OpenTokens:
 
 @contextlib.contextmanager
 def named(key: str) -> Iterator[None]:
-    """Put the key's reference in front of every error."""
+    """Prefix the message of any KeyopsError with the key reference."""
     try:
         yield
     except KeyopsError as error:

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The keys of a person on its own machine, for use: in files, or on a token (a smart card).
+"""Load a person's private keys on their own machine, from files or from a token such as a smart card.
 
-An option ``X`` holds the key reference, ``X_passphrase`` the passphrase of a key file, ``X_pin`` the user PIN of a
-token. Keys on tokens can be used within the block only, and the token does what is done with them.
+An option ``X`` holds the key reference, ``X_passphrase`` the passphrase of a key file, and ``X_pin`` the user PIN of a
+token. Operations with a key on a token run on the token.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 
 
 class KeyRing(ExitStack):
-    """Keys that stay open until its block ends, by option. As ``key_ring`` in the options, it serves many calls."""
+    """A cache of keys by option name, which stay open until its block exits. Pass it as the option ``key_ring``."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -30,16 +30,16 @@ class KeyRing(ExitStack):
 
 @contextmanager
 def opened(params: Mapping[str, Any], options: Sequence[str], lock_in: str | None = None) -> Iterator[list[Any]]:
-    """The key objects of these options, in their order.
+    """Yield the private key objects for these options, in order. Keys on tokens are usable only within the block.
 
     Args:
-        params: of the module.
-        options: names of those that hold key references.
-        lock_in: as in ``card.opened``.
+        params: The module's parameters.
+        options: The names of the options that hold key references.
+        lock_in: The state directory for token locks, or None to take none.
 
     Raises:
-        KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError, OptionError, TokenError: with the
-            option's name in front.
+        KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError, OptionError, TokenError: The message
+            starts with the option's name.
     """
     ring = params.get("key_ring")
     if ring:
@@ -61,7 +61,7 @@ def opened(params: Mapping[str, Any], options: Sequence[str], lock_in: str | Non
         yield [keys[name] for name in options]
         return
 
-    # Not at the top: an agent with key files loads nothing of tokens.
+    # Imported lazily: an agent with key files needs no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card
 
     requested = []
@@ -74,14 +74,15 @@ def opened(params: Mapping[str, Any], options: Sequence[str], lock_in: str | Non
 
 
 def _read_files(params: Mapping[str, Any], names: Sequence[str]) -> dict[str, Any]:
-    """The keys in files, by option. The error is that of the first file that has one."""
-    # Nearly all of the time goes into stretching each file's passphrase, so each has a core for itself.
+    """Load the key files of these options, by option name. If several fail, raise the error of the first."""
+    # Key derivation from the passphrase takes nearly all the time, so each file gets its own thread.
     with ThreadPoolExecutor(max(len(names), 1)) as pool:
         keys = pool.map(lambda name: read_private_key(params[name], params[f"{name}_passphrase"], name), names)
         return dict(zip(names, keys))
 
 
 def _check(params: Mapping[str, Any], name: str, on_token: bool) -> None:
+    """Raise OptionError if a key on a token is given a passphrase, or a key file a PIN."""
     if on_token and params[f"{name}_passphrase"] is not None:
         raise OptionError(f"{name}_passphrase: {name} is a key on a token, which takes a PIN: give {name}_pin")
     if not on_token and params.get(f"{name}_pin") is not None:
@@ -89,6 +90,7 @@ def _check(params: Mapping[str, Any], name: str, on_token: bool) -> None:
 
 
 def _parse_uri(text: str, name: str) -> Any:
+    """Parse a key's PKCS#11 URI, prefixing errors with the option's name."""
     try:
         return reference.parse(text).uri
     except KeyReferenceError as error:

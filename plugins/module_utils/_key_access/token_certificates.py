@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The certificates on a token: evidence about every key of the task, whatever their labels and IDs are."""
+"""Read a token's certificates, which are usage evidence for every key of the task, whatever their labels and IDs."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 def read(
     token_objects: Iterable[TokenObject], token: TokenFacts
 ) -> tuple[tuple[CertificateFacts, ...], tuple[str, ...]]:
-    """The facts of a token's certificate objects, and one sentence for each that is no X.509 certificate."""
+    """Parse a token's certificate objects, and return their facts and a message for each that is not valid X.509."""
     certificates: list[CertificateFacts] = []
     problems: list[str] = []
     for token_object in token_objects:

@@ -30,10 +30,11 @@ class _ProbeOption(TypedDict, total=False):
 
 
 def read_token(item: TokenItem) -> tuple[TokenUri, str | None]:
-    """What one item of the option ``tokens`` names, and the PIN.
+    """Return the parsed PKCS#11 URI and the PIN of an item of the option ``tokens``.
 
     Raises:
-        KeyopsError: it names no library, or an object, or the PIN is for no one token.
+        KeyopsError: The URI has no library or refers to an object, or the PIN is given twice, is missing for a probe,
+            or is not tied to a specific token.
     """
     parsed = uri.parse(item["uri"])
     if parsed.module_path is None:

@@ -2,12 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""BER (X.690) of other people's PKCS#12 and PKCS#7 files, rewritten as DER.
+"""Convert the BER (X.690) of third-party PKCS#12 and PKCS#7 files to DER.
 
-Windows, Java and NSS write these with indefinite lengths and strings in pieces. They are rewritten before anything
-looks into them, so that the one strict reader (der.py) reads them all. Elements in a SET are not sorted: nothing here
-signs.
-Depth, and through the size of the file the work, are bounded.
+Windows, Java and NSS write indefinite lengths and constructed strings. Converting them first lets the one strict reader
+(der.py) parse everything. The elements of a SET are not sorted, because nothing here signs. The depth is bounded, and
+so is the work, by the size of the file.
 """
 
 from __future__ import annotations
@@ -22,10 +21,10 @@ _END = b"\0\0"
 
 
 def to_der(data: bytes) -> bytes:
-    """The one element with which ``data`` begins, as DER; what follows it is left out.
+    """Return the first BER element of ``data`` as DER, ignoring trailing bytes.
 
     Raises:
-        FormatError: it is cut off, too deep, or no BER.
+        FormatError: The element is truncated, nested too deeply, or not valid BER.
     """
     return _Reader(data).element(0, 0)[0]
 
@@ -36,7 +35,7 @@ class _Reader:
         self._left = _MOST_ELEMENTS
 
     def element(self, offset: int, depth: int) -> tuple[bytes, int]:
-        """The DER of the element at a place, and the place behind it."""
+        """Return the element at an offset as DER, and the offset after it."""
         tag, size, start = self._header(offset)
         self._left -= 1
         if depth > _DEEPEST or not self._left:
@@ -57,6 +56,7 @@ class _Reader:
         return der.write(tag, *children), next_offset
 
     def _parts(self, offset: int, end: int | None, depth: int) -> tuple[list[bytes], int]:
+        """Return the children of a constructed element as DER, and the offset after it."""
         children: list[bytes] = []
         while offset != end:
             if end is None and self._data[offset : offset + 2] == _END:
@@ -68,7 +68,7 @@ class _Reader:
         return children, offset
 
     def _header(self, offset: int) -> tuple[int, int | None, int]:
-        """Tag, length (None: up to an end mark) and the place of the content."""
+        """Return the tag, the length (None if indefinite) and the offset of the content."""
         data = self._data
         if len(data) < offset + 2 or data[offset] & 0x1F == 0x1F:
             raise FormatError("BER: truncated, or an unsupported tag")

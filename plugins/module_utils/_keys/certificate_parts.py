@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Certificates (RFC 5280) and certificate requests (PKCS#10, RFC 2986), taken apart as DER.
+"""Split DER certificates (RFC 5280) and CSRs (PKCS#10, RFC 2986) into their fields.
 
-Nothing is verified, and no library is asked: what is read here is the same with every release of it.
+Nothing is verified. No library is used, so the result does not depend on a library's version.
 """
 
 from __future__ import annotations
@@ -32,14 +32,14 @@ _SignedParts = tuple[str, list[Element], Element, Callable[[], list[Element]]]
 
 @dataclass(frozen=True)
 class Parts:
-    """What a certificate or request is made of, as far as it is read here.
+    """The fields of a certificate or CSR.
 
     Attributes:
-        kind: CERTIFICATE or REQUEST.
-        fields: of the part that is signed, from the serial number (or the request's version) on.
-        public_key: DER SubjectPublicKeyInfo as it stands there.
-        extensions: content of every extension by its dotted OID; None when they cannot be read.
-        der: of the whole, without what may follow it.
+        kind: ``CERTIFICATE`` or ``REQUEST``.
+        fields: The signed fields, starting with the serial number (or the CSR's version).
+        public_key: The DER SubjectPublicKeyInfo, exactly as encoded.
+        extensions: The value of each extension by dotted OID, or None if they are malformed.
+        der: The whole certificate or CSR, without trailing bytes.
     """
 
     kind: str
@@ -50,14 +50,14 @@ class Parts:
 
 
 def read(data: bytes, tolerant: bool) -> Parts:
-    """What a DER certificate or request is made of: both are SEQUENCE {to be signed, algorithm, signature}.
+    """Parse a DER certificate or CSR.
 
     Args:
-        data: the DER; OpenSSL's settings of a trusted certificate may follow it.
-        tolerant: extensions that cannot be read are None, and no error.
+        data: The DER, optionally followed by OpenSSL's trust settings.
+        tolerant: Return None for malformed extensions instead of raising.
 
     Raises:
-        FormatError: it is neither.
+        FormatError: The data is neither a certificate nor a CSR.
     """
     outer, signed_parts = _take_apart(data)
     kind, fields, public_key, read_extension_lists = signed_parts
@@ -71,13 +71,14 @@ def read(data: bytes, tolerant: bool) -> Parts:
 
 
 def read_public_key(data: bytes) -> tuple[bytes, bytes]:
-    """``public_key`` and ``der`` of a tolerant ``read``, in half of its time."""
+    """Return the public key and the DER of a certificate or CSR; this is twice as fast as ``read``."""
     outer, signed_parts = _take_apart(data)
     _kind, _fields, public_key, _read_lists = signed_parts
     return public_key.whole, outer.whole
 
 
 def _take_apart(data: bytes) -> tuple[Element, _SignedParts]:
+    """Return the outer SEQUENCE of a certificate or CSR, and the fields of its signed part."""
     # OpenSSL's TRUSTED CERTIFICATE has a second element, the trust settings.
     elements = der.read(der.write(der.SEQUENCE, data)).children()
     if not elements:
@@ -95,7 +96,7 @@ def _take_apart(data: bytes) -> tuple[Element, _SignedParts]:
 
 
 def _read_certificate_fields(fields: list[Element]) -> _SignedParts:
-    """TBSCertificate (RFC 5280 section 4.1): the version is absent in X.509 v1; identifiers and extensions may be."""
+    """Parse a TBSCertificate (RFC 5280 section 4.1); version, unique identifiers and extensions are optional."""
     if fields[0].tag == _VERSION:
         fields = fields[1:]
     if [element.tag for element in fields[:6]] != [der.INTEGER] + [der.SEQUENCE] * 5:
@@ -105,15 +106,16 @@ def _read_certificate_fields(fields: list[Element]) -> _SignedParts:
 
 
 def _request_fields(fields: list[Element]) -> _SignedParts:
-    """CertificationRequestInfo (RFC 2986 section 4.1)."""
+    """Parse a CertificationRequestInfo (RFC 2986 section 4.1)."""
     tags = [der.INTEGER, der.SEQUENCE, der.SEQUENCE, _ATTRIBUTES]
-    # Some makers leave out empty attributes, against the RFC; OpenSSL reads that too.
+    # Some programs omit empty attributes, contrary to the RFC; OpenSSL accepts that too.
     if [element.tag for element in fields] not in (tags, tags[:3]):
         raise FormatError("it is neither a certificate nor a CSR")
     return REQUEST, fields, fields[2], lambda: _read_requested_extensions(fields[3:])
 
 
 def _read_requested_extensions(attribute_sets: list[Element]) -> list[Element]:
+    """Return the extension lists in a CSR's extensionRequest attributes."""
     attributes = []
     for attribute_set in attribute_sets:
         attributes += attribute_set.children()
@@ -129,7 +131,7 @@ def _read_requested_extensions(attribute_sets: list[Element]) -> list[Element]:
 
 
 def _read_extensions(extension_lists: list[Element]) -> dict[str, bytes]:
-    """Extension ::= SEQUENCE {OID, critical BOOLEAN DEFAULT FALSE, OCTET STRING}; the same one twice is an error."""
+    """Return the value of each extension by dotted OID; raise FormatError for a malformed or duplicate one."""
     extensions = []
     for extension_list in extension_lists:
         extensions += extension_list.expect(der.SEQUENCE).children()

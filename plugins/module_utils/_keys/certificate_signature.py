@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Signs a certificate or a CRL with a key in a file or on a token, and verifies signatures of certificates and CSRs."""
+"""Sign certificates and CRLs with a key in a file or on a token, and verify signatures of certificates and CSRs."""
 
 from __future__ import annotations
 
@@ -19,19 +19,15 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-#: Bytes: with MD5 and SHA-1, somebody can have made two certificates for one signature.
+#: In bytes. With MD5 and SHA-1, an attacker can create two certificates for one signature.
 _DIGEST = 28
 
 
 def sign(builder: Any, key: Any) -> Any:
-    """The certificate or CRL that the builder describes.
-
-    Args:
-        builder: complete.
-        key: a private key of cryptography, or one like it on a token (_tokens/card.py).
+    """Sign a complete certificate or CRL builder with a cryptography private key or a token key (_tokens/card.py).
 
     Raises:
-        TokenError: the token does not sign.
+        TokenError: The token does not sign.
     """
     if getattr(key, "on_token", False):
         return _sign_on_token(builder, key)
@@ -39,7 +35,7 @@ def sign(builder: Any, key: Any) -> Any:
 
 
 def identify_issuer(public_key: Any, certificate: x509.Certificate | None) -> x509.AuthorityKeyIdentifier:
-    """The authority key identifier of what this key signs: its certificate's subject key identifier, if it has one."""
+    """Return an issuer's authority key identifier: its certificate's subject key identifier, or else its key's."""
     if certificate:
         for extension in certificate.extensions:
             if isinstance(extension.value, x509.SubjectKeyIdentifier):
@@ -55,9 +51,10 @@ def _in_memory(builder: Any, key: Any) -> Any:
 
 
 def _sign_on_token(builder: Any, key: Any) -> Any:
-    """The library signs with its own keys only: so a passing one of the same type signs, and the token after it.
+    """Sign a certificate or CRL with a key on a token.
 
-    What is signed names the kind of signature and neither key, so the token's signature takes the other one's place.
+    cryptography signs only with its own keys, so a temporary key of the same type signs first. The signed content names
+    the signature algorithm but neither key, so the token's signature can replace the temporary one.
     """
     arguments: tuple[object, ...]
     scheme = _algorithms.find_signature_scheme(key, "Private")
@@ -80,17 +77,19 @@ def _sign_on_token(builder: Any, key: Any) -> Any:
 
 
 def is_signed_by(signed: Any, key: Any) -> bool:
-    """Whether the signature verifies (RFC 5280 section 4.1.1.3); not when it cannot be read, or its hash is weak."""
+    """Return whether the signature of a certificate or CSR verifies with a public key (RFC 5280 section 4.1.1.3).
+
+    A malformed signature, or one with a weak hash, does not verify.
+    """
     try:
         return _verify(signed, key)
-    # The library's exceptions for what is malformed have no common class: some derive from Exception alone. Whatever
-    # comes of somebody else's bytes, they are not signed by this key then.
+    # cryptography's exceptions for malformed input have no common base class other than Exception.
     except Exception:  # noqa: BLE001
         return False
 
 
 def _verify(signed: Any, key: Any) -> bool:
-    """Verify or raise; False where there is nothing to verify with."""
+    """Verify a signature: raise if it is invalid, and return False for a weak hash or an unsupported key type."""
     content = getattr(signed, "tbs_certificate_bytes", None) or signed.tbs_certrequest_bytes
     algorithm = signed.signature_hash_algorithm
     if algorithm is not None and algorithm.digest_size < _DIGEST:

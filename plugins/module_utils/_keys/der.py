@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""DER (X.690), as far as private keys and certificates need it: read strictly, write exactly.
+"""Read and write the subset of DER (X.690) that private keys and certificates need.
 
-One-byte tags and definite, minimal lengths only; trailing bytes are refused; so one value has one encoding. It exists
-because asn1crypto reads BER lazily, so that two encodings of one message both pass, and takes longer to import than
-twenty keys take to read (docs/adr/0003-own-strict-der.md).
+Only one-byte tags and definite, minimal lengths are accepted, and trailing bytes are refused, so each value has one
+encoding. asn1crypto is not used because it reads BER lazily, accepting two encodings of one message, and takes longer
+to import than twenty keys take to read (docs/adr/0003-own-strict-der.md).
 """
 
 from __future__ import annotations
@@ -24,24 +24,20 @@ OID = 0x06
 SEQUENCE = 0x30
 SET = 0x31
 
-#: Files of other people come here too. These keep the work for a file in proportion to its size.
+#: Input may be untrusted. These limits keep the work proportional to its size.
 _MOST_CHILDREN = 20_000
 _LONGEST_OID = 64
 
 
 class Element(NamedTuple):
-    """One element: its tag byte, the bytes of its content, and ``whole``: its complete encoding."""
+    """A DER element: its tag byte, its content (``body``) and its complete encoding (``whole``)."""
 
     tag: int
     body: bytes
     whole: bytes
 
     def children(self) -> list[Element]:
-        """The elements in the content.
-
-        Raises:
-            FormatError: the content is not a row of DER elements.
-        """
+        """Parse the content as a series of DER elements; raise FormatError if it is malformed."""
         elements = []
         offset = 0
         while offset < len(self.body):
@@ -53,32 +49,20 @@ class Element(NamedTuple):
         return elements
 
     def expect(self, tag: int) -> Element:
-        """This element, when it has the tag.
-
-        Raises:
-            FormatError: it has another.
-        """
+        """Return this element; raise FormatError unless it has the given tag."""
         if self.tag != tag:
             raise FormatError("DER: an element has an unexpected type")
         return self
 
     def integer(self) -> int:
-        """The value of a non-negative INTEGER.
-
-        Raises:
-            FormatError: it is none.
-        """
+        """Return the value of a non-negative INTEGER; raise FormatError for anything else."""
         body = self.expect(INTEGER).body
         if not body or body[0] & 0x80 or (len(body) > 1 and body[0] == 0 and not body[1] & 0x80):
             raise FormatError("DER: not a non-negative integer in its shortest form")
         return int.from_bytes(body, "big")
 
     def bits(self) -> bytes:
-        """The bytes of a BIT STRING without unused bits.
-
-        Raises:
-            FormatError: it is none.
-        """
+        """Return the bytes of a BIT STRING without unused bits; raise FormatError for anything else."""
         body = self.expect(BIT_STRING).body
         if body[:1] != b"\x00":
             raise FormatError("DER: a bit string does not hold whole bytes")
@@ -86,11 +70,7 @@ class Element(NamedTuple):
 
 
 def read(data: bytes) -> Element:
-    """The one element that ``data`` is.
-
-    Raises:
-        FormatError: it is not exactly one DER element.
-    """
+    """Parse exactly one DER element; raise FormatError if it is malformed or has trailing bytes."""
     element = _read_at(data, 0)
     if len(element.whole) != len(data):
         raise FormatError("DER: trailing bytes")
@@ -98,25 +78,17 @@ def read(data: bytes) -> Element:
 
 
 def read_first(data: bytes, offset: int = 0) -> Element:
-    """The element with which ``data`` begins, or that begins at a place; what follows it is the caller's to look at.
-
-    Raises:
-        FormatError: none begins there.
-    """
+    """Parse the DER element at an offset, ignoring trailing bytes; raise FormatError if it is malformed."""
     return _read_at(data, offset)
 
 
 def read_sequence(data: bytes) -> list[Element]:
-    """The children of the one SEQUENCE that ``data`` is.
-
-    Raises:
-        FormatError: it is not exactly one.
-    """
+    """Parse exactly one SEQUENCE and return its children; raise FormatError for anything else."""
     return read(data).expect(SEQUENCE).children()
 
 
 def write(tag: int, *parts: bytes) -> bytes:
-    """The encoding of one element."""
+    """Encode one element whose content is the concatenation of ``parts``."""
     body = b"".join(parts)
     size = len(body)
     if size < 0x80:
@@ -126,18 +98,18 @@ def write(tag: int, *parts: bytes) -> bytes:
 
 
 def write_integer(value: int) -> bytes:
-    """The encoding of a non-negative INTEGER."""
+    """Encode a non-negative INTEGER."""
     return write(INTEGER, value.to_bytes(value.bit_length() // 8 + 1, "big"))
 
 
 def write_bits(data: bytes) -> bytes:
-    """The encoding of a BIT STRING of whole bytes."""
+    """Encode a BIT STRING of whole bytes."""
     return write(BIT_STRING, b"\x00", data)
 
 
 @functools.lru_cache(maxsize=128)
 def oid(dotted: str) -> bytes:
-    """The encoding of an OBJECT IDENTIFIER."""
+    """Encode a dotted OBJECT IDENTIFIER."""
     first, second, *rest = (int(part) for part in dotted.split("."))
     body = bytearray()
     for number in (first * 40 + second, *rest):
@@ -150,11 +122,7 @@ def oid(dotted: str) -> bytes:
 
 
 def read_dotted(element: Element) -> str:
-    """The dotted form of an OBJECT IDENTIFIER.
-
-    Raises:
-        FormatError: it is none.
-    """
+    """Return an OBJECT IDENTIFIER in dotted form; raise FormatError for anything else."""
     return _read_dotted(element.expect(OID).body)
 
 
@@ -175,7 +143,7 @@ def _read_dotted(body: bytes) -> str:
 
 
 def _read_at(data: bytes, offset: int) -> Element:
-    """The element that begins at a place."""
+    """Parse the DER element at an offset."""
     if len(data) < offset + 2 or data[offset] & 0x1F == 0x1F:
         raise FormatError("DER: truncated, or not DER")
 

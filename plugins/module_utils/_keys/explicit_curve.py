@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Elliptic curves that are written out in numbers instead of named (``openssl ecparam -param_enc explicit``).
+"""Identify elliptic curves that are given by explicit parameters (``openssl ecparam -param_enc explicit``).
 
-One key must have one key ID, so the numbers of a known curve are that curve. Any others are refused: who may choose the
-numbers can make another private key for a public one (CVE-2020-0601).
+One key must have one key ID, so the parameters of a known curve are mapped to its name. Others are refused: an attacker
+who chooses the parameters can construct another private key for a public key (CVE-2020-0601).
 
 Source: SpecifiedECDomain, SEC 1 version 2.0 appendix C.2; the same as RFC 3279 section 2.3.5.
 """
@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 _UNKNOWN = "the key has explicit curve parameters that match no supported elliptic curve"
 
-#: SHA-256 of the DER INTEGERs prime, a, b and order, one after the other, to the curve's OID.
+#: The curve's OID, by the SHA-256 of the concatenated DER INTEGERs prime, a, b and order.
 _KNOWN = {
     "e9511ebd11ba01c76ab448688f759f55b2c601dc2c0284e41df18affe4aede84": "1.2.840.10045.3.1.7",
     "80feef5e9ee4ff0c47780e72cd83a69550327fe1464fc7c8f8718fecba6ee42d": "1.3.132.0.34",
@@ -34,10 +34,10 @@ _KNOWN = {
 
 
 def read(parameters: der.Element) -> tuple[str, bytes]:
-    """The OID of the known curve with these numbers, and the generator that stands there, for the caller to compare.
+    """Return the OID of the curve with these explicit parameters, and their generator, which the caller must check.
 
     Raises:
-        FormatError: it is no known curve.
+        FormatError: The curve is unknown.
     """
     fields = parameters.expect(der.SEQUENCE).children()
     if _list_tags(fields[:5]) != [der.INTEGER, der.SEQUENCE, der.SEQUENCE, der.OCTET_STRING, der.INTEGER]:

@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Key files: bytes to facts or to a private key, and back.
+"""Parse and serialize private key files.
 
 Invariants:
 
-- Anything that is not exactly one whole private key is ``KeyUnreadable``, whatever is wrong with it, and the message
-  says what; no parser's own exception gets out, and no content gets into a message.
-- Facts come from the public half in the file, without loading the private one (docs: speed). They are the file's own
-  claim. Before a key is sealed, recovered or used to sign, ``check_fully`` proves that both halves belong together.
+- Anything other than exactly one complete private key raises ``KeyUnreadable`` with the cause. No parser's exception
+  escapes, and no file content appears in a message.
+- For speed, facts come from the public key in the file, without loading the private key, so they are only the file's
+  claim. Before a key is sealed, recovered or used to sign, ``check_fully`` proves that the two keys match.
 - A key is held and written in one form, PKCS#8 version 0, with the usage attribute that it came with.
 """
 
@@ -45,21 +45,21 @@ _LABELS = {
 
 
 def facts_of(data: bytes, passphrase: str | None = None, compare: bool = False) -> KeyFacts:
-    """The public facts of the one private key in a file's content.
+    """Return the key ID, algorithm, public key and usage of the private key in a file's content.
 
     Args:
-        data: PEM or DER: PKCS#8, encrypted PKCS#8, PKCS#1, SEC1, DSA, or OpenSSH's own format.
-        passphrase: opens an encrypted one. Without need it is ignored; see ``is_encrypted``.
-        compare: refuse a key whose private half is plainly another key's (soundness.py); not one in OpenSSH's format.
+        data: PEM or DER: PKCS#8, encrypted PKCS#8, PKCS#1, SEC1, DSA, or OpenSSH's format.
+        passphrase: Ignored if the key is not encrypted.
+        compare: Check quickly that the private key matches the public key, except in OpenSSH's format.
 
     Raises:
-        WrongPassphrase: it is encrypted, and the passphrase is missing or does not open it.
-        KeyUnreadable: for everything else that is not one whole private key.
+        WrongPassphrase: The key is encrypted, and the passphrase is missing or wrong.
+        KeyUnreadable: The data is not exactly one complete private key.
     """
     with _readable():
         source = _recognize(data)
         if source.container == "openssh":
-            # Not at the top: most keys are in other formats.
+            # Imported lazily: most keys are in other formats.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
 
             public_key = openssh.read_public_half(source.content)
@@ -72,38 +72,30 @@ def facts_of(data: bytes, passphrase: str | None = None, compare: bool = False) 
 
 
 def load(data: bytes, passphrase: str | None = None) -> PrivateKey:
-    """The one private key in a file's content, in the one form in which keys are held; not fully checked.
-
-    Raises:
-        WrongPassphrase, KeyUnreadable: as ``facts_of``.
-    """
+    """Return the private key in a file's content as PKCS#8, without full validation; raise as ``facts_of`` does."""
     with _readable():
         source = _recognize(data)
         return _read_key(_open(source, passphrase), source.container)
 
 
 def read_parts(data: bytes, passphrase: str | None = None) -> pkcs8.PrivateKeyInfo:
-    """The parts of the one private key in a file's content, of any type, also one that no host can use.
+    """Return the PKCS#8 fields of the private key in a file's content, even if its algorithm is unsupported.
 
     Raises:
-        WrongPassphrase, KeyUnreadable: as ``facts_of``.
+        WrongPassphrase, KeyUnreadable: As in ``facts_of``.
     """
     with _readable():
         return _open(_recognize(data), passphrase)
 
 
 def is_encrypted(data: bytes) -> bool:
-    """Whether the file's private key is encrypted.
-
-    Raises:
-        KeyUnreadable: it is not one whole private key.
-    """
+    """Return whether the private key in a file's content is encrypted; raise KeyUnreadable if there is none."""
     with _readable():
         return _recognize(data).encrypted
 
 
 def check_only_key(data: bytes) -> None:
-    """Raise KeyUnreadable unless the file holds its private key alone, so that nothing else is lost with it."""
+    """Raise KeyUnreadable if a key file has other PEM blocks, such as certificates, that would be lost with it."""
     with _readable():
         if not pem.looks_like_pem(data):
             return
@@ -114,28 +106,28 @@ def check_only_key(data: bytes) -> None:
 
 
 def serialize(key: PrivateKey, passphrase: str | None = None) -> bytes:
-    """The content of the key's file: PEM, encrypted when there is a passphrase."""
+    """Return a private key as PEM, encrypted if a passphrase is given."""
     return serialize_pkcs8(key.pkcs8, passphrase)
 
 
 def serialize_pkcs8(pkcs8_key: bytes, passphrase: str | None = None) -> bytes:
-    """The same from the key's PKCS#8, of any type."""
+    """Return a DER PKCS#8 key of any algorithm as PEM, encrypted if a passphrase is given."""
     if passphrase is None:
         return pem.write("PRIVATE KEY", pkcs8_key)
-    # Not at the top: many keys have no passphrase.
+    # Imported lazily: many keys have no passphrase.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
 
     return pem.write("ENCRYPTED PRIVATE KEY", pbes2.encrypt(pkcs8_key, passphrase))
 
 
 def bind_usage(key: PrivateKey, usage: str) -> PrivateKey:
-    """The same key, bound to the usage."""
+    """Return a copy of the key whose key usage attribute is set to ``usage``."""
     info = pkcs8.bind_usage(pkcs8.parse(key.pkcs8), usage)
     return PrivateKey(pkcs8.compose(info), replace(key.facts, bound_usage=info.usage, allows_everything=False))
 
 
 def from_cryptography(private_key: Any, usage: str | None = None) -> PrivateKey:
-    """The private key of a cryptography object, bound to the usage if there is one."""
+    """Convert a cryptography private key object, setting its key usage attribute if a usage is given."""
     info = pkcs8.take_from_library(private_key)
     if usage:
         info = pkcs8.bind_usage(info, usage)
@@ -143,11 +135,7 @@ def from_cryptography(private_key: Any, usage: str | None = None) -> PrivateKey:
 
 
 def to_cryptography(key: PrivateKey) -> Any:
-    """The cryptography object of the key, as far as that library checks it.
-
-    Raises:
-        KeyUnreadable: the library refuses it.
-    """
+    """Load a key as a cryptography object; raise KeyUnreadable if the library refuses it."""
     # The attributes are removed, so that no library interprets them.
     info = pkcs8.parse(key.pkcs8)
     without_attributes = pkcs8.compose(replace(info, attributes=()))
@@ -156,11 +144,7 @@ def to_cryptography(key: PrivateKey) -> Any:
 
 
 def check_fully(key: PrivateKey) -> Any:
-    """Prove that the private half is sound and belongs to the public half; returns the cryptography object.
-
-    Raises:
-        KeyUnreadable: it does not.
-    """
+    """Return the key's cryptography object; raise KeyUnreadable unless it is valid and matches its public key."""
     loaded = to_cryptography(key)
     with _readable():
         soundness.check(loaded, pkcs8.parse(key.pkcs8), key.facts.public_key)
@@ -169,7 +153,7 @@ def check_fully(key: PrivateKey) -> Any:
 
 @dataclass(frozen=True)
 class _Source:
-    """What kind of file it is: see ``KeyFacts.container``. ``content`` is DER or, for OpenSSH, the decoded block."""
+    """A key file's format (``KeyFacts.container``) and content: DER or, for OpenSSH, the decoded block."""
 
     container: str
     encrypted: bool
@@ -178,13 +162,14 @@ class _Source:
 
 
 def _recognize(data: bytes) -> _Source:
+    """Detect the format of a PEM or DER key file."""
     if not data.strip():
         raise FormatError("the file is empty")
     if not pem.looks_like_pem(data):
         return _recognize_der(data)
     block = pem.read_private_key_block(data)
     if block.label == "OPENSSH PRIVATE KEY":
-        # Not at the top: see above.
+        # Imported lazily: most keys are in other formats.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
 
         return _Source("openssh", openssh.is_encrypted(block.content), block.content, block)
@@ -217,16 +202,17 @@ def _recognize_der(data: bytes) -> _Source:
 
 
 def _open(source: _Source, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
+    """Return the PKCS#8 fields of a key file, decrypting it if necessary."""
     if source.encrypted and passphrase is None:
         raise WrongPassphrase("the key is encrypted; give its passphrase")
     if source.container == "pkcs8":
         return pkcs8.parse(source.content)
     if source.container == "traditional" and not source.encrypted:
-        # Not at the top: new keys are PKCS#8.
+        # Imported lazily: new keys are PKCS#8.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import traditional
 
         return traditional.parse(source.content)
-    # Not at the top: many keys have no passphrase.
+    # Imported lazily: many keys have no passphrase.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import key_opening
 
     if source.container == "encrypted-pkcs8":
@@ -257,6 +243,7 @@ def _make_facts(public_key: bytes, algorithm: str, usage: str | None, container:
 
 @contextlib.contextmanager
 def _readable() -> Iterator[None]:
+    """Translate the exceptions of parsers and of cryptography to KeyUnreadable."""
     try:
         yield
     except UnsupportedAlgorithm as error:
@@ -264,5 +251,5 @@ def _readable() -> Iterator[None]:
     except FormatError as error:
         raise KeyUnreadable(f"not a readable private key: {error}") from error
     except (ValueError, TypeError, ArithmeticError, LookupError, NotImplementedError, InternalError) as error:
-        # All of these were seen for damaged keys. The library's own words are not repeated: they may quote content.
+        # Damaged keys cause all of these. The library's message is not repeated, because it may quote content.
         raise KeyUnreadable("not a readable private key: damaged, or of a kind that is not supported") from error

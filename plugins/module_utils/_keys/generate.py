@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Making private keys: a batch at a time, each bound to its usage from the first moment."""
+"""Generate private keys in batches, each bound to its usage from the start."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ _EXPONENT = 65537
 
 
 def generate(specs: Sequence[tuple[str, str]]) -> list[PrivateKey]:
-    """One new key for each pair of algorithm and usage.
+    """Generate one key for each pair of algorithm and usage.
 
-    RSA uses every core: the library releases the interpreter's lock while it looks for primes.
+    RSA keys are generated in parallel, since cryptography releases the GIL while it searches for primes.
 
     Raises:
-        AlgorithmError: an algorithm cannot be made, or cannot have the usage; nothing was generated.
+        AlgorithmError: An algorithm is unsupported, or cannot have the usage. No key is returned.
     """
     rsa_sizes: dict[int, int] = {}
     for index, (algorithm, usage) in enumerate(specs):
@@ -62,7 +62,7 @@ def generate(specs: Sequence[tuple[str, str]]) -> list[PrivateKey]:
 def _generate_on_curve(algorithm: str) -> Any:
     try:
         return ec.generate_private_key(BY_WORD[algorithm].curve())
-    # Some systems' OpenSSL lacks brainpool's curves; which exception says it depends on the version.
+    # Some systems' OpenSSL lacks the Brainpool curves; the exception depends on the version.
     except (UnsupportedAlgorithm, ValueError, InternalError) as error:
         raise AlgorithmError(
             f"algorithm: this host's OpenSSL does not support the curve of {algorithm}; choose ec-p256, or install "
@@ -71,6 +71,7 @@ def _generate_on_curve(algorithm: str) -> Any:
 
 
 def _generate(algorithm: str, usage: str) -> PrivateKey:
+    """Generate one key. A signing key also signs a statement that proves that it signs."""
     family, _separator, size = algorithm.partition("-")
     key_object: Any
     if family == "rsa":

@@ -2,11 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Names of keys: the canonical SubjectPublicKeyInfo, its SHA-256 (the key ID), and the word for its algorithm.
+"""Identify public keys: the canonical SubjectPublicKeyInfo, its SHA-256 (the key ID), and the algorithm's name.
 
-One key has one key ID, wherever it lies and however it was encoded: RSA is always ``rsaEncryption`` with NULL (an
-RSASSA-PSS certificate and an RSA key with the same numbers are the same key), an EC point is always uncompressed and
-its curve always named.
+A key has one key ID, regardless of its location and encoding. RSA is always ``rsaEncryption`` with NULL, so an
+RSASSA-PSS key and an RSA key with the same numbers are the same key. EC points are always uncompressed, on a named
+curve.
+
+Functions that parse a SubjectPublicKeyInfo raise FormatError if it is malformed or cannot be canonicalized.
 """
 
 from __future__ import annotations
@@ -32,32 +34,21 @@ DSA = "1.2.840.10040.4.1"
 
 
 def key_id(public_key: bytes) -> str:
-    """The key ID of a DER SubjectPublicKeyInfo in any encoding.
-
-    Raises:
-        FormatError: it is no SubjectPublicKeyInfo, or one of a type that has a canonical form and does not fit it.
-    """
+    """Return the key ID of a DER SubjectPublicKeyInfo: the SHA-256 of its canonical form, in hex."""
     return hashlib.sha256(make_canonical(public_key)).hexdigest()
 
 
 def identify(public_key: bytes) -> tuple[str, str]:
-    """``key_id`` and ``algorithm_of``, for whoever needs both of many keys.
-
-    Raises:
-        FormatError: as ``key_id``.
-    """
+    """Return the key ID and the algorithm name of a DER SubjectPublicKeyInfo, parsing it only once."""
     parts = _split(public_key)
     canonical = _write_canonical(public_key, parts)
     return hashlib.sha256(canonical).hexdigest(), _name_algorithm(parts)
 
 
 def secret_id(public_key: bytes) -> str:
-    """What all public keys of one secret have in common: the key ID, of an RSA key that with the exponent 65537.
+    """Return an ID that all public keys of one private key share: the key ID, for RSA with the exponent set to 65537.
 
-    Whoever has the primes can make a private key for any exponent.
-
-    Raises:
-        FormatError: as ``key_id``.
+    The holder of the primes can compute a private key for any exponent.
     """
     parts = _split(public_key)
     if parts.kind not in (RSA, RSASSA_PSS):
@@ -66,19 +57,15 @@ def secret_id(public_key: bytes) -> str:
 
 
 def key_id_of_certificate(certificate: bytes) -> str:
-    """The key ID of a DER certificate's public key.
-
-    Raises:
-        FormatError: it is no certificate.
-    """
+    """Return the key ID of a DER certificate's public key; raise FormatError if the certificate is malformed."""
     return key_id(public_key_of_certificate(certificate))
 
 
 def public_key_of_certificate(certificate: bytes) -> bytes:
-    """The DER SubjectPublicKeyInfo as it stands in a DER certificate (RFC 5280 section 4.1).
+    """Return the SubjectPublicKeyInfo exactly as encoded in a DER certificate (RFC 5280 section 4.1).
 
     Raises:
-        FormatError: it is no certificate.
+        FormatError: The certificate is malformed.
     """
     parts = der.read_sequence(certificate)
     to_be_signed = parts[0].expect(der.SEQUENCE).children() if parts else []
@@ -90,26 +77,22 @@ def public_key_of_certificate(certificate: bytes) -> bytes:
 
 
 def key_id_of_public_key(public_key: Any) -> str:
-    """The key ID of a cryptography public key object."""
+    """Return the key ID of a cryptography public key object."""
     return key_id(public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo))
 
 
 def key_id_of_private_key(private_key: Any) -> str:
-    """The key ID of a cryptography private key object."""
+    """Return the key ID of a cryptography private key object."""
     return key_id_of_public_key(private_key.public_key())
 
 
 def make_canonical(public_key: bytes) -> bytes:
-    """The canonical DER SubjectPublicKeyInfo of a public key (docs/formats.md, "Names").
-
-    Raises:
-        FormatError: as ``key_id``.
-    """
+    """Return the canonical form of a DER SubjectPublicKeyInfo (docs/formats.md, "Names")."""
     return _write_canonical(public_key, _split(public_key))
 
 
 def _write_canonical(public_key: bytes, parts: _Parts) -> bytes:
-    # DER has one encoding of one value, and der.py reads no other. So what has the canonical algorithm is canonical.
+    # der.py accepts only one encoding of a value, so a key with the canonical algorithm is already canonical.
     if parts.kind in (RSA, RSASSA_PSS):
         if parts.is_canonical:
             return public_key
@@ -122,11 +105,7 @@ def _write_canonical(public_key: bytes, parts: _Parts) -> bytes:
 
 
 def name_curve(public_key: bytes) -> bytes:
-    """The DER SubjectPublicKeyInfo with its curve named if that is written out in numbers, else as it is.
-
-    Raises:
-        FormatError: as ``key_id``.
-    """
+    """Return a DER SubjectPublicKeyInfo with any explicit curve parameters replaced by the curve's OID."""
     parts = _split(public_key)
     if parts.kind != EC or parts.parameters is None or parts.parameters.tag == der.OID:
         return public_key
@@ -134,11 +113,7 @@ def name_curve(public_key: bytes) -> bytes:
 
 
 def algorithm_of(public_key: bytes) -> str:
-    """The word for the algorithm of a DER SubjectPublicKeyInfo (see ``KeyFacts.algorithm``).
-
-    Raises:
-        FormatError: as ``key_id``.
-    """
+    """Return the algorithm name of a DER SubjectPublicKeyInfo, such as ``rsa-2048`` (see ``KeyFacts.algorithm``)."""
     return _name_algorithm(_split(public_key))
 
 
@@ -161,16 +136,16 @@ def _name_algorithm(parts: _Parts) -> str:
 
 
 def curve_of(parameters: der.Element | None) -> str:
-    """The dotted OID of the curve that a key's parameters name, or write out in numbers.
+    """Return the dotted OID of the curve in a key's named or explicit parameters.
 
     Raises:
-        FormatError: there are none, or numbers that are no known curve.
+        FormatError: The parameters are missing, or explicit ones match no known curve.
     """
     if parameters is None:
         raise FormatError("the key does not specify its elliptic curve")
     if parameters.tag == der.OID:
         return der.read_dotted(parameters)
-    # Not at the top: nearly every key names its curve.
+    # Imported lazily: nearly every key names its curve.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import explicit_curve
 
     curve, generator = explicit_curve.read(parameters)
@@ -181,23 +156,23 @@ def curve_of(parameters: der.Element | None) -> str:
 
 @functools.lru_cache(maxsize=len(CURVES))
 def _compute_generator(curve: str) -> bytes:
-    """The curve's generator as a public key: that of the private number 1."""
+    """Return a curve's generator as a SubjectPublicKeyInfo; it is the public key of the private value 1."""
     key = ec.derive_private_key(1, load_curve(curve)).public_key()
     point = key.public_bytes(serialization.Encoding.X962, serialization.PublicFormat.UncompressedPoint)
     return encode_ec_public_key(curve, point)
 
 
 def encode_rsa_public_key(modulus: int, exponent: int) -> bytes:
-    """The canonical SubjectPublicKeyInfo of an RSA key (RFC 3279 section 2.3.1)."""
+    """Return the canonical SubjectPublicKeyInfo of an RSA key (RFC 3279 section 2.3.1)."""
     key = der.write(der.SEQUENCE, der.write_integer(modulus), der.write_integer(exponent))
     return encode_subject_public_key_info(der.oid(RSA) + der.write(der.NULL), key)
 
 
 def encode_ec_public_key(curve: str, point: bytes) -> bytes:
-    """The canonical SubjectPublicKeyInfo of a point, in any of its encodings, on a named curve (RFC 5480).
+    """Return the canonical SubjectPublicKeyInfo of a point, in any encoding, on a named curve (RFC 5480).
 
     Raises:
-        FormatError: the point is none, or compressed on a curve that is not known here.
+        FormatError: The point is malformed, or compressed on an unknown curve.
     """
     if point[:1] in (b"\x02", b"\x03"):
         point = _uncompress(curve, point)
@@ -209,16 +184,12 @@ def encode_ec_public_key(curve: str, point: bytes) -> bytes:
 
 
 def encode_subject_public_key_info(algorithm: bytes, key: bytes) -> bytes:
-    """A DER SubjectPublicKeyInfo of the content of its AlgorithmIdentifier and the bytes of its key."""
+    """Encode a SubjectPublicKeyInfo from the content of its AlgorithmIdentifier and the key's bytes."""
     return der.write(der.SEQUENCE, der.write(der.SEQUENCE, algorithm), der.write_bits(key))
 
 
 def load_curve(curve: str) -> Any:
-    """The cryptography curve of a dotted OID.
-
-    Raises:
-        FormatError: it is not known here.
-    """
+    """Return the cryptography curve object for a dotted OID; raise FormatError if it is unsupported."""
     if curve not in CURVES:
         raise FormatError(f"the elliptic curve {curve} is not supported")
     return CURVES[curve].curve()
@@ -233,9 +204,12 @@ def _uncompress(curve: str, point: bytes) -> bytes:
 
 
 class _Parts(NamedTuple):
-    """The parts of a SubjectPublicKeyInfo; ``is_canonical``: its algorithm is encoded as ``make_canonical`` does.
+    """The fields of a SubjectPublicKeyInfo.
 
-    ``numbers`` are modulus and exponent of an RSA key.
+    Attributes:
+        kind: The algorithm's dotted OID.
+        is_canonical: Whether the AlgorithmIdentifier has its canonical encoding.
+        numbers: The modulus and exponent of an RSA key.
     """
 
     kind: str
@@ -257,6 +231,7 @@ def _split(public_key: bytes) -> _Parts:
 
 @functools.lru_cache(maxsize=64)  # most keys of a fleet are of a few types
 def _read_algorithm(algorithm: der.Element) -> tuple[str, der.Element | None, bool]:
+    """Return an AlgorithmIdentifier's dotted OID and parameters, and whether its encoding is canonical."""
     fields = algorithm.expect(der.SEQUENCE).children()
     if not 1 <= len(fields) <= 2:
         raise FormatError("not a public key")

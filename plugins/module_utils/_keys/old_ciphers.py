@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Ciphers that cryptography has at one place or another: it moved those that nothing new should use (in version 43)."""
+"""Load legacy ciphers, which cryptography 43 moved to another package."""
 
 from __future__ import annotations
 
@@ -19,18 +19,19 @@ except ImportError as error:
 
 
 def load_triple_des(key: bytes) -> Any:
-    """Triple DES with a key of 24 or 16 bytes."""
+    """Return the triple DES algorithm for a key of 24 or 16 bytes."""
     if len(key) != 24:
         key = key + key[:8]
     return _load_algorithm("TripleDES", key)
 
 
 def load_camellia(key: bytes) -> Any:
-    """Camellia with a key of 16, 24 or 32 bytes."""
+    """Return the Camellia algorithm for a key of 16, 24 or 32 bytes."""
     return _load_algorithm("Camellia", key)
 
 
 def _load_algorithm(name: str, key: bytes) -> Any:
+    """Return the named cipher from cryptography's ``decrepit`` package, or else from its original package."""
     decrepit = None
     with contextlib.suppress(ImportError):
         from cryptography.hazmat.decrepit.ciphers import algorithms as moved

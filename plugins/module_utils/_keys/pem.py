@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""PEM (RFC 7468) as people really save it: the one reader for keys, certificates, requests and bundles.
+"""Read and write PEM (RFC 7468). This is the only PEM reader for keys, certificates, CSRs and bundles.
 
-Text may surround the blocks. A file may come from Windows or PowerShell (byte-order mark, UTF-16, other line ends), and
-a block out of YAML, JSON or a chat (indented, with ``\\n`` for line ends, or all on one line). What is still no PEM is
-refused with its cause (pem_causes.py). No content gets into a message.
+Text may surround the blocks. A file may come from Windows or PowerShell (byte-order mark, UTF-16, other line endings),
+and a block from YAML, JSON or a chat (indented, with escaped line breaks, or all on one line). Anything else is refused
+with its cause (pem_causes.py). No content appears in a message.
 """
 
 from __future__ import annotations
@@ -32,18 +32,17 @@ _LINE_END = re.compile(rb"\r*\n|\r")
 _HEADER = re.compile(rb"[A-Za-z-]+:[^\n]*\n(?:[ \t][^\n]*\n)*")
 _INDENTED = re.compile(rb"\s*\n[ \t]+\S")
 
-#: What options have, and what files hold.
+#: An option's value or a file's content.
 Text = Union[str, bytes]
 
 
 @dataclass(frozen=True)
 class Piece:
-    """One block of any label.
+    """A PEM block with any label.
 
     Attributes:
-        label: of the block, for example ``PRIVATE KEY``.
-        body: what is between its first and its last line.
-        whole: False when it has no last line; then it goes up to the next block or the end.
+        body: The text between the BEGIN and END lines.
+        whole: False if the END line is missing; the body then extends to the next block or the end of the text.
     """
 
     label: str
@@ -52,16 +51,12 @@ class Piece:
 
     @property
     def headers(self) -> bytes:
-        """The lines of RFC 1421 before the base64."""
+        """The RFC 1421 header lines before the base64."""
         return self._split()[0]
 
     @property
     def content(self) -> bytes:
-        """The decoded block.
-
-        Raises:
-            FormatError: it is cut off, or no base64.
-        """
+        """The decoded block. Raises FormatError if it is truncated or not valid base64."""
         if not self.whole:
             raise FormatError(f"a PEM block is truncated: its last line, -----END {self.label}-----, is missing")
 
@@ -69,12 +64,13 @@ class Piece:
         try:
             return base64.b64decode(b"".join(text.split()), validate=True)
         except (ValueError, binascii.Error) as error:
-            # Not at the top: most files are PEM as it should be.
+            # Imported lazily: most files are valid.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem_causes
 
             raise FormatError(f"the PEM block is not base64{pem_causes.explain_body(self.body)}") from error
 
     def _split(self) -> tuple[bytes, bytes]:
+        """Return the header lines and the base64 text."""
         text = self.body.lstrip()
         headers = b""
         while match := _HEADER.match(text):
@@ -86,14 +82,13 @@ class Piece:
 
 @dataclass(frozen=True)
 class Block:
-    """The block with the private key.
+    """The private key block of a PEM file.
 
     Attributes:
-        label: of the block, for example ``PRIVATE KEY``.
-        text: the block alone, as every library reads it.
-        encrypted: it has a header that says so (RFC 1421; traditional keys only).
-        content: decoded.
-        others: labels of the other blocks in the file.
+        text: The block alone, normalized so that every library reads it.
+        encrypted: Whether an RFC 1421 header marks it as encrypted (traditional keys only).
+        content: The decoded block.
+        others: The labels of the file's other blocks.
     """
 
     label: str
@@ -104,7 +99,7 @@ class Block:
 
 
 def remove_nuls(data: Text) -> bytes:
-    """The text as ASCII has it, whatever wrote it: in UTF-16 it is the same with NULs between."""
+    """Return the text as bytes with Unix line endings and without NULs, which turns UTF-16 PEM into ASCII."""
     if isinstance(data, str):
         # Lookups return invalid UTF-8 as surrogates. Only byte-order marks and text around the blocks are lost.
         data = data.encode("utf-8", "replace")
@@ -116,17 +111,17 @@ def remove_nuls(data: Text) -> bytes:
 
 
 def looks_like_pem(data: Text) -> bool:
-    """Whether it is to be read as PEM and not as DER."""
+    """Return whether the data contains a BEGIN line, and so is read as PEM rather than DER."""
     return _MARK in remove_nuls(data)
 
 
 def names_private_key(data: Text) -> bool:
-    """Whether a block in it is called a private key, whole or not."""
+    """Return whether the text has a PEM block, complete or not, that is labelled as a private key."""
     return b"PRIVATE KEY-----" in remove_nuls(data)
 
 
 def split(data: Text) -> Iterator[Piece]:
-    """The blocks in the order of the file; in one pass, whatever the bytes are."""
+    """Yield the PEM blocks in order, in a single pass for any input."""
     data = remove_nuls(data)
     begin = _BEGIN.search(data)
     while begin:
@@ -142,13 +137,13 @@ def split(data: Text) -> Iterator[Piece]:
 
 
 def read_contents(data: Text, labels: tuple[str, ...]) -> list[bytes]:
-    """The DER of every block with one of these labels.
+    """Return the DER of every PEM block with one of these labels.
 
     Raises:
-        FormatError: there is none, or one cannot be read; the message says why.
+        FormatError: There is no such block, or one is malformed.
     """
     data = remove_nuls(data)
-    # What follows in a TRUSTED CERTIFICATE are OpenSSL's settings.
+    # In a TRUSTED CERTIFICATE, OpenSSL's trust settings follow the first element.
     blocks = [der.read_first(piece.content).whole for piece in split(data) if piece.label in labels]
     if not blocks:
         raise FormatError(explain_none(data, labels[0]))
@@ -156,18 +151,18 @@ def read_contents(data: Text, labels: tuple[str, ...]) -> list[bytes]:
 
 
 def explain_none(data: bytes, label: str) -> str:
-    """Why a text has no block with this label; a sentence about the text."""
-    # Not at the top: most files have what is looked for.
+    """Return a sentence that explains why a text has no PEM block with this label."""
+    # Imported lazily: most files are valid.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem_causes
 
     return pem_causes.explain_none(data, label)
 
 
 def read_only(data: Text, labels: tuple[str, ...]) -> bytes:
-    """The DER of the one block, which has one of these labels.
+    """Return the DER of a text's only PEM block, which must have one of these labels.
 
     Raises:
-        FormatError: there is none, or another one beside it, or it cannot be read; the message says why.
+        FormatError: The block is missing or malformed, or there are several.
     """
     blocks = read_contents(data, labels)
     if remove_nuls(data).count(_MARK) != 1:
@@ -176,10 +171,10 @@ def read_only(data: Text, labels: tuple[str, ...]) -> bytes:
 
 
 def read_private_key_block(data: bytes) -> Block:
-    """The one private key in a PEM file.
+    """Return the only private key block of a PEM file.
 
     Raises:
-        FormatError: there is none, or several, or something in the file is cut off or damaged.
+        FormatError: The file has no private key or several, or is truncated or damaged.
     """
     data = remove_nuls(data)
     blocks = list(split(data))
@@ -200,7 +195,7 @@ def read_private_key_block(data: bytes) -> Block:
 
 
 def write(label: str, content: bytes, headers: bytes = b"") -> bytes:
-    """One PEM block."""
+    """Encode one PEM block."""
     text = base64.b64encode(content)
     name = label.encode("ascii")
 
@@ -214,7 +209,7 @@ def write(label: str, content: bytes, headers: bytes = b"") -> bytes:
 
 
 def _join_lines(body: bytes) -> bytes:
-    """The lines of a block that stands in a string of JSON or YAML, or is indented."""
+    """Undo the escaped line breaks and the indentation of a PEM body that was embedded in JSON or YAML."""
     if b"\\n" in body:
         body = body.replace(b"\\r", b"").replace(b"\\n", b"\n")
     if _INDENTED.match(body):

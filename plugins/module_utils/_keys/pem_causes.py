@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Why a text is no PEM, for people: what editors, mail and templates do to it, and the remedy.
+"""Explain why a text is not valid PEM, such as damage by editors, mail or templates, and give the remedy.
 
-The causes are looked for in this order. Nothing of the text gets into a message.
+The causes are tested in the order listed. None of the text appears in a message.
 """
 
 from __future__ import annotations
 
 import re
 
-#: A dash of typography: in UTF-8, in UTF-16 without its NULs, and in Windows's own encoding.
+#: A typographic dash in UTF-8, in UTF-16 without its NULs, or in Windows-1252.
 _DASH = rb"(?:\xe2\x80[\x90-\x95]|\xe2\x88\x92|\x13\x20|\x20\x13|\x14\x20|\x20\x14|[\x96\x97])"
 
 _IN_TEXT = (
@@ -68,7 +68,7 @@ _IN_BODY = (
 
 
 def explain_none(data: bytes, label: str) -> str:
-    """Why there is no block with this label in a text; a sentence about the text."""
+    """Return a sentence that explains why a text has no PEM block with this label."""
     labels = [name.decode("ascii") for name in _LABEL.findall(data)]
     if labels:
         remedy = "; extract them with openssl pkcs7 -print_certs" if {"PKCS7", "CMS"} & set(labels) else ""
@@ -84,7 +84,7 @@ def explain_none(data: bytes, label: str) -> str:
 
 
 def explain_body(body: bytes) -> str:
-    """Why what is between the first and the last line of a block is no base64; empty when that does not show."""
+    """Return why the body of a PEM block is not valid base64, or an empty string if the cause is unknown."""
     for pattern, cause in _IN_BODY:
         if re.search(pattern, body):
             return cause

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""PKCS#8: the one form in which a private key is held, written and sealed (RFC 5208; RFC 5958 version 0).
+"""Parse and encode PKCS#8, the only form in which private keys are held, written and sealed (RFC 5208, RFC 5958).
 
-Version 1 of the structure ("v2", OneAsymmetricKey) is read, its public key is compared, and it is never written:
-OpenSSL 3.0 and cryptography refuse it. The public half is taken from the file wherever it stands there: making it
-anew, or loading the key, costs as much as generating it on cryptography 38.
+Version 1 ("v2", OneAsymmetricKey) is read, and its public key is compared, but only version 0 is written, because
+OpenSSL 3.0 and cryptography refuse version 1. The public key is taken from the file wherever possible: on cryptography
+38, deriving it or loading the key costs as much as generating a key.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ except ImportError as error:
 #: [0] IMPLICIT SET OF Attribute, and [1] IMPLICIT BIT STRING.
 _ATTRIBUTES = 0xA0
 _PUBLIC_KEY = 0x81
-#: [0] in an ECPrivateKey.
+#: [0] and [1] in an ECPrivateKey.
 _CURVE = 0xA0
 _EC_PUBLIC_KEY = 0xA1
 _RSA_LIMIT = 16384
@@ -37,14 +37,12 @@ _DSA_ORDER_LIMIT = 512
 
 @dataclass(frozen=True)
 class PrivateKeyInfo:
-    """The parts of a PKCS#8.
+    """The fields of a PKCS#8 private key.
 
     Attributes:
-        kind: dotted OID of the algorithm.
-        parameters: of the algorithm, or None.
-        key: content of the privateKey OCTET STRING.
-        attributes: DER Attributes.
-        public_key: the bytes of version 2's public key, or None.
+        kind: The algorithm's dotted OID.
+        key: The content of the privateKey OCTET STRING.
+        public_key: The optional public key of a OneAsymmetricKey.
     """
 
     kind: str
@@ -55,21 +53,17 @@ class PrivateKeyInfo:
 
     @property
     def usage(self) -> str | None:
-        """The usage in the attributes (see usage_attribute.read)."""
+        """The usage that the key usage attribute binds the key to (see usage_attribute.py)."""
         return usage_attribute.read(self.attributes)
 
     @property
     def allows_everything(self) -> bool:
-        """See usage_attribute.allows_everything."""
+        """Whether the key usage attribute has the value that Windows writes for an unrestricted key."""
         return usage_attribute.allows_everything(self.attributes)
 
 
 def parse(data: bytes) -> PrivateKeyInfo:
-    """The parts of a DER PrivateKeyInfo or OneAsymmetricKey.
-
-    Raises:
-        FormatError: it is none.
-    """
+    """Parse a DER PrivateKeyInfo or OneAsymmetricKey; raise FormatError if it is malformed."""
     fields = der.read_sequence(data)
     if len(fields) < 3 or fields[0].integer() > 1:
         raise FormatError("not a PKCS#8 private key")
@@ -88,13 +82,14 @@ def parse(data: bytes) -> PrivateKeyInfo:
 
 
 def take_from_library(private_key: Any) -> PrivateKeyInfo:
-    """The parts of a cryptography private key object."""
+    """Return the PKCS#8 fields of a cryptography private key object."""
     encoding = serialization.Encoding.DER
     form = serialization.PrivateFormat.PKCS8
     return parse(private_key.private_bytes(encoding, form, serialization.NoEncryption()))
 
 
 def _read_optional(fields: list[der.Element], version: int) -> tuple[tuple[der.Element, ...], bytes | None]:
+    """Return the attributes and the public key from the fields that follow the private key."""
     attributes: tuple[der.Element, ...] = ()
     public_key = None
     if fields and fields[0].tag == _ATTRIBUTES:
@@ -111,7 +106,7 @@ def _read_optional(fields: list[der.Element], version: int) -> tuple[tuple[der.E
 
 
 def compose(info: PrivateKeyInfo) -> bytes:
-    """The DER PrivateKeyInfo, version 0."""
+    """Encode a DER PrivateKeyInfo of version 0."""
     algorithm = der.oid(info.kind)
     if info.parameters:
         algorithm += info.parameters.whole
@@ -124,23 +119,23 @@ def compose(info: PrivateKeyInfo) -> bytes:
 
 
 def bind_usage(info: PrivateKeyInfo, usage: str) -> PrivateKeyInfo:
-    """The same key, bound to this usage alone; its other attributes stay."""
+    """Return a copy of the key whose only key usage attribute is ``usage``; other attributes are kept."""
     others = [attribute for attribute in info.attributes if not usage_attribute.is_usage_attribute(attribute)]
     return replace(info, attributes=(*others, der.read(usage_attribute.encode(usage))))
 
 
 def find_algorithm_word(info: PrivateKeyInfo, public_key: bytes) -> str:
-    """The algorithm word: by the private key's own type, because the public half of RSASSA-PSS is named like RSA's."""
+    """Return a private key's algorithm name, distinguishing RSASSA-PSS, whose canonical public key is plain RSA."""
     if info.kind == identity.RSASSA_PSS:
         return "rsassa-pss"
     return identity.algorithm_of(public_key)
 
 
 def read_public_half(info: PrivateKeyInfo) -> bytes:
-    """The canonical DER SubjectPublicKeyInfo, not proven to belong to the private half (see soundness.py).
+    """Return a private key's canonical DER SubjectPublicKeyInfo, without proving that they match (see soundness.py).
 
     Raises:
-        FormatError: the key is malformed or of a type that is not supported.
+        FormatError: The key is malformed, or its type is unsupported.
     """
     public_key = _read_public_half(info)
     if info.public_key is not None:
@@ -167,13 +162,13 @@ def _read_public_half(info: PrivateKeyInfo) -> bytes:
 
 
 def _derive_by_library(info: PrivateKeyInfo) -> bytes:
-    """The public half of a type that only newer libraries know; older ones raise what becomes KeyUnreadable."""
+    """Derive the public key with cryptography; if it is too old for the type, its error becomes KeyUnreadable."""
     key = serialization.load_der_private_key(compose(replace(info, attributes=())), None)
     return key.public_key().public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
 
 
 def _read_rsa(key: bytes) -> bytes:
-    """RFC 8017 appendix A.1.2; version 1 has more than two primes."""
+    """Return the SubjectPublicKeyInfo of an RSAPrivateKey (RFC 8017 appendix A.1.2)."""
     fields = der.read_sequence(key)
     # Version 1 has a tenth field, with further primes.
     if len(fields) not in (9, 10) or fields[0].integer() != len(fields) - 9:
@@ -187,7 +182,7 @@ def _read_rsa(key: bytes) -> bytes:
 
 
 def read_rsa_factors(info: PrivateKeyInfo) -> tuple[int, list[int]]:
-    """The modulus and the primes of an RSA key that ``read_public_half`` accepted."""
+    """Return the modulus and the primes of an RSA key that ``read_public_half`` has accepted."""
     fields = der.read_sequence(info.key)
     modulus = fields[1].integer()
     primes = [fields[4].integer(), fields[5].integer()]
@@ -198,7 +193,7 @@ def read_rsa_factors(info: PrivateKeyInfo) -> tuple[int, list[int]]:
 
 
 def _read_ec(info: PrivateKeyInfo) -> bytes:
-    """RFC 5915: version 1, private key, [0] parameters, [1] public key, both optional."""
+    """Return the SubjectPublicKeyInfo of an ECPrivateKey (RFC 5915), deriving the point if it is not stored."""
     curve = _read_curve(info)
     fields = der.read_sequence(info.key)
     if len(fields) < 2 or fields[0].integer() != 1:
@@ -213,10 +208,10 @@ def _read_ec(info: PrivateKeyInfo) -> bytes:
 
 
 def derive_ec(curve: str, secret: bytes) -> bytes:
-    """The canonical SubjectPublicKeyInfo that belongs to an EC private number.
+    """Derive the canonical SubjectPublicKeyInfo from an EC private value.
 
     Raises:
-        FormatError: the number or the curve is not one that can be used.
+        FormatError: The value is out of range, or the curve is unsupported.
     """
     try:
         key = ec.derive_private_key(int.from_bytes(secret, "big"), identity.load_curve(curve)).public_key()
@@ -227,7 +222,7 @@ def derive_ec(curve: str, secret: bytes) -> bytes:
 
 
 def read_ec_secret(info: PrivateKeyInfo) -> tuple[str, bytes]:
-    """The curve and the private number of an EC key that ``read_public_half`` accepted."""
+    """Return the curve's OID and the private value of an EC key that ``read_public_half`` has accepted."""
     return _read_curve(info), der.read_sequence(info.key)[1].body
 
 
@@ -236,21 +231,21 @@ def _read_curve(info: PrivateKeyInfo) -> str:
 
 
 def name_curve(info: PrivateKeyInfo) -> PrivateKeyInfo:
-    """An EC key whose curve is written out in numbers, with its name instead: libraries refuse the numbers.
+    """Replace an EC key's explicit curve parameters, which libraries refuse, by the curve's OID.
 
     Raises:
-        FormatError: the curve is not known.
+        FormatError: The curve is unknown.
     """
     if info.parameters is None or info.parameters.tag == der.OID:
         return info
-    # The key inside may repeat the curve; what names it stands outside.
+    # The ECPrivateKey may repeat the parameters; only the outer ones are kept.
     fields = [member.whole for member in der.read_sequence(info.key) if member.tag != _CURVE]
     named_curve = der.read(der.oid(_read_curve(info)))
     return replace(info, parameters=named_curve, key=der.write(der.SEQUENCE, *fields))
 
 
 def _read_dsa(info: PrivateKeyInfo) -> bytes:
-    """RFC 3279 section 2.3.2: p, q, g are the parameters; the private key is one number."""
+    """Derive the SubjectPublicKeyInfo of a DSA private key (RFC 3279 section 2.3.2)."""
     if info.parameters is None:
         raise FormatError("not a DSA private key")
     numbers = [number.integer() for number in info.parameters.expect(der.SEQUENCE).children()]
@@ -271,7 +266,7 @@ def _read_dsa(info: PrivateKeyInfo) -> bytes:
 
 
 def _read_plain(info: PrivateKeyInfo) -> bytes:
-    """RFC 8410 section 7: the private key is an OCTET STRING of fixed length."""
+    """Derive the SubjectPublicKeyInfo of an Ed25519, Ed448, X25519 or X448 private key (RFC 8410 section 7)."""
     algorithm = PLAIN[info.kind]
     try:
         key = algorithm.keys("Private").from_private_bytes(der.read(info.key).expect(der.OCTET_STRING).body)

@@ -2,21 +2,21 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Proof that a host holds the private key it wants to record: a challenge by the controller, an HMAC as the answer.
+"""Prove that a host holds a private key: the controller sends a challenge, and the host answers with an HMAC.
 
-The controller keeps a secret Z that only the key's holder can compute (docs/formats.md, last section), and the
-host answers with HMAC-SHA-256(Z, C), where C names this protocol, the key and the nonce.
+The controller keeps a secret Z that only the key's holder can compute (docs/formats.md, last section). The host answers
+with HMAC-SHA-256(Z, C), where the context C names this protocol, the key and the nonce.
 
-Why this does not make the host a decryption oracle, although the controller chooses what it works on:
+Although the controller chooses the input, the host is not a decryption oracle:
 
-- RSA: the OAEP label is C. A ciphertext that was made for anything else (S/MIME, CMS, a share) has another label and
-  does not decrypt here, so the host never works on another message's content. What decrypts must be exactly 32 bytes.
-- Elliptic curves: the host shows an HMAC under the shared secret, never the secret. Somebody else's ephemeral key put
-  in here gives a pseudo-random answer under a secret that its sender does not know; it opens nothing. Points that are
-  not on the curve, and X25519/X448 points of small order, are refused by the library.
-- Every wrong challenge ends in the same PossessionNotProven, whatever was wrong with it.
+- RSA: the OAEP label is C. A ciphertext for any other purpose (S/MIME, CMS, a share) has another label and does not
+  decrypt, so the host never processes another message's content. The plaintext must be exactly 32 bytes.
+- Elliptic curves: the host reveals an HMAC under the shared secret, never the secret. Submitting the ephemeral key of
+  another message yields a pseudo-random answer that decrypts nothing. cryptography refuses points that are not on the
+  curve, and X25519/X448 points of small order.
+- Every invalid challenge raises the same PossessionNotProven.
 
-This would break if the answer ever held Z itself or bits of it, or if C were left out of label and HMAC.
+This would break if the answer contained any bits of Z, or if C were omitted from the label and the HMAC.
 """
 
 from __future__ import annotations
@@ -59,18 +59,13 @@ _NONCE = re.compile(r"[0-9a-f]{32}")
 
 
 def make_challenge(public_key: bytes, key_id: str) -> tuple[Challenge, str]:
-    """A fresh challenge, and the answer that only the holder of the private key can give.
+    """Return a new proof-of-possession challenge for the host, and the expected answer, which the controller keeps.
 
     Args:
-        public_key: DER SubjectPublicKeyInfo, as the host claims it.
-        key_id: what it is to be recorded as.
-
-    Returns:
-        The challenge (JSON: ``{"nonce", "ciphertext"}`` or ``{"nonce", "ephemeral_key"}``) for the host, and the
-        expected answer in hex, which stays with the controller.
+        public_key: The DER SubjectPublicKeyInfo that the host claims to hold the private key of.
 
     Raises:
-        PossessionNotProven: when the public key does not have that key ID, or cannot be encrypted to or agreed with.
+        PossessionNotProven: The public key has another key ID, or supports neither encryption nor key agreement.
     """
     if canonical.hash_bytes(public_key) != key_id:
         raise PossessionNotProven(f"key {key_id}: the public key that the host sent does not match this key ID")
@@ -86,15 +81,10 @@ def make_challenge(public_key: bytes, key_id: str) -> tuple[Challenge, str]:
 
 
 def answer_challenge(private_key: Any, key_id: str, challenge: Challenge) -> str:
-    """The host's answer in hex.
-
-    Args:
-        private_key: cryptography private key object, of a type that can be archived.
-        key_id: of this key.
-        challenge: as make_challenge returned it.
+    """Return the answer, in hex, to a proof-of-possession challenge for a cryptography private key object.
 
     Raises:
-        PossessionNotProven: when the challenge is not one for this key.
+        PossessionNotProven: The challenge was not created for this key.
     """
     public_key = _encode_public_key(private_key.public_key())
     if canonical.hash_bytes(public_key) != key_id:
@@ -108,14 +98,14 @@ def answer_challenge(private_key: Any, key_id: str, challenge: Challenge) -> str
             raise FormatError("challenge: the nonce is not 32 hexadecimal digits")
         recover_secret = _decrypt if is_rsa else _agree_with
         secret = recover_secret(private_key, key_id, challenge)
-    # One outcome for every wrong challenge; "from None", so that no inner error shows what happened to it.
+    # All invalid challenges have one outcome; "from None" hides the inner error, which would distinguish them.
     except (FormatError, ValueError, TypeError, UnsupportedAlgorithm):
         raise PossessionNotProven(f"key {key_id}: the possession challenge was not created for this key") from None
     return _answer(secret, key_id, challenge["nonce"])
 
 
 def check_answer(expected: str, answer: object) -> None:
-    """Raise PossessionNotProven unless ``answer`` is the expected one; compared in constant time."""
+    """Raise PossessionNotProven unless the answer is the expected one, comparing in constant time."""
     text = answer if isinstance(answer, str) and answer.isascii() else ""
     if not hmac.compare_digest(expected, text):
         raise PossessionNotProven(
@@ -124,6 +114,7 @@ def check_answer(expected: str, answer: object) -> None:
 
 
 def _find_challenge_type(key: Any, visibility: str) -> str:
+    """Return the challenge type for a "Public" or "Private" key object, or an empty string if it has none."""
     algorithm = find_by_key(key, visibility)
     return algorithm.challenge if algorithm else ""
 
@@ -143,7 +134,7 @@ def _make_oaep(key_id: str, nonce: str) -> Any:
 
 
 def _challenge(public_key: Any, key_id: str, nonce: str) -> tuple[ChallengeMaterial, bytes]:
-    """The challenge without its nonce, and the secret Z."""
+    """Return the RSA ciphertext or the ephemeral public key for a challenge, and its secret."""
     if _find_challenge_type(public_key, "Public") == RSA_OAEP:
         secret = os.urandom(_SECRET_SIZE)
         ciphertext = public_key.encrypt(secret, _make_oaep(key_id, nonce))
@@ -164,12 +155,13 @@ def _decrypt(private_key: Any, key_id: str, challenge: Challenge) -> bytes:
 
 
 def _agree_with(private_key: Any, _key_id: str, challenge: Challenge) -> bytes:
+    """Return the secret shared with the challenge's ephemeral key."""
     ephemeral_key = _load(canonical.decode(challenge["ephemeral_key"]))
     return _agree(private_key, ephemeral_key)
 
 
 def _agree(private_key: Any, public_key: Any) -> bytes:
-    """The raw shared secret. cryptography refuses a result of zero (X25519, X448 points of small order: ValueError)."""
+    """Return the raw shared secret. cryptography raises ValueError for X25519 and X448 points of small order."""
     algorithm = _find_algorithm(private_key.public_key())
     if algorithm != _find_algorithm(public_key):
         raise FormatError("challenge: the ephemeral key is of another type or curve")
@@ -179,11 +171,7 @@ def _agree(private_key: Any, public_key: Any) -> bytes:
 
 
 def _find_algorithm(public_key: Any) -> Algorithm:
-    """The type of a key that can agree on a secret.
-
-    Raises:
-        FormatError: it is of another type.
-    """
+    """Return a public key's algorithm; raise FormatError unless it supports key agreement."""
     name = identity.algorithm_of(_encode_public_key(public_key))
     if "key_agreement" not in usages_of(name) or BY_WORD[name].challenge not in (ECDH, XDH):
         raise FormatError("challenge: this key type does not support key agreement")

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""cryptography's objects of public keys, and what is verified with them: the same with every version of that library.
+"""Load public keys as cryptography objects and verify with them, identically on every version of the library.
 
-The key is cut out of its certificate here, because versions before 38 do not give out one that they cannot use. What
-says that an RSA key may only sign (RSASSA-PSS) is not in the object, in none of the versions: whoever refuses signing
-keys reads it in the certificate (``identity.algorithm_of``, ``cms_parts``).
+The key is extracted from its certificate here, because versions before 38 do not return a key that they cannot use. No
+version's object shows that an RSA key is signing-only (RSASSA-PSS), so code that refuses signing keys must read that
+from the certificate (``identity.algorithm_of``, ``cms_parts``).
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ except ImportError as error:
 
 
 def load(public_key: bytes) -> Any:
-    """The object of a DER SubjectPublicKeyInfo.
+    """Load a DER SubjectPublicKeyInfo as a cryptography object.
 
     Raises:
-        FormatError: it is none, or of a type or curve that this host's library does not have.
+        FormatError: The key is malformed, or this host does not support its type or curve.
     """
     try:
         return serialization.load_der_public_key(identity.make_canonical(public_key))
@@ -43,35 +43,30 @@ def load(public_key: bytes) -> Any:
 
 
 def load_of_certificate(certificate: bytes) -> Any:
-    """The object of a DER certificate's public key.
+    """Load a DER certificate's public key as a cryptography object.
 
     Raises:
-        FormatError: as ``load``, or it is no certificate.
+        FormatError: The certificate is malformed, or ``load`` refuses its key.
     """
-    # Whatever the library finds wrong with the certificate shows here, before its key is used.
+    # Let the library reject a malformed certificate before its key is used.
     with _as_format_error() as x509:
         x509.load_der_x509_certificate(certificate)
     return load(identity.public_key_of_certificate(certificate))
 
 
 def subject_of(certificate: bytes) -> str:
-    """The subject of a DER certificate (RFC 4514).
-
-    Raises:
-        FormatError: it cannot be read.
-    """
+    """Return a DER certificate's subject as an RFC 4514 string; raise FormatError if it is malformed."""
     with _as_format_error() as x509:
         return str(x509.load_der_x509_certificate(certificate).subject.rfc4514_string())
 
 
 @contextlib.contextmanager
 def _as_format_error() -> Iterator[Any]:
-    """Whatever the library finds wrong with a certificate is one FormatError.
+    """Yield cryptography's x509 module, and translate its certificate errors to FormatError.
 
-    It has an error of its own for an unreadable certificate, another for its version, for its curve and for curves that
-    are not named, and they have no class in common: a caller that knows all but one is stopped by one bad certificate.
+    Its errors for malformed certificates, versions, curves and explicit curves have no common base class.
     """
-    # Not at the top: hosts that only generate keys would load all of X.509 for nothing.
+    # Imported lazily: hosts that only generate keys do not need X.509.
     from cryptography import x509
 
     try:
@@ -81,11 +76,11 @@ def _as_format_error() -> Iterator[Any]:
 
 
 def verify(envelope: bytes, payload_type: str, certificate: bytes) -> bytes:
-    """The payload of a signed statement that verifies with the DER certificate's public key.
+    """Verify a DSSE envelope with a DER certificate's public key, and return its payload.
 
     Raises:
-        FormatError: when it is no envelope of this type with one signature.
-        SignatureInvalid: when the signature is not by that key over that payload and type.
+        FormatError: The envelope is not of this payload type, or does not have exactly one signature.
+        SignatureInvalid: The signature does not verify, or the certificate is unreadable.
     """
     try:
         public_key = load_of_certificate(certificate)

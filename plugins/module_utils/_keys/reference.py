@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Key references: text from the user to ``KeyReference``. One absolute path has one spelling here.
+"""Parse key references into ``KeyReference``, normalizing each path to one spelling.
 
-A reference names one key on any host that has it: an absolute path, or a PKCS#11 URI that names the library, the
-token and the object. No message repeats a URI.
+A reference identifies one key on any host that has it: an absolute path, or a PKCS#11 URI with the library, the token
+and the object. No message repeats a URI, because it may contain a PIN.
 """
 
 from __future__ import annotations
@@ -17,24 +17,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyReference
 
 _SCHEME = "pkcs11:"
-#: A file that may hold several keys, and which of them is meant.
+#: A PKCS#12 file, and optionally the name of one of its keys.
 _STORED = re.compile(r"(.+\.(?:p12|pfx))(?:#(.+))?", re.IGNORECASE)
 
 
 def is_token(text: str) -> bool:
-    """Whether the reference is of a key on a token, as far as it says so; it may still be malformed."""
+    """Return whether a key reference has the PKCS#11 URI scheme; it may still be malformed."""
     return text.lower().startswith(_SCHEME)
 
 
 def parse(text: str) -> KeyReference:
-    """The reference that ``text`` is: of a file or of a key on a token.
+    """Parse a key reference: an absolute path or a PKCS#11 URI.
 
     Raises:
-        KeyReferenceError: it is neither, or a URI that leaves open which library, token or object it means.
+        KeyReferenceError: The text is neither, or the URI does not specify the library, the token and the object.
     """
     if not is_token(text):
         return parse_path(text)
-    # Not at the top: plays on key files load nothing of tokens.
+    # Imported lazily: plays with key files need no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 
     parsed = uri.parse(text)
@@ -48,11 +48,7 @@ def parse(text: str) -> KeyReference:
 
 
 def parse_path(text: str) -> KeyReference:
-    """The reference of a key file that ``text`` is.
-
-    Raises:
-        KeyReferenceError: it is no absolute path of a file. The message never repeats a URI, which may hold a PIN.
-    """
+    """Parse the reference of a key file; raise KeyReferenceError unless it is the absolute path of a file."""
     if is_token(text):
         raise KeyReferenceError("key: a key on a token (pkcs11: URI) cannot be used here; give an absolute file path")
     pkcs12_match = _STORED.fullmatch(text)
@@ -67,17 +63,17 @@ def parse_path(text: str) -> KeyReference:
         raise KeyReferenceError(f"key: {_show(text)} is not an absolute path; begin it with /")
     if text.endswith(("/", "/.", "/..")):
         raise KeyReferenceError(f"key: {_show(text)} refers to a directory; give the path of a file")
-    # ".." is refused and not resolved: after a symbolic link it means something else than the text says.
+    # ".." is not resolved, because after a symbolic link it leads to another directory than the text suggests.
     if ".." in text.split("/"):
         raise KeyReferenceError(f"key: {_show(text)} contains '..'; write the path without it")
     return KeyReference(text=text, path="/" + os.path.normpath(text).lstrip("/"))
 
 
 def parse_stored(text: str) -> tuple[str, str]:
-    """The path of a key file, and which key in a PKCS#12 file is meant (``/srv/anna.p12#2019``); empty without one.
+    """Split a reference such as ``/srv/anna.p12#2019`` into the path and the name of a PKCS#12 key, which may be empty.
 
     Raises:
-        KeyReferenceError: as ``parse_path``.
+        KeyReferenceError: As in ``parse_path``.
     """
     pkcs12_match = _STORED.fullmatch(text)
     if not pkcs12_match:
@@ -86,11 +82,12 @@ def parse_stored(text: str) -> tuple[str, str]:
 
 
 def is_stored(text: str) -> bool:
-    """Whether the reference is of a key in a PKCS#12 file, by the file's name."""
+    """Return whether a key reference has the file extension of a PKCS#12 file."""
     return _STORED.fullmatch(text) is not None
 
 
 def _show(text: str) -> str:
+    """Quote a reference for a message, unless it may be key material that was passed by mistake."""
     if len(text) > 200 or "PRIVATE" in text:
         return "the value"
     return repr(text)

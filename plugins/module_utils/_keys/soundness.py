@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The proof that both halves of a private key belong together. Facts of a key file are its own claim until then.
+"""Prove that a private key matches its public key. Until then, the facts of a key file are only its claim.
 
-1. The library has loaded the key, and finds the same public key in it.
-2. RSA: all numbers fit together, and what is encrypted to the public half is decrypted by the private one.
-   EC: the public point is computed anew from the private number, as a file may carry the point of another key, which
-   the library believes. Other types: their public half is always computed and has no place of its own.
+1. cryptography has loaded the key, and finds the same public key in it.
+2. RSA: all numbers are consistent, and the private key decrypts what is encrypted to the public key.
+   EC: the public point is derived from the private value, because a file may store another key's point, which the
+   library trusts. Other types: the public key is always derived, not stored.
 
-``compare_halves`` is what of that costs next to nothing: the library tests an RSA key's primes for a tenth of a second.
+``compare_halves`` is the cheap part of this; the library takes a tenth of a second to test an RSA key's primes.
 """
 
 from __future__ import annotations
@@ -29,15 +29,11 @@ except ImportError as error:
 
 
 def check(loaded: Any, info: pkcs8.PrivateKeyInfo, public_key: bytes) -> None:
-    """Raise FormatError unless the halves belong together.
+    """Raise FormatError or ValueError unless a private key is consistent and matches the public key.
 
     Args:
-        loaded: the cryptography private key object made of ``info``.
-        info: the private key.
-        public_key: its canonical DER SubjectPublicKeyInfo, as the file claims it.
-
-    Raises:
-        FormatError, ValueError: they do not.
+        loaded: The cryptography object of ``info``.
+        public_key: The canonical DER SubjectPublicKeyInfo that the file claims.
     """
     loaded_public_key = loaded.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
@@ -50,11 +46,10 @@ def check(loaded: Any, info: pkcs8.PrivateKeyInfo, public_key: bytes) -> None:
 
 
 def compare_halves(info: pkcs8.PrivateKeyInfo, public_key: bytes) -> None:
-    """Raise FormatError when the private numbers are another key's, without loading the key.
+    """Raise FormatError if the private numbers do not match the public key, without loading the key.
 
     Args:
-        info: a private key that ``pkcs8.read_public_half`` accepted.
-        public_key: what that returned.
+        public_key: The result of ``pkcs8.read_public_half`` for ``info``.
     """
     if info.kind == identity.EC:
         curve, secret = pkcs8.read_ec_secret(info)
@@ -69,6 +64,7 @@ def compare_halves(info: pkcs8.PrivateKeyInfo, public_key: bytes) -> None:
 
 
 def _check_rsa(key: Any) -> None:
+    """Raise FormatError unless an RSA key's numbers are consistent and it decrypts a test message."""
     numbers = key.private_numbers()
     n = numbers.public_numbers.n
     e = numbers.public_numbers.e
@@ -84,8 +80,7 @@ def _check_rsa(key: Any) -> None:
     if not is_consistent:
         raise FormatError("the RSA key's parameters are inconsistent")
 
-    # Encryption and not a signature: an encryption key never signs, not even a probe. Keys below 700 bits have no room
-    # for it and are refused.
+    # The test encrypts, because an encryption key must never sign. Keys below 700 bits are too small and are refused.
     scheme = padding.OAEP(padding.MGF1(hashes.SHA256()), hashes.SHA256(), None)
     probe = os.urandom(16)
     ciphertext = key.public_key().encrypt(probe, scheme)

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The public facts of a private key on a token, and the usage that its attributes say.
+"""Read the public facts of a private key on a token, and derive its usage from its attributes.
 
-- A key with SIGN or SIGN_RECOVER signs, whatever else it may do: it counts as a signing key everywhere. Its attributes
-  do not show which of the three signing usages it has.
-- A usage that can still be changed (MODIFIABLE) binds the key to nothing: it may have signed before.
-- What the token does not state is not taken for false: then the key is bound to no single usage (``conflict``).
-- A token may hold one key several times, with other attributes each: a key signs when any of its objects does.
+- A key with SIGN or SIGN_RECOVER counts as a signing key everywhere, whatever else it may do. The attributes do not
+  show which of the three signing usages it has.
+- Attributes that can still be changed (MODIFIABLE) bind the key to no usage, because it may have signed before.
+- An attribute that the token does not report is not assumed to be false; the usage is then ``conflict``.
+- A token may hold several objects for one key, with different attributes. The key signs if any of them does.
 """
 
 from __future__ import annotations
@@ -30,14 +30,14 @@ _SIGNING = ("sign", "sign_recover")
 
 
 def find_usage_of_attributes(attributes: Mapping[str, bool]) -> str | None:
-    """The usage that a private key's attributes bind it to.
+    """Return the usage that the PKCS#11 attributes of a private key bind it to.
 
     Args:
-        attributes: of ``TokenObject``, in lower case; what the token does not state is not in it.
+        attributes: The attributes that the token reports, by lower-case name.
 
     Returns:
-        ``signature`` for every key that may sign; ``key_transport`` or ``key_agreement``; ``conflict`` for a key that
-        may do both or nothing, or for which nothing is stated; None for one whose attributes can still be changed.
+        ``signature`` for any key that may sign; ``key_transport`` or ``key_agreement``; ``conflict`` if it may do both
+        or neither, or SIGN is not reported; None if the attributes can still be changed.
     """
     if may_sign(attributes):
         return "signature"
@@ -53,20 +53,20 @@ def find_usage_of_attributes(attributes: Mapping[str, bool]) -> str | None:
 
 
 def may_sign(attributes: Mapping[str, bool]) -> bool:
-    """Whether the token says that the key signs."""
+    """Return whether a key's PKCS#11 attributes allow signing."""
     return any(attributes.get(name) for name in _SIGNING)
 
 
 def allows_everything(attributes: Mapping[str, bool]) -> bool:
-    """Whether the key may both sign and decrypt or derive, as NSS allows every key that it imports."""
+    """Return whether a key may sign and also decrypt, unwrap or derive, like every key that NSS imports."""
     return may_sign(attributes) and any(attributes.get(name) for name in ("decrypt", "unwrap", "derive"))
 
 
 def facts_of(key: TokenObject) -> KeyFacts:
-    """The facts of a private key on a token.
+    """Return the key ID, algorithm, public key and usage of a private key on a token.
 
     Raises:
-        KeyUnreadable: the token does not show its public half, or (HalvesDiffer) shows another key's.
+        KeyUnreadable: The token does not expose the public key, or (HalvesDiffer) has another key's.
     """
     objects.require_fitting(key)
     if key.public_key is None:
@@ -86,13 +86,10 @@ def facts_of(key: TokenObject) -> KeyFacts:
 
 
 class Pool:
-    """Private keys of tokens by their public halves: what all objects of one key may do, counts for each of them."""
+    """The usages of private key objects by key ID: what any object of a key may do counts for all of them."""
 
     def __init__(self, token_objects: Iterable[TokenObject]) -> None:
-        """
-        Args:
-            found: objects that were read in full; of several tokens, where a task looks at several.
-        """
+        """Index fully read objects, which may be from several tokens."""
         self._usages: dict[str, set[str | None]] = {}
         self._only_sign: set[str] = set()
         self._unrestricted: set[str] = set()
@@ -107,7 +104,7 @@ class Pool:
                 self._only_sign.add(item.key_id)
 
     def facts(self, facts: KeyFacts) -> KeyFacts:
-        """A key's facts, with the usage of all its objects: of differing ones the worst."""
+        """Return a key's facts with the usage of all its token objects; if they differ, the least archivable wins."""
         usages = self._usages.get(facts.key_id, set()) | {facts.bound_usage}
         is_unrestricted = facts.allows_everything or facts.key_id in self._unrestricted
         facts = replace(facts, allows_everything=is_unrestricted and facts.key_id not in self._only_sign)

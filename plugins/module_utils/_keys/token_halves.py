@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Whether a private key on a token and the public half that is found for it are one key.
+"""Check that a private key on a token matches the public key object that is stored with it.
 
-A token ties them together by nothing but the same ID, and some let anybody exchange public objects without a PIN. So:
+Only a common ID links the two objects, and some tokens allow public objects to be replaced without a PIN. Therefore:
 
-- Before a key goes because *its* archive is confirmed, the private object shows in the token that it is this key
-  (``prove``): it answers a possession challenge to the public half, or signs what that verifies. ``prove`` uses the
-  handle that is destroyed afterwards, so an exchange in between changes nothing.
-- Elsewhere (``require_own``) that is asked only of keys whose ID does not say it. The ID of a key that was made here is
-  the first 20 bytes of its key ID, and nobody without the PIN can change the private half's: another public key that
-  fits would be a second preimage. An RSA private key has its public numbers itself.
+- Before a key is destroyed because *its* archive is confirmed, ``prove`` has the private key answer a possession
+  challenge or create a verifiable signature. It uses the handle that is then destroyed, so a replacement in between has
+  no effect.
+- Elsewhere, ``require_own`` demands that proof only if the object ID is not enough. A key generated here has the first
+  20 bytes of its key ID as object ID, which cannot be changed on the private key without the PIN; another matching
+  public key would be a second preimage. An RSA private key contains its own public numbers.
 """
 
 from __future__ import annotations
@@ -31,18 +31,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, objects
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
-#: Hex digits of the ID of a key that is made here without a given one.
+#: The number of hex digits in the default object ID of a key generated here.
 _OWN_ID = 40
 _SIGNING = ("sign", "sign_recover")
 
 
 def prove(private: TokenObject) -> None:
-    """One operation with the private key, in the token.
+    """Prove with one operation on the token that a private key matches its public key object.
 
     Raises:
-        HalvesDiffer: it is not the key of this public half.
-        KeyUnreadable: the token has only a part of it.
-        TokenError: the token does not work with this key, so nothing is shown.
+        HalvesDiffer: The keys do not match.
+        KeyUnreadable: The private key is incomplete.
+        TokenError: The token cannot use the key, so nothing is proven.
     """
     objects.require_fitting(private)
     key = card.make_usable(private)
@@ -63,10 +63,10 @@ def prove(private: TokenObject) -> None:
 
 
 def require_own(private: TokenObject) -> None:
-    """Raise HalvesDiffer unless the public half is the private key's, as far as it can be known (see above).
+    """Raise HalvesDiffer unless a private key on a token matches its public key, as far as this can be determined.
 
-    Where the token does not work with the key (X25519, or one that wants its PIN each time) and the ID was given, it is
-    believed (docs/threat-model.md).
+    If the token cannot use the key (X25519, or a PIN for every use) and the user chose its object ID, the public key is
+    trusted (docs/threat-model.md).
     """
     objects.require_fitting(private)
     if (
@@ -85,14 +85,14 @@ def require_own(private: TokenObject) -> None:
 
 
 def require_whole(leftover: TokenObject, others: Iterable[TokenObject]) -> None:
-    """Raise unless what is destroyed with this leftover is its own key, and no other (_tokens/leftovers.py).
+    """Raise unless destroying an object left by an interrupted run cannot destroy another key (_tokens/leftovers.py).
 
     Args:
-        leftover: an object with the label UNFINISHED or REMOVED.
-        present: all other objects of the token.
+        leftover: An object with the label UNFINISHED or REMOVED.
+        others: All other objects on the token.
 
     Raises:
-        KeyUnreadable, HalvesDiffer, TokenError: nothing shows that.
+        KeyUnreadable, HalvesDiffer, TokenError: The entry may refer to another object.
     """
     if leftover.label != objects.REMOVED:
         return
@@ -109,15 +109,17 @@ def require_whole(leftover: TokenObject, others: Iterable[TokenObject]) -> None:
 
 
 def _read_content(item: TokenObject) -> bytes | None:
+    """Return the DER of a certificate object, or the public key of any other object."""
     if item.kind != "certificate":
         return item.public_key
     return bytes(objects.read_attributes(item.handle, ("VALUE",)).get("VALUE") or b"")
 
 
 def judge_as_seen(private: TokenObject) -> TokenObject:
-    """The object with its ``problem``, for tasks that only look: a key that seems to be made here and has another ID.
+    """Return a token object with ``problem`` set if it is a private key that does not match its public key.
 
-    Other keys are not worked with: a card's owner does not expect that of a look.
+    This is for read-only tasks, so only keys that seem to have been generated here are tested: a card's owner does not
+    expect an inspection to use other keys.
     """
     generated_here = len(private.object_id) == _OWN_ID and private.attributes.get("modifiable") is False
     if private.kind != "private_key" or private.problem or private.unfinished or not generated_here:

@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The usage that a key carries inside itself: the X.509 keyUsage attribute in its PKCS#8 (docs/formats.md, "Key file").
+"""Read and write the X.509 keyUsage attribute in a PKCS#8 key (docs/formats.md, "Key file").
 
-Only the very bytes that are written here bind a key. Other programs write this attribute too, and mean less by it:
-Windows and ``openssl pkcs12 -keyex`` mark the keys of TLS servers with dataEncipherment, and an elliptic key that
-Windows keeps for ECDH may sign there as well. So a foreign attribute can say that a key signs, and never that it does
-not. Windows' mark for all uses says neither (docs/adr/0026-marks-that-allow-everything.md).
+Only the exact bytes that are written here bind a key. Other programs write the attribute too, but mean less by it:
+Windows and ``openssl pkcs12 -keyex`` mark TLS server keys with dataEncipherment, and an ECDH key on Windows may also
+sign. So a foreign attribute can show that a key signs, but never that it does not. The value that Windows writes for
+unrestricted keys shows neither (docs/adr/0026-marks-that-allow-everything.md).
 
-Any other attribute that mixes usages, stands there twice, or is malformed, reads as ``CONFLICT``: never as nothing,
-because "nothing" could be filled by a declared usage.
+Any other attribute that mixes usages, is repeated or is malformed is read as ``CONFLICT``, never as absent, because a
+declared usage could replace an absent one.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
-#: What ``read`` answers for an attribute that binds the key to no single usage.
+#: The result of ``read`` for an attribute that binds the key to no single usage.
 CONFLICT = "conflict"
 
 #: RFC 5280 section 4.2.1.3: names by bit number.
@@ -52,17 +52,17 @@ _EVERYTHING = frozenset({"digitalSignature", "dataEncipherment"})
 
 
 def encode(usage: str) -> bytes:
-    """The DER Attribute that binds a key to the usage."""
+    """Return the DER keyUsage Attribute that binds a key to a usage."""
     return der.write(der.SEQUENCE, _OID, der.write(der.SET, _write_bits(USAGE_BITS[usage])))
 
 
 def is_usage_attribute(attribute: der.Element) -> bool:
-    """Whether this Attribute is (or claims to be) the usage attribute."""
+    """Return whether an Attribute has the keyUsage OID; it may still be malformed."""
     return attribute.body.startswith(_OID)
 
 
 def read(attributes: Sequence[der.Element]) -> str | None:
-    """The usage that a PKCS#8's attributes bind it to, ``CONFLICT``, or None when they bind it to none."""
+    """Return the usage that PKCS#8 attributes bind a key to, ``CONFLICT`` if it is ambiguous, or None."""
     stated = [attribute for attribute in attributes if is_usage_attribute(attribute)]
     if not stated:
         return None
@@ -76,13 +76,13 @@ def read(attributes: Sequence[der.Element]) -> str | None:
 
 
 def allows_everything(attributes: Sequence[der.Element]) -> bool:
-    """Whether the key has Windows' mark for all uses, and no other."""
+    """Return whether the only keyUsage attribute has the value that Windows writes for an unrestricted key."""
     values = [_read_value(attribute) for attribute in attributes if is_usage_attribute(attribute)]
     return values == [_EVERYTHING]
 
 
 def _read_foreign(attribute: der.Element) -> str | None:
-    """What another program's attribute says against a key; None when it says nothing against it."""
+    """Return the signing usage or ``CONFLICT`` that another program's keyUsage attribute shows, or else None."""
     usage = usage_of(_read_value(attribute))
     if usage in NONSIGNING or allows_everything([attribute]):
         return None
@@ -90,7 +90,7 @@ def _read_foreign(attribute: der.Element) -> str | None:
 
 
 def _read_value(attribute: der.Element) -> frozenset[str]:
-    """The bits of a usage attribute; none if it is malformed, which ``usage_of`` takes for a conflict."""
+    """Return the bit names in a keyUsage attribute; a malformed one has none, which counts as a conflict."""
     try:
         _oid, values = attribute.expect(der.SEQUENCE).children()
         (value,) = values.expect(der.SET).children()
@@ -100,7 +100,7 @@ def _read_value(attribute: der.Element) -> frozenset[str]:
 
 
 def usage_of(bits: frozenset[str]) -> str:
-    """The one usage that these key usage bits mean for a key, or ``CONFLICT``."""
+    """Return the single usage that these keyUsage bits stand for, or ``CONFLICT``."""
     for usage, exact in USAGE_BITS.items():
         if bits == exact:
             return usage

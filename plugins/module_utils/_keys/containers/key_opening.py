@@ -2,12 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Opens private keys that are encrypted, or in OpenSSH's own format.
+"""Load private keys that are encrypted or in OpenSSH's format.
 
-- PBES2 is opened here (pbes2.py), so that the usage attribute inside survives: cryptography drops it.
-- cryptography also opens what was encrypted before PBES2, but shows a key that may only sign (RSASSA-PSS) as plain RSA,
-  which would let it be archived. So the key's type is read from what was decrypted here, and a key whose type stays
-  hidden is refused.
+- PBES2 is decrypted by pbes2.py, because cryptography drops the usage attribute.
+- cryptography also decrypts legacy schemes, but presents a signing-only key (RSASSA-PSS) as plain RSA, which would
+  allow it to be archived. So the key type is read from the plaintext, and a key whose type stays hidden is refused.
 """
 
 from __future__ import annotations
@@ -30,15 +29,15 @@ _WRONG = "the passphrase does not decrypt the key, or the file is damaged"
 
 
 class TypeHidden(FormatError):
-    """Only cryptography decrypts this RSA key, and does not tell whether it is RSASSA-PSS."""
+    """Only cryptography can decrypt this RSA key, and it does not report whether the key is RSASSA-PSS."""
 
 
 def open_pkcs8(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo:
-    """The key in a DER EncryptedPrivateKeyInfo.
+    """Decrypt and parse a DER EncryptedPrivateKeyInfo.
 
     Raises:
-        WrongPassphrase: the passphrase does not fit.
-        FormatError: it is none, or is encrypted in a way that this host does not read.
+        WrongPassphrase: The passphrase is wrong.
+        FormatError: The data is malformed, or this host does not support its encryption.
     """
     try:
         decrypted = pbes2.decrypt(data, passphrase)
@@ -50,21 +49,20 @@ def open_pkcs8(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo:
     try:
         return pkcs8.parse(decrypted)
     except FormatError as error:
-        # One in 256 wrong passphrases passes the padding and shows here.
+        # One in 256 wrong passphrases yields valid padding and is detected here.
         raise WrongPassphrase(_WRONG) from error
 
 
 def open_by_library(loader_name: str, data: bytes, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
-    """The key as cryptography loads it; a usage attribute does not survive it.
+    """Load a private key with cryptography, which drops the usage attribute.
 
     Args:
-        load: which function of the library: ``load_ssh_private_key`` and the like.
-        data: what it takes.
-        passphrase: None for a key that is not encrypted.
+        loader_name: The library's function, such as ``load_ssh_private_key``.
+        passphrase: None if the key is not encrypted.
 
     Raises:
-        WrongPassphrase: the passphrase does not fit.
-        ValueError, TypeError: the key is damaged.
+        WrongPassphrase: The passphrase is wrong.
+        ValueError, TypeError: The key is damaged.
     """
     try:
         password = None if passphrase is None else passphrase.encode("utf-8")
@@ -85,7 +83,7 @@ def open_by_library(loader_name: str, data: bytes, passphrase: str | None) -> pk
 
 
 def _open_unknown(data: bytes, passphrase: str, scheme: str) -> pkcs8.PrivateKeyInfo:
-    """Some versions of the library open more than is read here, and none says whether it knows the cipher."""
+    """Try to decrypt a scheme that pbes2.py does not support. cryptography may, but does not report whether it does."""
     try:
         return _open_old(data, passphrase)
     except (WrongPassphrase, UnsupportedAlgorithm) as error:
@@ -96,7 +94,7 @@ def _open_unknown(data: bytes, passphrase: str, scheme: str) -> pkcs8.PrivateKey
 
 
 def _open_old(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo:
-    """A key that is encrypted as PKCS#8 was before PBES2."""
+    """Decrypt and parse a PKCS#8 key that is encrypted with a scheme older than PBES2."""
     try:
         return pkcs8.parse(pkcs12.decrypt(data, passphrase))
     except (FormatError, WrongPassphrase):
@@ -114,7 +112,7 @@ def _open_old(data: bytes, passphrase: str) -> pkcs8.PrivateKeyInfo:
 
 
 def _decrypt_by_pycryptodome(data: bytes, passphrase: str) -> bytes | None:
-    """PBES1 (RFC 8018 section 6.1), which OpenSSL wrote by default before 1.1; None for what is not opened here."""
+    """Decrypt PBES1 (RFC 8018 section 6.1), OpenSSL's default before 1.1, to PKCS#8; return None on failure."""
     try:
         from Cryptodome.IO import PKCS8
     except ImportError:  # optional; the caller reports it where it is needed

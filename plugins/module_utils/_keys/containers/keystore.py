@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Java keystores (JKS and JCEKS): the certificates in them, and which of them belong to private keys.
+"""Read the certificates in Java keystores (JKS and JCEKS).
 
-Both keep certificates in clear and encrypt each private key on its own, so the public facts need no passphrase. The
-integrity check is not made. The format has no standard; it is that of OpenJDK's JavaKeyStore and JceKeyStore.
+Certificates are stored in clear and each private key is encrypted separately, so no passphrase is needed. Integrity is
+not checked. The format has no standard; it is that of OpenJDK's JavaKeyStore and JceKeyStore.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ _MAX_CHAIN_LENGTH = 100
 
 @dataclass(frozen=True)
 class Contents:
-    """What is in a keystore.
+    """The certificates in a keystore.
 
     Attributes:
-        keys: per private key, the DER certificates of its chain, its own first; none for a key without one.
-        certificates: DER of the trusted certificates.
-        whole: False when it is cut off, or has entries of another kind (JCEKS keeps secret keys as Java objects).
+        keys: The DER certificate chain of each private key, leaf first; it may be empty.
+        certificates: The trusted certificates, as DER.
+        whole: False if the keystore is truncated, too large, or has other entries (JCEKS secret keys).
     """
 
     keys: tuple[tuple[bytes, ...], ...] = ()
@@ -37,7 +37,7 @@ class Contents:
 
 
 def read(data: bytes) -> Contents:
-    """The public contents of a keystore that begins with one of the magic numbers, as far as they can be read."""
+    """Return the certificates of a Java keystore, as far as they are readable; the caller checks the magic number."""
     reader = _Reader(data[4:])
     chains: list[tuple[bytes, ...]] = []
     certificates: list[bytes] = []
@@ -63,18 +63,14 @@ def read(data: bytes) -> Contents:
 
 
 class _Reader:
-    """Java's DataInputStream: big-endian numbers, and texts after their length."""
+    """A reader for Java's DataInputStream format. Every method raises FormatError if the data is truncated."""
 
     def __init__(self, data: bytes) -> None:
         self._data = data
         self._place = 0
 
     def text(self, size: int) -> bytes:
-        """So many bytes.
-
-        Raises:
-            FormatError: there are fewer.
-        """
+        """Read the next ``size`` bytes."""
         start = self._place
         self._place += size
         if self._place > len(self._data):
@@ -82,19 +78,11 @@ class _Reader:
         return self._data[start : self._place]
 
     def number(self, size: int) -> int:
-        """A number of so many bytes.
-
-        Raises:
-            FormatError: there are fewer.
-        """
+        """Read a big-endian integer of ``size`` bytes."""
         return int.from_bytes(self.text(size), "big")
 
     def certificate(self, version: int) -> bytes:
-        """A certificate; version 2 says its type before it.
-
-        Raises:
-            FormatError: it is cut off.
-        """
+        """Read a DER certificate, skipping the type name that precedes it from keystore version 2 on."""
         if version >= 2:
             self.text(self.number(2))
         return self.text(self.number(4))

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""SSH's public keys, and those in OpenSSH's own private key format (OpenSSH PROTOCOL.key), where they are in clear.
+"""Read SSH public keys, including the unencrypted one in an OpenSSH private key (OpenSSH PROTOCOL.key).
 
-Such a key authenticates. It is never archived and never made here; its facts are needed to say so.
+These are authentication keys. They are never archived or generated here, and are read only to identify them.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ _CURVES = {
 
 
 def read_public_half(content: bytes) -> bytes:
-    """The canonical DER SubjectPublicKeyInfo of the key in the decoded block.
+    """Return the canonical DER SubjectPublicKeyInfo of a base64-decoded OpenSSH private key.
 
     Raises:
-        FormatError: it is not one such key, or of a type that is not known here.
+        FormatError: The content is not exactly one key of a known type.
     """
     _cipher, rest = _read_header(content)
     _derivation, rest = _read_string(rest)
@@ -42,23 +42,19 @@ def read_public_half(content: bytes) -> bytes:
 
 
 def is_encrypted(content: bytes) -> bool:
-    """Whether the private part is encrypted.
-
-    Raises:
-        FormatError: it is not in this format.
-    """
+    """Return whether a base64-decoded OpenSSH private key is encrypted; raise FormatError for another format."""
     cipher, _rest = _read_header(content)
     return cipher != b"none"
 
 
 def read_public_key(blob: bytes) -> bytes:
-    """The canonical DER SubjectPublicKeyInfo of an SSH public key blob, or of the key in an OpenSSH certificate.
+    """Return the canonical DER SubjectPublicKeyInfo of an SSH public key blob or an OpenSSH certificate.
 
     Sources: RFC 4253 section 6.6 (ssh-rsa, ssh-dss), RFC 5656 section 3.1 (ecdsa), RFC 8709 section 4 (ssh-ed25519),
-    OpenSSH PROTOCOL.certkeys (cert-v01: the same members after a nonce).
+    OpenSSH PROTOCOL.certkeys (cert-v01: the same fields after a nonce).
 
     Raises:
-        FormatError: it is cut off, or of another type.
+        FormatError: The blob is truncated, or of an unknown type.
     """
     kind, rest = _read_string(blob)
     if kind.endswith(_CERTIFICATE):
@@ -79,6 +75,7 @@ def read_public_key(blob: bytes) -> bytes:
 
 
 def _read_dsa(prime: bytes, rest: bytes) -> bytes:
+    """Return the SubjectPublicKeyInfo of an ssh-dss key, given its prime and the remaining fields."""
     order, rest = _read_string(rest)
     generator, rest = _read_string(rest)
     public, _rest = _read_string(rest)
@@ -88,12 +85,14 @@ def _read_dsa(prime: bytes, rest: bytes) -> bytes:
 
 
 def _read_header(content: bytes) -> tuple[bytes, bytes]:
+    """Return the cipher name and the remaining bytes."""
     if not content.startswith(_MAGIC):
         raise FormatError("not an OpenSSH private key")
     return _read_string(content[len(_MAGIC) :])
 
 
 def _read_string(data: bytes) -> tuple[bytes, bytes]:
+    """Return the first length-prefixed string and the remaining bytes."""
     size = int.from_bytes(data[:4], "big")
     if len(data) < 4 + size or len(data) < 4:
         raise FormatError("the SSH key is truncated")

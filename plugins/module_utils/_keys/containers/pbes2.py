@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Private keys under a passphrase: PKCS#8 EncryptedPrivateKeyInfo with PBES2 (RFC 8018 section 6.2).
+"""Encrypt and decrypt PKCS#8 EncryptedPrivateKeyInfo with PBES2 (RFC 8018 section 6.2).
 
-Written in one way only (docs/formats.md): PBKDF2 with HMAC-SHA-256, 600,000 iterations; AES-256-CBC. Read in the ways
-that openssl and others write today. It is done here, and not by cryptography, so that the usage attribute inside
-survives: cryptography drops it. CBC does not authenticate: a wrong passphrase shows in the padding or in
-the structure of what comes out, and a full check proves the key (see soundness.py).
+Only one variant is written (docs/formats.md): PBKDF2 with HMAC-SHA-256 and 600,000 iterations, and AES-256-CBC. The
+variants that OpenSSL and others write today are read. cryptography's loader is not used, because it drops the usage
+attribute. CBC is not authenticated: a wrong passphrase is detected by the padding or the structure of the plaintext,
+and only a full validation proves the key (soundness.py).
 """
 
 from __future__ import annotations
@@ -33,12 +33,11 @@ except ImportError as error:
 ITERATIONS = 600_000
 _SALT_SIZE = 16
 
-#: Work that a file may ask for. Beyond these it is a trap, not a key.
-#: PBKDF2's iterations; scrypt's bytes of memory, and its parallelization.
+#: Limits against denial of service: PBKDF2 iterations, scrypt memory in bytes, and scrypt parallelization.
 LIMITS = (20_000_000, 1024 * 1024 * 1024, 64)
 
 _PBES2 = "1.2.840.113549.1.5.13"
-#: PBES1 (RFC 8018 appendix A.3) and PKCS#12's own (RFC 7292 appendix C).
+#: PBES1 (RFC 8018 appendix A.3) and the PKCS#12 schemes (RFC 7292 appendix C).
 _OLD = ("1.2.840.113549.1.5.", "1.2.840.113549.1.12.1.")
 _PBKDF2 = "1.2.840.113549.1.5.12"
 _SCRYPT = "1.3.6.1.4.1.11591.4.11"
@@ -53,20 +52,20 @@ _SHA1 = "1.2.840.113549.2.7"
 _SHA256 = "1.2.840.113549.2.9"
 _AES256 = "2.16.840.1.101.3.4.1.42"
 _TRIPLE_DES = "1.2.840.113549.3.7"
-#: All with CBC: OID to the size of the key in bytes.
+#: The key size in bytes, by the OID of a CBC cipher.
 _CIPHERS = {"2.16.840.1.101.3.4.1.2": 16, "2.16.840.1.101.3.4.1.22": 24, _AES256: 32, _TRIPLE_DES: 24}
 
 
 class UnknownScheme(FormatError):
-    """The key is encrypted in a way that is not read here; cryptography may. The message is the name of that way."""
+    """The encryption scheme is not supported here, but cryptography may support it. The message names the scheme."""
 
 
 class OldScheme(UnknownScheme):
-    """It is encrypted as PKCS#8 was before PBES2 (see key_opening.py)."""
+    """The encryption scheme is older than PBES2 (see key_opening.py)."""
 
 
 def encrypt(pkcs8: bytes, passphrase: str, iterations: int = ITERATIONS) -> bytes:
-    """The DER EncryptedPrivateKeyInfo of a DER PrivateKeyInfo."""
+    """Encrypt a DER PrivateKeyInfo, and return the DER EncryptedPrivateKeyInfo."""
     salt = secrets.token_bytes(_SALT_SIZE)
     iv = secrets.token_bytes(16)
     key = hashlib.pbkdf2_hmac("sha256", passphrase.encode("utf-8"), salt, iterations, 32)
@@ -91,17 +90,15 @@ def encrypt(pkcs8: bytes, passphrase: str, iterations: int = ITERATIONS) -> byte
 
 
 def decrypt(data: bytes, passphrase: str | None, limits: tuple[int, int, int] = LIMITS) -> bytes:
-    """What is encrypted in a DER EncryptedPrivateKeyInfo; not proven to be a key.
+    """Return the plaintext of a DER EncryptedPrivateKeyInfo, without checking that it is a key.
 
     Args:
-        data: the whole of it.
-        passphrase: that opens it.
-        limits: of the work that it may ask for, as ``LIMITS``.
+        limits: The maximum cost of the key derivation, as in ``LIMITS``.
 
     Raises:
-        WrongPassphrase: it is missing or does not fit.
-        UnknownScheme: this way of encryption is not read here.
-        FormatError: it is no EncryptedPrivateKeyInfo.
+        WrongPassphrase: The passphrase is missing or wrong.
+        UnknownScheme: The encryption scheme is not supported.
+        FormatError: The data is not a valid EncryptedPrivateKeyInfo.
     """
     scheme, encrypted = _read_pair(der.read(data))
     scheme_oid, parameters = _read_identified(scheme)
@@ -135,6 +132,7 @@ def _decrypt_cbc(algorithm: Any, iv: bytes, encrypted: bytes) -> bytes:
 
 
 def _derive(kdf: der.Element, key_size: int, limits: tuple[int, int, int]) -> Callable[[bytes], bytes]:
+    """Parse a KDF's AlgorithmIdentifier, and return a function that derives the key from a passphrase."""
     max_iterations, max_memory, max_parallel = limits
     oid, parameters = _read_identified(kdf)
     if oid == _PBKDF2:
@@ -145,7 +143,7 @@ def _derive(kdf: der.Element, key_size: int, limits: tuple[int, int, int]) -> Ca
 
 
 def _read_pbkdf2(fields: list[der.Element], key_size: int, max_iterations: int) -> Callable[[bytes], bytes]:
-    """RFC 8018 appendix A.2: salt, iterations, key length (optional), PRF (default HMAC-SHA-1)."""
+    """Return the key derivation function for PBKDF2 parameters (RFC 8018 appendix A.2)."""
     if len(fields) < 2:
         raise FormatError("not PBKDF2 parameters")
     salt = fields[0].expect(der.OCTET_STRING).body
@@ -170,7 +168,7 @@ def _read_pbkdf2(fields: list[der.Element], key_size: int, max_iterations: int) 
 def _read_scrypt(
     fields: list[der.Element], key_size: int, max_memory: int, max_parallel: int
 ) -> Callable[[bytes], bytes]:
-    """RFC 7914 section 7.1: salt, cost, block size, parallelization, key length (optional)."""
+    """Return the key derivation function for scrypt parameters (RFC 7914 section 7.1)."""
     if not 4 <= len(fields) <= 5 or (len(fields) == 5 and fields[4].integer() != key_size):
         raise FormatError("not scrypt parameters")
     salt = fields[0].expect(der.OCTET_STRING).body
@@ -192,6 +190,7 @@ def _encode_algorithm(oid: str, parameters: bytes) -> bytes:
 
 
 def _read_identified(element: der.Element) -> tuple[str, der.Element]:
+    """Return the dotted OID and the parameters of an AlgorithmIdentifier."""
     oid, parameters = _read_pair(element)
     return der.read_dotted(oid), parameters
 

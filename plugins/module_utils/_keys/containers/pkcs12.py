@@ -2,15 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""PKCS#12 (RFC 7292): what keys and certificates are in it. It is only read here, for their public facts.
+"""Read the keys and certificates in a PKCS#12 file (RFC 7292).
 
-Parts that are not encrypted are read without a passphrase. The integrity check is not made, because the file's
-owner chooses its cost; a wrong passphrase shows in the padding and the structure of what comes out. For the same reason
-the work that a file asks for is bounded far below what a key's owner may ask for (pbes2.py), and nothing is handed to a
-library that would do whatever work it is asked for.
+Unencrypted parts are read without a passphrase. The MAC is not verified, because the file's author chooses its cost; a
+wrong passphrase is detected by the padding and the structure of the plaintext. For the same reason, the cost limits are
+far below those for key files (pbes2.py), and nothing is passed to a library that has no such limits.
 
-Read are PBES2 with AES (what OpenSSL 3, Java and Windows write today) and PKCS#12's own ciphers (what they wrote
-before; pkcs12_ciphers.py).
+Supported are PBES2 with AES, which OpenSSL 3, Java and Windows write today, and the legacy PKCS#12 ciphers
+(pkcs12_ciphers.py).
 """
 
 from __future__ import annotations
@@ -41,17 +40,17 @@ _MOST_BAGS = 1000
 
 @dataclass(frozen=True)
 class Contents:
-    """What is in a PKCS#12 file.
+    """The contents of a PKCS#12 file.
 
     Attributes:
-        keys: DER PrivateKeyInfo of each key that was opened, or was never encrypted.
-        certificates: DER of each certificate.
-        closed: how many parts stayed closed: encrypted keys, and encrypted rows of anything.
-        key_attributes, certificate_attributes: of each of them, in the same order, DER of the values by dotted OID.
-        algorithms: DER AlgorithmIdentifier of everything that is encrypted, closed parts too.
-        names: DER SET of the attributes of every key whose bag is open, whether the key itself is or not.
-        closed_rows: bytes in each encrypted row of anything that stayed closed; 0 where it does not show.
-        other_bags: how many bags hold something else, such as a secret key or a CRL.
+        keys: The DER PrivateKeyInfo of each key that was decrypted or unencrypted.
+        certificates: The DER certificates.
+        closed: The number of keys and SafeContents that were not decrypted.
+        key_attributes, certificate_attributes: For each key or certificate, its DER attribute values by dotted OID.
+        algorithms: The DER AlgorithmIdentifier of every encrypted part, decrypted or not.
+        names: The DER attribute SET of every key bag, even if its key was not decrypted.
+        closed_rows: The size in bytes of each SafeContents that was not decrypted; 0 if unknown.
+        other_bags: The number of other bags, such as secret keys or CRLs.
     """
 
     keys: tuple[bytes, ...] = field(default=(), repr=False)
@@ -66,15 +65,13 @@ class Contents:
 
 
 def read(data: bytes, passphrase: str | None = None, go_on: Callable[[], bool] = lambda: True) -> Contents:
-    """What the file holds, as far as it can be opened.
+    """Parse a PKCS#12 file in BER or DER, decrypting as much as possible.
 
     Args:
-        data: the file; BER is read too.
-        passphrase: of the encrypted parts.
-        go_on: whether there is time left; asked before each part that is opened.
+        go_on: Returns whether time is left; called before each decryption.
 
     Raises:
-        FormatError: it is no PKCS#12.
+        FormatError: The data is not a valid PKCS#12 file.
     """
     fields = der.read_sequence(ber.to_der(data))
     if not 2 <= len(fields) <= 3 or fields[0].integer() != 3:
@@ -99,11 +96,11 @@ def read(data: bytes, passphrase: str | None = None, go_on: Callable[[], bool] =
 
 
 def decrypt(data: bytes, passphrase: str) -> bytes:
-    """What is encrypted in a DER EncryptedPrivateKeyInfo, by PBES2 or PKCS#12's own ciphers, with bounded work.
+    """Decrypt a DER EncryptedPrivateKeyInfo that uses PBES2 or a PKCS#12 cipher, at a bounded cost.
 
     Raises:
-        WrongPassphrase: the passphrase does not fit.
-        FormatError: it is none, is encrypted otherwise, or asks for too much work.
+        WrongPassphrase: The passphrase is wrong.
+        FormatError: The data is malformed, uses another scheme, or exceeds the cost limits.
     """
     fields = der.read_sequence(data)
     if len(fields) != 2:
@@ -133,7 +130,7 @@ class _Reader:
         self.other_bags = 0
 
     def read_part(self, part: der.Element) -> None:
-        """One ContentInfo of the AuthenticatedSafe."""
+        """Collect the bags in one ContentInfo of the AuthenticatedSafe."""
         content_type, content = _read_content(part)
         if content_type == _DATA:
             self._read_bags(_read_octets(content), 0)
@@ -150,6 +147,7 @@ class _Reader:
             self.closed_rows.append(0)
 
     def _read_bags(self, data: bytes, depth: int) -> None:
+        """Collect the keys and certificates in a SafeContents."""
         for bag in der.read_sequence(ber.to_der(data)):
             self._left -= 1
             if depth > _DEEPEST or self._left < 0:
@@ -173,7 +171,7 @@ class _Reader:
                 self.other_bags += 1
 
     def _open(self, encrypted: bytes) -> bytes | None:
-        """The content of an EncryptedPrivateKeyInfo; None, and counted, when it stays closed."""
+        """Decrypt an EncryptedPrivateKeyInfo; on any failure, count it as undecrypted and return None."""
         fields = der.read_sequence(encrypted)
         if fields:
             self.algorithms.append(fields[0].whole)
@@ -187,7 +185,7 @@ class _Reader:
 
 
 def _read_content(element: der.Element) -> tuple[str, der.Element]:
-    """ContentInfo and SafeBag both begin with an identifier and [0] with the value."""
+    """Return the dotted OID and the value of a ContentInfo, SafeBag or CertBag."""
     fields = element.expect(der.SEQUENCE).children()
     if len(fields) < 2 or fields[1].tag != 0xA0:
         raise FormatError("the PKCS#12 file is damaged")
@@ -195,7 +193,7 @@ def _read_content(element: der.Element) -> tuple[str, der.Element]:
 
 
 def _read_attributes(bag: der.Element) -> dict[str, bytes]:
-    """The attributes of a SafeBag; of several values the first, and of what is malformed nothing."""
+    """Return the first value of each attribute of a SafeBag by dotted OID, skipping malformed attributes."""
     fields = bag.children()
     if len(fields) <= 2:
         return {}
@@ -213,7 +211,7 @@ def _read_octets(element: der.Element) -> bytes:
 
 
 def _read_encrypted_content(element: der.Element) -> bytes:
-    """EncryptedData's {algorithm, [0] content}, in the form of an EncryptedPrivateKeyInfo."""
+    """Return the algorithm and ciphertext of an EncryptedData in the form of an EncryptedPrivateKeyInfo."""
     fields = element.expect(der.SEQUENCE).children()
     content_info = fields[1].expect(der.SEQUENCE).children() if len(fields) > 1 else []
     if len(content_info) != 3 or content_info[2].tag & 0x9F != 0x80:
@@ -228,6 +226,7 @@ def _read_encrypted_content(element: der.Element) -> bytes:
 
 
 def _read_certificate(value: der.Element) -> Iterator[bytes]:
+    """Yield the DER certificate of a CertBag, if it is X.509."""
     kind, content = _read_content(value)
     if kind == _X509:
         yield _read_octets(content)

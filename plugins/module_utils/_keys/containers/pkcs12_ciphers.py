@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""PKCS#12's own password-based encryption (RFC 7292 appendix C): triple DES, RC2 and RC4. It is only decrypted here.
+"""Decrypt the password-based schemes of PKCS#12 (RFC 7292 appendix C): triple DES, RC2 and RC4.
 
 RC2 and RC4 require Cryptodome, which every host that archives keys has.
 """
@@ -37,11 +37,11 @@ _BLOCK = 8
 
 
 def decrypt(oid: str, parameters: der.Element, encrypted: bytes, passphrase: str, max_iterations: int) -> bytes:
-    """The ASN.1 SEQUENCE that was encrypted with one of ``SCHEMES``.
+    """Decrypt an ASN.1 SEQUENCE that is encrypted with one of ``SCHEMES``.
 
     Raises:
-        WrongPassphrase: no encoding of the passphrase decrypts it.
-        FormatError: it is damaged, asks for too much work, or this host lacks the cipher.
+        WrongPassphrase: No encoding of the passphrase decrypts the data.
+        FormatError: The data is damaged or needs too many iterations, or this host lacks the cipher.
     """
     cipher, key_size = SCHEMES[oid]
     salt, rounds = parameters.expect(der.SEQUENCE).children()[:2]
@@ -52,7 +52,7 @@ def decrypt(oid: str, parameters: der.Element, encrypted: bytes, passphrase: str
     for password in pkcs12_kdf.list_encodings(passphrase):
         derive = pkcs12_kdf.Derivation(password, salt.expect(der.OCTET_STRING).body, iterations, "sha1")
         decrypted = _run_cipher(cipher, derive(pkcs12_kdf.KEY, key_size), derive, encrypted)
-        # RC4 has no padding, and a wrong key passes that of the others once in 256 times: the structure decides.
+        # RC4 has no padding, and one in 256 wrong keys yields valid padding, so the structure decides.
         with contextlib.suppress(FormatError):
             content = decrypted if cipher == "rc4" else _remove_padding(decrypted)
             der.read_sequence(ber.to_der(content))

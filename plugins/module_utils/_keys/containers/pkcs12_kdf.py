@@ -2,10 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""How PKCS#12 makes keys of a passphrase: RFC 7292 appendix B.2, over the hash functions of hashlib.
+"""Derive keys from a passphrase with the PKCS#12 KDF (RFC 7292 appendix B.2).
 
-Neither hashlib nor cryptography has it by itself. PKCS#12 wants it for its triple DES and for its classic MAC, and
-nothing else does.
+Neither hashlib nor cryptography provides it. Only the legacy ciphers and the classic MAC of PKCS#12 use it.
 """
 
 from __future__ import annotations
@@ -16,15 +15,12 @@ import hashlib
 KEY = 1
 START = 2
 MAC = 3
-#: Bytes of a hash function's block.
+#: The block size in bytes, by hash function.
 _BLOCKS = {"sha1": 64, "sha224": 64, "sha256": 64, "sha384": 128, "sha512": 128}
 
 
 def list_encodings(passphrase: str) -> list[bytes]:
-    """The bytes that programs derive keys from, starting with the standard's terminated BMPString (appendix B.1).
-
-    Windows takes no bytes at all for a file without a password. OpenSSL before 1.1 widened each byte of the UTF-8.
-    """
+    """Return the encodings of a passphrase that programs use, starting with the standard BMPString (appendix B.1)."""
     encodings = [(passphrase + "\0").encode("utf-16-be")]
     # OpenSSL before 1.1 widened each byte of the UTF-8.
     widened = passphrase.encode("utf-8").decode("latin-1")
@@ -37,7 +33,7 @@ def list_encodings(passphrase: str) -> list[bytes]:
 
 
 class Derivation:
-    """Keys of one passphrase (a text, or one of ``list_encodings``), salt and number of iterations."""
+    """The KDF for one passphrase (text, or bytes from ``list_encodings``), salt and iteration count."""
 
     def __init__(self, passphrase: str | bytes, salt: bytes, iterations: int, hash_name: str) -> None:
         self._name = hash_name
@@ -47,7 +43,7 @@ class Derivation:
         self._input = self._fill(salt) + self._fill(password)
 
     def __call__(self, purpose: int, size: int) -> bytes:
-        """So many bytes for one purpose."""
+        """Derive ``size`` bytes for a purpose: ``KEY``, ``START`` or ``MAC``."""
         block_size = self._block
         derived = b""
         current = self._input
@@ -72,7 +68,7 @@ class Derivation:
         return digest
 
     def _fill(self, data: bytes) -> bytes:
-        """The text, repeated up to a multiple of the block."""
+        """Repeat the data up to the next multiple of the hash's block size."""
         if not data:
             return b""
         size = len(data) + -len(data) % self._block

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""PuTTY's private key files (versions 2 and 3): only the public half, which is never encrypted.
+"""Read the public key, which is never encrypted, from PuTTY private key files (versions 2 and 3).
 
-Source: PuTTY user manual, appendix C (PPK file format). Such a key authenticates; it is never archived and never made
-here.
+Source: PuTTY user manual, appendix C (PPK file format). These are authentication keys, which are never archived or
+generated here.
 """
 
 from __future__ import annotations
@@ -23,16 +23,16 @@ _PUBLIC = re.compile(rb"^Public-Lines: *([0-9]{1,4})\r?\n", re.M)
 
 
 def is_encrypted(data: bytes) -> bool:
-    """Whether the private part is encrypted; what does not say so counts as if it were."""
+    """Return whether a PuTTY private key is encrypted; a file without an Encryption header counts as encrypted."""
     method = _ENCRYPTION.search(data)
     return method is None or method.group(1).strip() != b"none"
 
 
 def read_public_half(data: bytes) -> bytes:
-    """The canonical DER SubjectPublicKeyInfo.
+    """Return the canonical DER SubjectPublicKeyInfo of a PuTTY private key file.
 
     Raises:
-        FormatError: the file is damaged, or the key of a type that is not known here.
+        FormatError: The file is damaged, or the key type is unknown.
     """
     header = _PUBLIC.search(data)
     if header is None:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Traditional private keys, not encrypted: PKCS#1 (RFC 8017 A.1.2), SEC1 (RFC 5915) and OpenSSL's DSA, as PKCS#8."""
+"""Convert unencrypted traditional keys to PKCS#8: PKCS#1 (RFC 8017 A.1.2), SEC1 (RFC 5915) and OpenSSL's DSA."""
 
 from __future__ import annotations
 
@@ -12,11 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.pkcs8 impor
 
 
 def parse(data: bytes) -> PrivateKeyInfo:
-    """The parts of the key, as PKCS#8 has them.
-
-    Raises:
-        FormatError: it is none of the three.
-    """
+    """Return a DER PKCS#1, SEC1 or DSA private key as PKCS#8 fields; raise FormatError if it is malformed."""
     fields = der.read_sequence(data)
     if len(fields) > 1 and fields[1].tag == der.OCTET_STRING:
         return _read_ec(data, fields)
@@ -33,6 +29,6 @@ def _read_ec(data: bytes, fields: list[der.Element]) -> PrivateKeyInfo:
 
 
 def _read_dsa(fields: list[der.Element]) -> PrivateKeyInfo:
-    """Version 0, p, q, g, public, private."""
+    """Convert OpenSSL's DSA private key (version, p, q, g, public, private) to PKCS#8 fields."""
     parameters = der.write(der.SEQUENCE, *(field.whole for field in fields[1:4]))
     return PrivateKeyInfo(identity.DSA, der.read(parameters), fields[5].whole)
