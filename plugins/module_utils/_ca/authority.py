@@ -67,8 +67,9 @@ class Authority:
         self._extensions = extensions
         self.chain = _read(content)
         self.key_id = identity.key_id_of_public_key(self.chain[0].public_key())
-        for certificate, above in zip(self.chain, self.chain[1:]):
-            if certificate.issuer != above.subject:
+
+        for certificate, issuer in zip(self.chain, self.chain[1:]):
+            if certificate.issuer != issuer.subject:
                 raise OptionError(
                     "certificate: the chain is out of order; put the CA's own certificate first, then its issuer's, "
                     "and so on"
@@ -93,56 +94,74 @@ class Authority:
 
     def has_signed(self, certificate: x509.Certificate) -> bool:
         """By name and signature, so that it also holds for certificates without a record."""
-        own = self.chain[0]
-        return certificate.issuer == own.subject and certificate_signature.is_signed_by(certificate, own.public_key())
+        ca_certificate = self.chain[0]
+        if certificate.issuer != ca_certificate.subject:
+            return False
+        return certificate_signature.is_signed_by(certificate, ca_certificate.public_key())
 
     def certificate(
-        self, request_pem: str, days: int, links: Sequence[x509.ExtensionType] = ()
+        self, csr_pem: str, days: int, url_extensions: Sequence[x509.ExtensionType] = ()
     ) -> tuple[str, x509.CertificateBuilder]:
         """The key ID of a request, and what to sign for it. ``links`` are from ``make_links``.
 
         Raises:
             IssuerRefused: the request does not verify, or is beyond the authority's limits.
         """
-        request, content = _read_request(request_pem, self._extensions)
-        self._check(request, content)
-        begin = max(times.now() - BACKDATING, self.begin)
+        csr, content = _read_request(csr_pem, self._extensions)
+        self._check(csr, content)
+
+        not_before = max(times.now() - BACKDATING, self.begin)
         builder = x509.CertificateBuilder(
-            self.chain[0].subject, request.subject, request.public_key(), x509.random_serial_number()
+            self.chain[0].subject, csr.subject, csr.public_key(), x509.random_serial_number()
         )
         # The validity period includes its first and its last second (RFC 5280 section 4.1.2.5).
-        end = begin + datetime.timedelta(days=days, seconds=-1)
-        builder = builder.not_valid_before(begin).not_valid_after(min(end, self.end))
-        own = [x509.SubjectKeyIdentifier.from_public_key(request.public_key()), self.make_key_identifier(), *links]
-        for extension in request.extensions:
-            if extension.oid not in (x509.BasicConstraints.oid, *(value.oid for value in own)):
+        not_after = not_before + datetime.timedelta(days=days, seconds=-1)
+        builder = builder.not_valid_before(not_before).not_valid_after(min(not_after, self.end))
+
+        # The CA's own extensions replace any that the CSR requests.
+        subject_key_identifier = x509.SubjectKeyIdentifier.from_public_key(csr.public_key())
+        ca_extensions = [subject_key_identifier, self.make_key_identifier(), *url_extensions]
+        replaced_oids = [value.oid for value in ca_extensions]
+        replaced_oids.append(x509.BasicConstraints.oid)
+        for extension in csr.extensions:
+            if extension.oid not in replaced_oids:
                 builder = builder.add_extension(extension.value, extension.critical)
-        length = self._find_path_length() if content.certificate_authority else None
-        builder = builder.add_extension(x509.BasicConstraints(content.certificate_authority, length), critical=True)
-        for value in own:
+
+        path_length = self._find_path_length() if content.certificate_authority else None
+        builder = builder.add_extension(
+            x509.BasicConstraints(content.certificate_authority, path_length), critical=True
+        )
+        for value in ca_extensions:
             builder = builder.add_extension(value, critical=False)
         return content.key_id, builder
 
-    def _check(self, request: x509.CertificateSigningRequest, content: request_profiles.Content) -> None:
-        length = self._find_path_length()
-        if content.certificate_authority and length is not None and length < 0:
+    def _check(self, csr: x509.CertificateSigningRequest, content: request_profiles.Content) -> None:
+        path_length = self._find_path_length()
+        if content.certificate_authority and path_length is not None and path_length < 0:
             raise IssuerRefused("the CA's path length constraint forbids issuing CA certificates")
-        alternatives = _make_extension(request, x509.SubjectAlternativeName)
-        names = name_constraints.names_of(request.subject, list(alternatives or ()))
+
+        alt_names = _make_extension(csr, x509.SubjectAlternativeName)
+        names = name_constraints.names_of(csr.subject, list(alt_names or ()))
         for certificate in self.chain:
             constraints = _make_extension(certificate, x509.NameConstraints)
-            beyond = name_constraints.list_beyond(constraints, names) if constraints else []
-            if beyond:
-                raise IssuerRefused(f"the CA's name constraints do not permit {', '.join(beyond[:3])}")
-            beyond = _list_beyond_purposes(_make_extension(certificate, x509.ExtendedKeyUsage), content.purposes)
-            if beyond:
-                raise IssuerRefused(f"the CA's extended key usage does not permit {', '.join(beyond)}")
+            if constraints:
+                forbidden_names = name_constraints.list_beyond(constraints, names)
+                if forbidden_names:
+                    raise IssuerRefused(f"the CA's name constraints do not permit {', '.join(forbidden_names[:3])}")
+
+            ca_purposes = _make_extension(certificate, x509.ExtendedKeyUsage)
+            forbidden_purposes = _list_beyond_purposes(ca_purposes, content.purposes)
+            if forbidden_purposes:
+                raise IssuerRefused(f"the CA's extended key usage does not permit {', '.join(forbidden_purposes)}")
 
     def _find_path_length(self) -> int | None:
         """The path length of an authority right below this one; None for any, less than 0 when there may be none."""
-        limits = [_make_extension(certificate, x509.BasicConstraints).path_length for certificate in self.chain]
-        lengths = [limit - depth for depth, limit in enumerate(limits) if limit is not None]
-        return min(lengths) - 1 if lengths else None
+        lengths: list[int] = []
+        for depth, certificate in enumerate(self.chain):
+            limit = _make_extension(certificate, x509.BasicConstraints).path_length
+            if limit is not None:
+                lengths.append(limit - depth - 1)
+        return min(lengths, default=None)
 
     def make_key_identifier(self) -> x509.AuthorityKeyIdentifier:
         """The authority key identifier of what this CA signs."""
@@ -151,67 +170,78 @@ class Authority:
 
 def make_links(options: LinkOptions) -> list[x509.ExtensionType]:
     """The extensions for the options ``crl_url``, ``ca_issuers_url`` and ``ocsp_url``; raises OptionError."""
-    given = {
-        "crl_url": options.get("crl_url"),
-        "ca_issuers_url": options.get("ca_issuers_url"),
-        "ocsp_url": options.get("ocsp_url"),
-    }
-    urls = {name: url for name, url in given.items() if url}
-    for name, url in urls.items():
-        if not re.fullmatch(r"[a-z]+://[!-~]+", url):
-            raise OptionError(f"{name}: not an ASCII URL, such as http://pki.example.com/ca.crl")
-    names = {name: x509.UniformResourceIdentifier(url) for name, url in urls.items()}
-    methods = {
-        "ocsp_url": AuthorityInformationAccessOID.OCSP,
-        "ca_issuers_url": AuthorityInformationAccessOID.CA_ISSUERS,
-    }
-    access = [x509.AccessDescription(method, names[name]) for name, method in methods.items() if name in names]
-    links: list[x509.ExtensionType] = [x509.AuthorityInformationAccess(access)] if access else []
-    if "crl_url" in names:
-        links.append(x509.CRLDistributionPoints([x509.DistributionPoint([names["crl_url"]], None, None, None)]))
-    return links
+    crl = _parse_url("crl_url", options.get("crl_url"))
+    ca_issuers = _parse_url("ca_issuers_url", options.get("ca_issuers_url"))
+    ocsp = _parse_url("ocsp_url", options.get("ocsp_url"))
+
+    access = []
+    if ocsp is not None:
+        access.append(x509.AccessDescription(AuthorityInformationAccessOID.OCSP, ocsp))
+    if ca_issuers is not None:
+        access.append(x509.AccessDescription(AuthorityInformationAccessOID.CA_ISSUERS, ca_issuers))
+
+    extensions: list[x509.ExtensionType] = []
+    if access:
+        extensions.append(x509.AuthorityInformationAccess(access))
+    if crl is not None:
+        extensions.append(x509.CRLDistributionPoints([x509.DistributionPoint([crl], None, None, None)]))
+    return extensions
 
 
-def _list_beyond_purposes(limit: x509.ExtendedKeyUsage | None, purposes: Sequence[str]) -> list[str]:
-    allowed = [oid.dotted_string for oid in limit or ()]
-    if limit is None or usages.ANY_EXTENDED_KEY_USAGE in allowed:
+def _parse_url(option: str, url: str | None) -> x509.UniformResourceIdentifier | None:
+    """Return a URL option as a general name, or None if it is not set. Raise OptionError if it is invalid."""
+    if not url:
+        return None
+    if not re.fullmatch(r"[a-z]+://[!-~]+", url):
+        raise OptionError(f"{option}: not an ASCII URL, such as http://pki.example.com/ca.crl")
+    return x509.UniformResourceIdentifier(url)
+
+
+def _list_beyond_purposes(ca_purposes: x509.ExtendedKeyUsage | None, requested: Sequence[str]) -> list[str]:
+    if ca_purposes is None:
         return []
-    return [usages.name_extended_key_usage(oid) for oid in purposes if oid not in allowed]
+    allowed = [oid.dotted_string for oid in ca_purposes]
+    if usages.ANY_EXTENDED_KEY_USAGE in allowed:
+        return []
+    return [usages.name_extended_key_usage(oid) for oid in requested if oid not in allowed]
 
 
 def _read(content: bytes) -> tuple[x509.Certificate, ...]:
     try:
-        parsed = [
-            part
-            for part in certificate_reading.parse(content, "certificate")
-            if part.kind == certificate_parts.CERTIFICATE
-        ]
-        loaded = tuple(x509.load_der_x509_certificate(part.der) for part in parsed)
-        for certificate, facts in zip(loaded, parsed):
+        parsed = certificate_reading.parse(content, "certificate")
+        chain_facts = [facts for facts in parsed if facts.kind == certificate_parts.CERTIFICATE]
+        chain = tuple(x509.load_der_x509_certificate(facts.der) for facts in chain_facts)
+        for certificate, facts in zip(chain, chain_facts):
             constraints = _make_extension(certificate, x509.BasicConstraints)
-            if not constraints or not constraints.ca or "keyCertSign" not in (facts.key_usage or ("keyCertSign",)):
+            may_sign_certificates = not facts.key_usage or "keyCertSign" in facts.key_usage
+            if not constraints or not constraints.ca or not may_sign_certificates:
                 raise OptionError(
                     f"certificate: {certificate.subject.rfc4514_string()} is not a CA certificate that may sign "
                     "certificates"
                 )
     except (FormatError, ValueError, UnsupportedAlgorithm, x509.DuplicateExtension) as error:
         raise OptionError(f"certificate: it cannot be read: {error}") from error
-    if not loaded:
+
+    if not chain:
         raise OptionError("certificate: the file contains no certificate")
-    return loaded
+    return chain
 
 
 def _read_request(
-    text: str, extensions: Sequence[str]
+    csr_pem: str, allowed_extensions: Sequence[str]
 ) -> tuple[x509.CertificateSigningRequest, request_profiles.Content]:
     try:
-        request = x509.load_der_x509_csr(pem.read_only(text, pem.REQUEST))
-        content = request_profiles.content_of(request)
-        verified = request_profiles.is_sound(request)
-        further = [part.oid.dotted_string for part in request.extensions if type(part.value).__name__ not in _KNOWN]
-        unknown = [oid for oid in further if oid not in extensions]
+        csr = x509.load_der_x509_csr(pem.read_only(csr_pem, pem.REQUEST))
+        content = request_profiles.content_of(csr)
+        verified = request_profiles.is_sound(csr)
+        unknown = []
+        for extension in csr.extensions:
+            oid = extension.oid.dotted_string
+            if type(extension.value).__name__ not in _KNOWN and oid not in allowed_extensions:
+                unknown.append(oid)
     except (FormatError, ValueError, TypeError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType) as error:
         raise IssuerRefused("it is not a valid PEM CSR; create one with the module csr") from error
+
     if not verified:
         raise IssuerRefused(
             "the CSR is not signed by its key, so there is no proof of possession; create it with the module csr, "
@@ -227,14 +257,17 @@ def _read_request(
         raise IssuerRefused(
             "it requests certificate signing but is not a CSR for a CA; create it with certificate_authority: true"
         )
-    return request, content
+    return csr, content
 
 
-def _make_extension(signed: Any, kind: Any) -> Any:
-    return next((part.value for part in signed.extensions if isinstance(part.value, kind)), None)
+def _make_extension(signed: Any, extension_class: type) -> Any:
+    for extension in signed.extensions:
+        if isinstance(extension.value, extension_class):
+            return extension.value
+    return None
 
 
-def read_moment(certificate: Any, name: str) -> datetime.datetime:
+def read_moment(signed: Any, attribute: str) -> datetime.datetime:
     """Versions before 42 tell times without their zone, and later ones warn of that."""
-    aware = getattr(certificate, f"{name}_utc", None)
-    return aware or getattr(certificate, name).replace(tzinfo=datetime.timezone.utc)
+    aware = getattr(signed, f"{attribute}_utc", None)
+    return aware or getattr(signed, attribute).replace(tzinfo=datetime.timezone.utc)

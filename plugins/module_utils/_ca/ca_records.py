@@ -34,7 +34,7 @@ except ImportError as error:
 KEY_COMPROMISE = "keyCompromise"
 REASONS = (KEY_COMPROMISE, "cessationOfOperation")
 _FORMAT = "keyops-revoked/1"
-_FIELDS = dict.fromkeys(("serial", "key_id", "reason", "revoked_at"), str)
+_FIELDS = {"serial": str, "key_id": str, "reason": str, "revoked_at": str}
 #: Seconds: all hosts of a play may ask one CA at once.
 _PATIENCE = 300.0
 
@@ -52,10 +52,10 @@ class Revocation:
 class Records:
     """The directory of one CA key."""
 
-    def __init__(self, option: str | None, certificate_path: str, key_id: str) -> None:
+    def __init__(self, directory: str | None, certificate_path: str, key_id: str) -> None:
         """``option`` is ``records``. The key ID in the path keeps CAs apart that share it."""
         default = os.path.join(os.path.realpath(os.path.dirname(certificate_path)), "ca-records")
-        self.path = os.path.join(os.path.abspath(option or default), key_id[:16])
+        self.path = os.path.join(os.path.abspath(directory or default), key_id[:16])
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[None]:
@@ -85,26 +85,33 @@ class Records:
 
     def list_issued(self) -> list[tuple[str, str]]:
         """Key ID and serial number of each recorded certificate."""
-        names = (name.removesuffix(".pem").partition("-") for name in self._list("issued", ".pem"))
-        return [(key_id, serial) for key_id, dummy, serial in names]
+        issued = []
+        for name in self._list("issued", ".pem"):
+            key_id, _dash, serial = name.removesuffix(".pem").partition("-")
+            issued.append((key_id, serial))
+        return issued
 
     def add_revocations(self, revocations: Iterable[Revocation]) -> None:
         """Record revocations, durably; each replaces an earlier one of its certificate."""
         files = []
         for revocation in revocations:
             path = os.path.join(self.path, "revoked", f"{revocation.serial}.json")
-            files.append(safe_files.NewFile(path, canonical.dumps({"format": _FORMAT, **asdict(revocation)}), 0o644))
+            content = canonical.dumps({"format": _FORMAT, **asdict(revocation)})
+            files.append(safe_files.NewFile(path, content, 0o644))
         safe_files.replace_all(files)
 
     def read_revocations(self) -> dict[str, Revocation]:
         """By serial number; raises StateError if one is damaged."""
-        paths = (os.path.join(self.path, "revoked", name) for name in self._list("revoked", ".json"))
-        return {revocation.serial: revocation for revocation in map(_read_revocation, paths)}
+        revocations = {}
+        for name in self._list("revoked", ".json"):
+            revocation = _read_revocation(os.path.join(self.path, "revoked", name))
+            revocations[revocation.serial] = revocation
+        return revocations
 
-    def _list(self, part: str, ending: str) -> list[str]:
-        path = os.path.join(self.path, part)
+    def _list(self, subdirectory: str, suffix: str) -> list[str]:
+        path = os.path.join(self.path, subdirectory)
         try:
-            return sorted(name for name in os.listdir(path) if name.endswith(ending))
+            return sorted(name for name in os.listdir(path) if name.endswith(suffix))
         except FileNotFoundError:
             return []
         except OSError as error:
@@ -123,4 +130,4 @@ def _read_revocation(path: str) -> Revocation:
             raise FormatError("its reason or serial number is invalid")
     except (FormatError, ValueError) as error:
         raise StateError(f"{path} is damaged ({error}): restore it from a backup") from error
-    return Revocation(**{name: value[name] for name in _FIELDS})
+    return Revocation(value["serial"], value["key_id"], value["reason"], value["revoked_at"])

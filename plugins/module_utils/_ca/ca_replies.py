@@ -52,8 +52,10 @@ class _Candidate:
 
 def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
     """All certificates and CSRs in PEM, DER or base64, each alone or in PKCS#7; raises FormatError."""
+    blocks = []
     try:
-        blocks = [part for block in _split(data) for part in _unwrap(block)]
+        for block in _split(data):
+            blocks += _unwrap(block)
     except FormatError as error:
         raise FormatError(f"{source}: no certificate can be read from it: {error}") from error
     if not 0 < len(blocks) <= _MOST:
@@ -63,15 +65,17 @@ def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
 
 def _split(data: bytes) -> list[bytes]:
     if pem.looks_like_pem(data):
-        pieces = [piece.content for piece in pem.split(data) if piece.label in _LABELS]
-        if pieces:
-            return pieces
-    elif _BASE64.fullmatch(bare := b"".join(data.split())):  # as EST sends it (RFC 7030)
-        return [canonical.decode(bare.decode())]
-    elif data[:2] == b"\x30\x80":  # PKCS#7 of indefinite length
-        return [data]
-    elif data[:1] == b"\x30":
-        return [element.whole for element in der.read(der.write(der.SEQUENCE, data)).children()]
+        blocks = [block.content for block in pem.split(data) if block.label in _LABELS]
+        if blocks:
+            return blocks
+    else:
+        compact = b"".join(data.split())
+        if _BASE64.fullmatch(compact):  # as EST sends it (RFC 7030)
+            return [canonical.decode(compact.decode())]
+        if data[:2] == b"\x30\x80":  # PKCS#7 of indefinite length
+            return [data]
+        if data[:1] == b"\x30":
+            return [element.whole for element in der.read(der.write(der.SEQUENCE, data)).children()]
     raise FormatError(pem.explain_none(pem.remove_nuls(data), "CERTIFICATE"))
 
 
@@ -79,66 +83,86 @@ def _unwrap(block: bytes) -> list[bytes]:
     """The certificates of a SignedData (RFC 5652 section 5.1), or else the block itself."""
     if _SIGNED_DATA not in block[:20]:
         return [der.read_first(block).whole]
+
     content = der.read_sequence(ber.to_der(block))[-1].expect(_TAGGED_0)
-    sets = [field for field in der.read_sequence(content.body) if field.tag == _TAGGED_0]
-    return [choice.whole for field in sets for choice in field.children() if choice.tag == der.SEQUENCE]
+    certificates = []
+    for field in der.read_sequence(content.body):
+        if field.tag == _TAGGED_0:
+            certificates += [choice.whole for choice in field.children() if choice.tag == der.SEQUENCE]
+    return certificates
 
 
-def build_path(parts: Sequence[CertificateFacts], key_id: str) -> tuple[CertificateFacts, ...]:
+def build_path(reply: Sequence[CertificateFacts], key_id: str) -> tuple[CertificateFacts, ...]:
     """The key's certificate, then each issuer that the reply has.
 
     Without a certificate of the key, the path begins with another one, which the validation then refuses.
     """
-    unique = {part.der: part for part in parts if part.kind == certificate_parts.CERTIFICATE}
-    candidates = [_make_candidate(part) for part in unique.values()]
+    unique = {facts.der: facts for facts in reply if facts.kind == certificate_parts.CERTIFICATE}
+    candidates = [_make_candidate(facts) for facts in unique.values()]
     if not candidates:
         return ()
-    own = [one for one in candidates if one.facts.key_id == key_id]
-    path = [max(own or candidates, key=lambda one: (one.is_current, not one.facts.is_authority, one.end))]
-    while above := _find_issuer(path, candidates):
-        path.append(above)
-    return tuple(one.facts for one in path)
+
+    def rank(candidate: _Candidate) -> tuple[bool, bool, str]:
+        return candidate.is_current, not candidate.facts.is_authority, candidate.end
+
+    matching = [candidate for candidate in candidates if candidate.facts.key_id == key_id]
+    path = [max(matching or candidates, key=rank)]
+    while issuer := _find_issuer(path, candidates):
+        path.append(issuer)
+    return tuple(candidate.facts for candidate in path)
 
 
-def name_unused(parts: Sequence[CertificateFacts], path: Sequence[CertificateFacts]) -> str:
+def name_unused(reply: Sequence[CertificateFacts], path: Sequence[CertificateFacts]) -> str:
     """The subjects of the certificates that are not in the path."""
-    used = {part.der for part in path}
-    unused = [part for part in parts if part.kind == certificate_parts.CERTIFICATE and part.der not in used]
-    return "; ".join(dict.fromkeys(str(describe.describe_certificate(part)["subject"]) for part in unused))
+    used = {facts.der for facts in path}
+    subjects = []
+    for facts in reply:
+        if facts.kind == certificate_parts.CERTIFICATE and facts.der not in used:
+            subjects.append(str(describe.describe_certificate(facts)["subject"]))
+    return "; ".join(dict.fromkeys(subjects))
 
 
 def _make_candidate(facts: CertificateFacts) -> _Candidate:
-    issuer, dummy, subject = certificate_parts.read(facts.der, tolerant=True).fields[2:5]
-    shown = describe.describe_certificate(facts)
-    begin = shown["not_before"] or ""
-    end = shown["not_after"] or ""
-    return _Candidate(facts, _fold(subject), _fold(issuer), begin <= times.write_time(times.now()) < end, end)
+    issuer, _validity, subject = certificate_parts.read(facts.der, tolerant=True).fields[2:5]
+    description = describe.describe_certificate(facts)
+    not_before = description["not_before"] or ""
+    not_after = description["not_after"] or ""
+    is_current = not_before <= times.write_time(times.now()) < not_after
+    return _Candidate(facts, _fold(subject), _fold(issuer), is_current, not_after)
 
 
 def _fold(name: der.Element) -> bytes:
     """A name without its string types, which may differ between a subject and the issuer that names it."""
-    pairs = (pair.children() for part in name.children() for pair in part.children())
-    return b"\0".join(field.body for pair in pairs for field in pair)
+    bodies = []
+    for rdn in name.children():
+        for attribute in rdn.children():
+            bodies += [field.body for field in attribute.children()]
+    return b"\0".join(bodies)
 
 
 def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -> _Candidate | None:
     """The best certificate with the issuer's name. If its signature fails, the validation says so."""
     last = path[-1]
-    seen = {(one.subject, one.facts.key_id) for one in path}
-    named = [one for one in candidates if one.subject == last.issuer]
-    signers = [one for one in named if _has_signed(one, last)]
-    names = {subject for subject, dummy in seen}
+    used = {(certificate.subject, certificate.facts.key_id) for certificate in path}
+    used_subjects = {certificate.subject for certificate in path}
+    named = [candidate for candidate in candidates if candidate.subject == last.issuer]
+    signers = [candidate for candidate in named if _has_signed(candidate, last)]
+    issuers = signers or named
+    unused = [issuer for issuer in issuers if (issuer.subject, issuer.facts.key_id) not in used]
 
-    def rank(one: _Candidate) -> tuple[bool, bool, bool]:
-        # A cross-signed certificate goes before a root: the path then serves those who trust either root.
-        return one.is_current, one.issuer not in {*names, one.subject}, one.issuer == one.subject
+    def rank(candidate: _Candidate) -> tuple[bool, bool, bool]:
+        # Prefer a cross-signed certificate to a root, so that the path serves clients that trust either root.
+        is_root = candidate.issuer == candidate.subject
+        extends_path = not is_root and candidate.issuer not in used_subjects
+        return candidate.is_current, extends_path, is_root
 
-    return max((one for one in signers or named if (one.subject, one.facts.key_id) not in seen), key=rank, default=None)
+    return max(unused, key=rank, default=None)
 
 
 def _has_signed(issuer: _Candidate, certificate: _Candidate) -> bool:
     try:
-        signed, above = (x509.load_der_x509_certificate(one.facts.der) for one in (certificate, issuer))
-        return certificate_signature.is_signed_by(signed, above.public_key())
+        signed = x509.load_der_x509_certificate(certificate.facts.der)
+        issuer_key = x509.load_der_x509_certificate(issuer.facts.der).public_key()
+        return certificate_signature.is_signed_by(signed, issuer_key)
     except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion):  # an extra certificate may be of any kind
         return False

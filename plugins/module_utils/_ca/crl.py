@@ -38,16 +38,18 @@ _LIMIT = 256 * 1024 * 1024
 class Crl:
     """The present CRL and its successor. Use it while the records are locked."""
 
-    def __init__(self, authority: Authority, records: Records, days: int) -> None:
+    def __init__(self, ca: Authority, records: Records, days: int) -> None:
         """Raises OptionError for ``days``, and StateError if the CRL cannot be read."""
         if not 1 <= days <= 3650:
             raise OptionError("crl_days: it must be 1 to 3650")
-        self._authority = authority
+        self._authority = ca
         self._period = datetime.timedelta(days=days)
-        self.path, self._der_path = (os.path.join(records.path, name) for name in ("crl.pem", "crl.der"))
-        found = safe_files.read_existing(self.path, _LIMIT)
+        self.path = os.path.join(records.path, "crl.pem")
+        self._der_path = os.path.join(records.path, "crl.der")
+
+        file = safe_files.read_existing(self.path, _LIMIT)
         try:
-            self._present = x509.load_pem_x509_crl(found.content) if found else None
+            self._present = x509.load_pem_x509_crl(file.content) if file else None
             self._entries = {f"{entry.serial_number:x}": _read_reason(entry) for entry in self._present or ()}
         except ValueError as error:
             raise StateError(f"{self.path} is damaged: remove it and run again") from error
@@ -55,11 +57,14 @@ class Crl:
     @property
     def next_update(self) -> str | None:
         """Of the present CRL, if there is one."""
-        return None if self._present is None else times.write_time(read_moment(self._present, "next_update"))
+        if self._present is None:
+            return None
+        return times.write_time(read_moment(self._present, "next_update"))
 
     def check_complete(self, revocations: Mapping[str, Revocation]) -> None:
         """Raise StateError if the records have lost a revocation that the CRL has."""
-        if lost := sorted(self._entries.keys() - revocations.keys()):
+        lost = sorted(self._entries.keys() - revocations.keys())
+        if lost:
             raise StateError(
                 f"{self.path} lists the serial number {lost[0]}, which is missing from the CA's records: restore the "
                 "directory revoked from a backup"
@@ -67,44 +72,59 @@ class Crl:
 
     def list_unlisted(self, revocations: Mapping[str, Revocation]) -> list[Revocation]:
         """The revocations that the CRL lacks, or has with another reason."""
-        return [one for serial, one in revocations.items() if self._entries.get(serial) != one.reason]
+        return [
+            revocation for serial, revocation in revocations.items() if self._entries.get(serial) != revocation.reason
+        ]
 
     def is_due(self, revocations: Mapping[str, Revocation]) -> bool:
         """Whether ``write`` is needed."""
         if self._present is None or self.list_unlisted(revocations):
             return True
-        copy = safe_files.read_existing(self._der_path, _LIMIT)
-        if copy is None or copy.content != self._present.public_bytes(Encoding.DER):
+
+        der_file = safe_files.read_existing(self._der_path, _LIMIT)
+        if der_file is None or der_file.content != self._present.public_bytes(Encoding.DER):
             return True
-        left = read_moment(self._present, "next_update") - times.now()
-        return (
-            not self._period * 2 / 3 < left <= self._period or self._present.issuer != self._authority.chain[0].subject
-        )
+
+        remaining = read_moment(self._present, "next_update") - times.now()
+        is_fresh = self._period * 2 / 3 < remaining <= self._period
+        return not is_fresh or self._present.issuer != self._authority.chain[0].subject
 
     def write(self, revocations: Mapping[str, Revocation], key: Any) -> None:
         """Sign a new CRL and replace both files."""
         now = times.now()
-        builder = x509.CertificateRevocationListBuilder(
-            self._authority.chain[0].subject, revoked_certificates=list(map(_make_entry, revocations.values()))
-        )
+        entries = [_make_entry(revocation) for revocation in revocations.values()]
+        builder = x509.CertificateRevocationListBuilder(self._authority.chain[0].subject, revoked_certificates=entries)
+
         # Backdated for slow clocks, but no entry may be later than its CRL (RFC 5280 section 5.1.2.4).
-        issued = max([now - BACKDATING, *(times.parse(one.revoked_at) for one in revocations.values())])
-        builder = builder.last_update(issued).next_update(now + self._period)
+        this_update = now - BACKDATING
+        for revocation in revocations.values():
+            this_update = max(this_update, times.parse(revocation.revoked_at))
+        builder = builder.last_update(this_update).next_update(now + self._period)
         builder = builder.add_extension(self._authority.make_key_identifier(), critical=False)
+
         # The time keeps the numbers increasing even if the last CRL was lost.
         number = max(int(now.timestamp()), self._read_number() + 1)
-        signed = certificate_signature.sign(builder.add_extension(x509.CRLNumber(number), critical=False), key)
-        forms = ((self.path, Encoding.PEM), (self._der_path, Encoding.DER))
-        safe_files.replace_all([safe_files.NewFile(path, signed.public_bytes(form), 0o644) for path, form in forms])
+        builder = builder.add_extension(x509.CRLNumber(number), critical=False)
+
+        signed = certificate_signature.sign(builder, key)
+        pem_file = safe_files.NewFile(self.path, signed.public_bytes(Encoding.PEM), 0o644)
+        der_file = safe_files.NewFile(self._der_path, signed.public_bytes(Encoding.DER), 0o644)
+        safe_files.replace_all([pem_file, der_file])
         self._present = signed
 
     def _read_number(self) -> int:
-        extensions = () if self._present is None else self._present.extensions
-        return next((part.value.crl_number for part in extensions if isinstance(part.value, x509.CRLNumber)), 0)
+        if self._present is not None:
+            for extension in self._present.extensions:
+                if isinstance(extension.value, x509.CRLNumber):
+                    return extension.value.crl_number
+        return 0
 
 
 def _read_reason(entry: x509.RevokedCertificate) -> str | None:
-    return next((part.value.reason.value for part in entry.extensions if isinstance(part.value, x509.CRLReason)), None)
+    for extension in entry.extensions:
+        if isinstance(extension.value, x509.CRLReason):
+            return extension.value.reason.value
+    return None
 
 
 def _make_entry(revocation: Revocation) -> x509.RevokedCertificate:

@@ -25,16 +25,20 @@ except ImportError as error:
 _HOST = re.compile(r"(?:\*\.)?[A-Za-z0-9_-]+(?:\.[A-Za-z0-9_-]+)+")
 
 
-def names_of(subject: x509.Name, alternatives: Sequence[x509.GeneralName]) -> list[tuple[type, Any]]:
+def names_of(subject: x509.Name, alt_names: Sequence[x509.GeneralName]) -> list[tuple[type, Any]]:
     """Every name that constraints apply to, with its kind: the subject as a whole and what programs read out of it."""
-    names = [(type(name), name.value) for name in alternatives]
+    names = [(type(name), name.value) for name in alt_names]
     if list(subject):
         names.append((x509.DirectoryName, subject))
-    names += [(x509.RFC822Name, address.value) for address in subject.get_attributes_for_oid(NameOID.EMAIL_ADDRESS)]
-    if not any(kind is x509.DNSName for kind, dummy in names):
-        # Programs take the common name for the host's name where there is no other.
-        common = [str(name.value) for name in subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
-        names += [(x509.DNSName, text) for text in common if _HOST.fullmatch(text)]
+    for address in subject.get_attributes_for_oid(NameOID.EMAIL_ADDRESS):
+        names.append((x509.RFC822Name, address.value))
+
+    if not any(name_type is x509.DNSName for name_type, _value in names):
+        # Without a DNS name, clients use the common name as the host name.
+        for attribute in subject.get_attributes_for_oid(NameOID.COMMON_NAME):
+            common_name = str(attribute.value)
+            if _HOST.fullmatch(common_name):
+                names.append((x509.DNSName, common_name))
     return names
 
 
@@ -42,17 +46,21 @@ def list_beyond(constraints: x509.NameConstraints, names: Sequence[tuple[type, A
     """The names that the constraints forbid, for people."""
     permitted = constraints.permitted_subtrees or []
     excluded = constraints.excluded_subtrees or []
-    surplus = []
-    for kind, value in names:
-        fits = _FITS.get(kind.__name__, _leave_uncertain)
-        allowed = [fits(value, base.value) is True for base in permitted if base.__class__ is kind]
-        forbidden = [fits(value, base.value) is not False for base in excluded if base.__class__ is kind]
-        if (allowed and not any(allowed)) or any(forbidden):
-            surplus.append(value.rfc4514_string() if isinstance(value, x509.Name) else str(value))
-    return surplus
+    forbidden = []
+    for name_type, value in names:
+        match = _FITS.get(name_type.__name__, _leave_uncertain)
+        permitted_matches = [match(value, base.value) for base in permitted if base.__class__ is name_type]
+        excluded_matches = [match(value, base.value) for base in excluded if base.__class__ is name_type]
+
+        # An uncertain match (None) never permits a name, and always excludes it.
+        is_permitted = not permitted_matches or True in permitted_matches
+        is_excluded = True in excluded_matches or None in excluded_matches
+        if is_excluded or not is_permitted:
+            forbidden.append(value.rfc4514_string() if isinstance(value, x509.Name) else str(value))
+    return forbidden
 
 
-def _leave_uncertain(dummy_name: Any, dummy_base: Any) -> None:
+def _leave_uncertain(_name: Any, _base: Any) -> None:
     """Of a kind that nothing here reads."""
 
 
@@ -62,7 +70,9 @@ def _match_dns(name: str, base: str) -> bool | None:
     base = base.lower()
     if not base or name == base or name.endswith("." + base.lstrip(".")):
         return True
-    return None if name.startswith("*.") and base.endswith(name[1:]) else False
+    if name.startswith("*.") and base.endswith(name[1:]):
+        return None
+    return False
 
 
 def _match_host(host: str, base: str) -> bool:
@@ -74,8 +84,8 @@ def _match_host(host: str, base: str) -> bool:
 
 def _email(name: str, base: str) -> bool:
     mailbox, _at, host = name.rpartition("@")
-    wanted, at, domain = base.rpartition("@")
-    return _match_host(host, domain) and (not at or mailbox == wanted)
+    base_mailbox, at, base_host = base.rpartition("@")
+    return _match_host(host, base_host) and (not at or mailbox == base_mailbox)
 
 
 def _match_uri(name: str, base: str) -> bool | None:
@@ -87,13 +97,18 @@ def _match_uri(name: str, base: str) -> bool | None:
 
 
 def _match_directory(name: x509.Name, base: x509.Name) -> bool:
-    parts, wanted = ([_fold_names(part) for part in whole.rdns] for whole in (name, base))
-    return parts[: len(wanted)] == wanted
+    rdns = [_fold_names(rdn) for rdn in name.rdns]
+    base_rdns = [_fold_names(rdn) for rdn in base.rdns]
+    return rdns[: len(base_rdns)] == base_rdns
 
 
-def _fold_names(part: x509.RelativeDistinguishedName) -> list[tuple[str, str]]:
+def _fold_names(rdn: x509.RelativeDistinguishedName) -> list[tuple[str, str]]:
     """Compared as RFC 5280 section 7.1 wants it, without a difference between cases and in white space."""
-    return sorted((word.oid.dotted_string, " ".join(str(word.value).casefold().split())) for word in part)
+    attributes = []
+    for attribute in rdn:
+        value = " ".join(str(attribute.value).casefold().split())
+        attributes.append((attribute.oid.dotted_string, value))
+    return sorted(attributes)
 
 
 #: By the kind of name, whether one lies below a base: True, False, or None where that is not certain.

@@ -45,38 +45,47 @@ except ImportError as error:
 def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     """See the module's docstring."""
     certificates = read_certificates(task.params["certificates"])
-    authority = Authority(safe_files.read_file(task.params["certificate"], follow_links=True))
-    own = [certificate for certificate in certificates if authority.has_signed(certificate)]  # 1
-    leaves = [certificate for certificate in own if _read_key_id(certificate) != authority.key_id]
+    ca = Authority(safe_files.read_file(task.params["certificate"], follow_links=True))
+    issued = [certificate for certificate in certificates if ca.has_signed(certificate)]  # 1
+
     rows = {certificate: make_row(certificate, "unknown") for certificate in certificates}
-    for certificate in set(own) - set(leaves):
-        rows[certificate] = make_row(
-            certificate, "failed", "a CA cannot revoke itself; remove it from the trust stores"
-        )
+    revocable = []
+    for certificate in issued:
+        if _read_key_id(certificate) == ca.key_id:
+            problem = "a CA cannot revoke itself; remove it from the trust stores"
+            rows[certificate] = make_row(certificate, "failed", problem)
+        else:
+            revocable.append(certificate)
+
     extra: Mapping[str, object] = {}
     changed = False
-    cause = IssuerRefused.__name__
-    if leaves or not certificates:
+    error_class = IssuerRefused.__name__
+    if revocable or not certificates:
         try:
-            changed, new, extra = _revoke(task, authority, leaves)
-            serials = {int(revocation.serial, 16) for revocation in new}
-            rows.update({leaf: make_row(leaf, "revoked", changed=leaf.serial_number in serials) for leaf in leaves})
+            changed, newly_listed, extra = _revoke(task, ca, revocable)
+            new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
+            for certificate in revocable:
+                rows[certificate] = make_row(certificate, "revoked", changed=certificate.serial_number in new_serials)
         except KeyopsError as error:
             if not certificates:
                 raise
-            rows.update({certificate: make_row(certificate, "failed", str(error)) for certificate in leaves})
-            cause = type(error).__name__
-    return FlowResult(changed, [rows[certificate] for certificate in certificates], relay=cause, extra=extra)
+            for certificate in revocable:
+                rows[certificate] = make_row(certificate, "failed", str(error))
+            error_class = type(error).__name__
+
+    results = [rows[certificate] for certificate in certificates]
+    return FlowResult(changed, results, relay=error_class, extra=extra)
 
 
 def read_certificates(texts: Sequence[str]) -> list[x509.Certificate]:
     """The first certificate of each text; raises OptionError."""
     certificates = []
-    for number, text in enumerate(texts):
+    for index, text in enumerate(texts):
         try:
-            certificates.append(x509.load_der_x509_certificate(pem.read_contents(text, pem.CERTIFICATE)[0]))
+            first = pem.read_contents(text, pem.CERTIFICATE)[0]
+            certificates.append(x509.load_der_x509_certificate(first))
         except (FormatError, ValueError) as error:
-            raise OptionError(f"certificates[{number}]: it is not a certificate in PEM; give its text") from error
+            raise OptionError(f"certificates[{index}]: it is not a certificate in PEM; give its text") from error
     return certificates
 
 
@@ -93,47 +102,58 @@ def _read_key_id(certificate: x509.Certificate) -> str:
 
 
 def _revoke(
-    task: HostTask[protocol.Options], authority: Authority, leaves: Sequence[x509.Certificate]
+    task: HostTask[protocol.Options], ca: Authority, certificates: Sequence[x509.Certificate]
 ) -> tuple[bool, list[Revocation], protocol.CrlResult]:
     """Whether the CRL has changed, the revocations that are new in it, and further return values."""
     params = task.params
-    if not authority.may_sign_crls:
+    if not ca.may_sign_crls:
         raise IssuerRefused("the CA certificate lacks the key usage cRLSign; reissue it with that usage")
-    records = Records(params["records"], params["certificate"], authority.key_id)
+    records = Records(params["records"], params["certificate"], ca.key_id)
     try:
         records.check_writable()
     except FileError as error:
         raise FileError(f"{error}. Set records of the CA to a writable directory") from error
+
     with contextlib.nullcontext() if task.check_mode else records.locked():
-        crl = Crl(authority, records, params["crl_days"])
-        known = records.read_revocations()
-        new = _list_new(records, known, leaves, params["reason"])  # 2
-        revocations = {**known, **{revocation.serial: revocation for revocation in new}}
+        crl = Crl(ca, records, params["crl_days"])
+        revocations = records.read_revocations()
+        new = _list_new(records, revocations, certificates, params["reason"])  # 2
+        for revocation in new:
+            revocations[revocation.serial] = revocation
+
         crl.check_complete(revocations)
         unlisted = crl.list_unlisted(revocations)
-        due = crl.is_due(revocations)
-        if due:  # 3
+        is_due = crl.is_due(revocations)
+        if is_due:  # 3
             with personal_keys.opened(params, ["key"]) as (key,):
-                authority.check_key(key)
+                ca.check_key(key)
                 if not task.check_mode:
                     records.add_revocations(new)
                     crl.write(revocations, key)
-    return due, unlisted, {"crl": crl.path, "next_update": crl.next_update, "serials": [one.serial for one in unlisted]}
+
+    serials = [revocation.serial for revocation in unlisted]
+    return is_due, unlisted, {"crl": crl.path, "next_update": crl.next_update, "serials": serials}
 
 
 def _list_new(
-    records: Records, known: Mapping[str, Revocation], leaves: Sequence[x509.Certificate], reason: str
+    records: Records, existing: Mapping[str, Revocation], certificates: Sequence[x509.Certificate], reason: str
 ) -> list[Revocation]:
     """``keyCompromise`` replaces another reason and keeps its date; nothing replaces ``keyCompromise``."""
-    wanted = {f"{certificate.serial_number:x}": _read_key_id(certificate) for certificate in leaves}
-    if any(certificate.serial_number <= 0 for certificate in leaves):
+    key_id_by_serial = {f"{certificate.serial_number:x}": _read_key_id(certificate) for certificate in certificates}
+    if any(certificate.serial_number <= 0 for certificate in certificates):
         raise IssuerRefused("a CRL cannot list a serial number that is not positive; replace the CA")
     if reason == KEY_COMPROMISE:
-        key_ids = set(wanted.values())
-        wanted.update({serial: key_id for key_id, serial in records.list_issued() if key_id in key_ids})
+        compromised = set(key_id_by_serial.values())
+        for key_id, serial in records.list_issued():
+            if key_id in compromised:
+                key_id_by_serial[serial] = key_id
+
     now = times.write_time(times.now())
-    return [
-        Revocation(serial, key_id, reason, known[serial].revoked_at if serial in known else now)
-        for serial, key_id in wanted.items()
-        if serial not in known or known[serial].reason not in (reason, KEY_COMPROMISE)
-    ]
+    revocations = []
+    for serial, key_id in key_id_by_serial.items():
+        previous = existing.get(serial)
+        if previous is None:
+            revocations.append(Revocation(serial, key_id, reason, now))
+        elif previous.reason not in (reason, KEY_COMPROMISE):
+            revocations.append(Revocation(serial, key_id, reason, previous.revoked_at))
+    return revocations

@@ -14,7 +14,6 @@ If the default directory of the records is read-only, step 2 is left out with a 
 from __future__ import annotations
 
 import contextlib
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import Authority, make_links
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import KEY_COMPROMISE, Records, Revocation
@@ -44,33 +43,37 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
     params = task.params
     if not 1 <= params["days"] <= 36500:
         raise OptionError("days: it must be 1 to 36500")
-    authority = Authority(safe_files.read_file(params["certificate"], follow_links=True), params.get("extensions", ()))
-    if params["crl_url"] and not authority.may_sign_crls:
+    chain_file = safe_files.read_file(params["certificate"], follow_links=True)
+    ca = Authority(chain_file, params.get("extensions", ()))
+    if params["crl_url"] and not ca.may_sign_crls:
         raise OptionError("crl_url: the CA certificate lacks the key usage cRLSign; reissue it, or omit crl_url")
-    records = Records(params["records"], params["certificate"], authority.key_id)
+
+    records = Records(params["records"], params["certificate"], ca.key_id)
     warnings = _check_records(records, params)
-    writes = not (task.check_mode or warnings)
+    writes_records = not (task.check_mode or warnings)
     with personal_keys.opened(params, ["key"]) as (key,):
-        authority.check_key(key)
-        with records.locked() if writes else contextlib.nullcontext():
-            crl = Crl(authority, records, params["crl_days"])
+        ca.check_key(key)
+        with records.locked() if writes_records else contextlib.nullcontext():
+            crl = Crl(ca, records, params["crl_days"])
             revocations = records.read_revocations()
             crl.check_complete(revocations)
-            builders, errors = _make_builders(authority, params, list(revocations.values()))  # 1
-            signed = {
-                number: certificate_signature.sign(builder, key)
-                for number, builder in builders.items()
-                if not task.check_mode
-            }
-            refreshes = writes and authority.may_sign_crls and crl.is_due(revocations)
-            if writes:  # 2
+            builders, errors = _make_builders(ca, params, list(revocations.values()))  # 1
+
+            signed = {}
+            if not task.check_mode:
+                for index, builder in builders.items():
+                    signed[index] = certificate_signature.sign(builder, key)
+
+            refreshes_crl = writes_records and ca.may_sign_crls and crl.is_due(revocations)
+            if writes_records:  # 2
                 records.add_issued(signed.values())
-            if refreshes:
+            if refreshes_crl:
                 crl.write(revocations, key)
-    rows = [_make_row(signed.get(number), authority) for number in range(len(params["requests"]))]
-    for number, message in errors.items():
-        rows[number]["error"] = message
-    return FlowResult(bool(builders) or refreshes, rows, warnings=warnings)
+
+    rows = [_make_row(signed.get(index), ca) for index in range(len(params["requests"]))]
+    for index, message in errors.items():
+        rows[index]["error"] = message
+    return FlowResult(bool(builders) or refreshes_crl, rows, warnings=warnings)
 
 
 def _check_records(records: Records, params: protocol.Options) -> list[str]:
@@ -87,35 +90,39 @@ def _check_records(records: Records, params: protocol.Options) -> list[str]:
 
 
 def _make_builders(
-    authority: Authority, params: protocol.Options, revocations: list[Revocation]
+    ca: Authority, params: protocol.Options, revocations: list[Revocation]
 ) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
     """By the number of its CSR, each certificate to sign, and each refusal."""
-    compromised = {one.key_id: one for one in revocations if one.reason == KEY_COMPROMISE}
-    links = make_links(params)
+    compromised = {revocation.key_id: revocation for revocation in revocations if revocation.reason == KEY_COMPROMISE}
+    url_extensions = make_links(params)
     builders = {}
     errors = {}
-    for number, pem in enumerate(params["requests"]):
+    for index, csr_pem in enumerate(params["requests"]):
         try:
-            key_id, builder = authority.certificate(pem, params["days"], links)
+            key_id, builder = ca.certificate(csr_pem, params["days"], url_extensions)
             if key_id in compromised:
                 raise IssuerRefused(
                     f"the key {key_id[:16]}... was revoked as compromised at {compromised[key_id].revoked_at}, and is "
                     "never certified again; replace the key"
                 )
-            builders[number] = builder
+            builders[index] = builder
         except IssuerRefused as error:
             if params["on_refusal"] == "fail":
-                raise IssuerRefused(f"requests[{number}]: {error}") from error
-            errors[number] = str(error)
+                raise IssuerRefused(f"requests[{index}]: {error}") from error
+            errors[index] = str(error)
     return builders, errors
 
 
-def _make_row(certificate: x509.Certificate | None, authority: Authority) -> IssuedRow:
+def _make_row(certificate: x509.Certificate | None, ca: Authority) -> IssuedRow:
     """The certificate with the chain above it; verifiers have the root already."""
-    above = [issuer for issuer in authority.chain if issuer.issuer != issuer.subject]
-    issued = "".join(map(_write_pem, [certificate, *above])) if certificate else None
-    return {"issued": issued, "issued_by": _write_pem(authority.chain[0])}
+    intermediates = [issuer for issuer in ca.chain if issuer.issuer != issuer.subject]
+    issued = None
+    if certificate:
+        issued = _write_pem(certificate)
+        for intermediate in intermediates:
+            issued += _write_pem(intermediate)
+    return {"issued": issued, "issued_by": _write_pem(ca.chain[0])}
 
 
-def _write_pem(certificate: Any) -> str:
-    return str(certificate.public_bytes(serialization.Encoding.PEM).decode())
+def _write_pem(certificate: x509.Certificate) -> str:
+    return certificate.public_bytes(serialization.Encoding.PEM).decode()

@@ -10,6 +10,7 @@ as the principal of a Kerberos server (RFC 4556), is written with its OID and it
 
 from __future__ import annotations
 
+import contextlib
 import ipaddress
 import re
 
@@ -32,7 +33,8 @@ EMAIL = re.compile(r"[!-?A-~]+@[!-?A-~]+")
 _URI = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*:[!-~]+")
 _OTHER = re.compile(r"([0-2](?:\.(?:0|[1-9][0-9]*))+);DER:((?:[0-9A-Fa-f]{2}:?)+)")
 #: szOID_NT_PRINCIPAL_NAME ([MS-WCCE]): a UTF8String like user@domain.
-_UPN, _UTF8_STRING = "1.3.6.1.4.1.311.20.2.3", 0x0C
+_UPN = "1.3.6.1.4.1.311.20.2.3"
+_UTF8_STRING = 0x0C
 _PRINCIPAL = re.compile(r"[^\s@]+@[^\s@]+")
 
 
@@ -51,10 +53,12 @@ def read(text: str) -> x509.GeneralName:
         return x509.UniformResourceIdentifier(value)
     if kind == "UPN" and _PRINCIPAL.fullmatch(value):
         return x509.OtherName(x509.ObjectIdentifier(_UPN), der.write(_UTF8_STRING, value.encode("utf-8")))
+
     try:
         if kind == "IP":
             return x509.IPAddress(ipaddress.ip_address(value))
-        if kind == "otherName" and (other := _OTHER.fullmatch(value)):
+        other = _OTHER.fullmatch(value)
+        if kind == "otherName" and other:
             content = bytes.fromhex(other[2].replace(":", ""))
             return x509.OtherName(x509.ObjectIdentifier(other[1]), der.read(content).whole)
     except (ValueError, FormatError):
@@ -76,8 +80,10 @@ def show(name: x509.GeneralName) -> str:
 
 
 def _show_other(oid: str, value: bytes) -> str:
-    try:
-        text = der.read(value).expect(_UTF8_STRING).body.decode("utf-8") if oid == _UPN else ""
-    except (FormatError, ValueError):
-        text = ""
-    return f"UPN:{text}" if _PRINCIPAL.fullmatch(text) else f"otherName:{oid};DER:{value.hex()}"
+    text = ""
+    if oid == _UPN:
+        with contextlib.suppress(FormatError, ValueError):
+            text = der.read(value).expect(_UTF8_STRING).body.decode("utf-8")
+    if _PRINCIPAL.fullmatch(text):
+        return f"UPN:{text}"
+    return f"otherName:{oid};DER:{value.hex()}"

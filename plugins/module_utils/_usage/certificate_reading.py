@@ -53,12 +53,15 @@ def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
     Raises:
         FormatError: when there is none, or one cannot be read.
     """
-    is_der = _is_der(data) or (data[:1] == b"\x30" and not pem.looks_like_pem(data))
-    try:
-        # What a block is, its DER says.
-        blocks = [data] if is_der else pem.read_contents(data, (*pem.CERTIFICATE, *pem.REQUEST))
-    except FormatError as error:
-        raise FormatError(f"{source}: no certificate or CSR can be read from it: {error}") from error
+    if _is_der(data) or (data[:1] == b"\x30" and not pem.looks_like_pem(data)):
+        blocks = [data]
+    else:
+        try:
+            # The DER, not the label, determines a block's type.
+            blocks = pem.read_contents(data, pem.CERTIFICATE + pem.REQUEST)
+        except FormatError as error:
+            raise FormatError(f"{source}: no certificate or CSR can be read from it: {error}") from error
+
     try:
         return tuple(_read_facts(block, source, tolerant=False) for block in blocks)
     except FormatError as error:
@@ -80,10 +83,11 @@ def read_der(data: bytes, source: str) -> CertificateFacts:
     Raises:
         FormatError: when it cannot be read, or bytes follow it.
     """
-    facts = parse(data, source)[0] if data[:1] == b"\x30" else None
-    if facts is None or facts.der != data:
-        raise FormatError(f"{source}: not exactly one DER certificate or CSR")
-    return facts
+    if data[:1] == b"\x30":
+        facts = parse(data, source)[0]
+        if facts.der == data:
+            return facts
+    raise FormatError(f"{source}: not exactly one DER certificate or CSR")
 
 
 def _is_der(data: bytes) -> bool:
@@ -95,11 +99,18 @@ def _is_der(data: bytes) -> bool:
 
 
 def _read_facts(data: bytes, source: str, tolerant: bool) -> CertificateFacts:
-    known = certificate_parts.read(data, tolerant)
-    ids = identity.key_id(known.public_key), identity.secret_id(known.public_key)
-    facts = CertificateFacts(source, known.kind, *ids, None, None, known.der)
+    parts = certificate_parts.read(data, tolerant)
+    facts = CertificateFacts(
+        source=source,
+        kind=parts.kind,
+        key_id=identity.key_id(parts.public_key),
+        secret_id=identity.secret_id(parts.public_key),
+        key_usage=None,
+        extended_key_usage=None,
+        der=parts.der,
+    )
     try:
-        return replace(facts, **_read_usages(known.extensions or {}))
+        return replace(facts, **_read_usages(parts.extensions or {}))
     except FormatError:
         if not tolerant:
             raise
@@ -107,14 +118,17 @@ def _read_facts(data: bytes, source: str, tolerant: bool) -> CertificateFacts:
 
 
 def _read_usages(extensions: dict[str, bytes]) -> _Usages:
-    key_usage = extended = None
+    key_usage = None
     if _KEY_USAGE in extensions:
         key_usage = _set_bits(der.read(extensions[_KEY_USAGE]).expect(der.BIT_STRING).body)
+
+    purposes = None
     if _EXTENDED_KEY_USAGE in extensions:
-        extended = tuple(der.read_dotted(purpose) for purpose in der.read_sequence(extensions[_EXTENDED_KEY_USAGE]))
-        if key_usage is None:  # then nothing but the purposes limits the key, so all of them count
-            extended = tuple(dict.fromkeys([*extended, *_read_application_policies(extensions)]))
-    return {"key_usage": key_usage, "extended_key_usage": extended, "is_authority": _is_authority(extensions)}
+        purposes = tuple(der.read_dotted(purpose) for purpose in der.read_sequence(extensions[_EXTENDED_KEY_USAGE]))
+        if key_usage is None:  # only the purposes limit the key, so all of them count
+            policies = _read_application_policies(extensions)
+            purposes = tuple(dict.fromkeys([*purposes, *policies]))
+    return {"key_usage": key_usage, "extended_key_usage": purposes, "is_authority": _is_authority(extensions)}
 
 
 def _read_application_policies(extensions: dict[str, bytes]) -> list[str]:
@@ -141,6 +155,11 @@ def _is_authority(extensions: dict[str, bytes]) -> bool:
 def _set_bits(body: bytes) -> tuple[str, ...]:
     if not 0 < len(body) <= _LONGEST_USAGE or body[0] > 7 or (body[0] and len(body) == 1):
         raise FormatError("its key usage is not a bit string")
-    bits = [bit for bit in range(8 * (len(body) - 1) - body[0]) if body[1 + bit // 8] & (0x80 >> bit % 8)]
-    # A bit that no standard names could mean anything: it is kept by its number, and no allow-list has it.
-    return tuple(KEY_USAGE_BITS[bit] if bit < len(KEY_USAGE_BITS) else f"bit{bit}" for bit in bits)
+
+    unused_bits = body[0]
+    names = []
+    for bit in range(8 * (len(body) - 1) - unused_bits):
+        if body[1 + bit // 8] & (0x80 >> bit % 8):
+            # An undefined bit could mean anything. It is kept by its number, which is in no allow-list.
+            names.append(KEY_USAGE_BITS[bit] if bit < len(KEY_USAGE_BITS) else f"bit{bit}")
+    return tuple(names)

@@ -23,16 +23,20 @@ _PRINTABLE = re.compile(rb"[A-Za-z0-9 '()+,./:=?-]+")
 
 def read_option(text: str | None) -> bytes | None:
     """The password of the option; raises OptionError."""
-    if text is not None and not (0 < len(text) <= 255 and text.isprintable()):
+    if text is None:
+        return None
+    if not (0 < len(text) <= 255 and text.isprintable()):
         raise OptionError("challenge_password: it must have 1 to 255 printable characters, without a line break")
-    return None if text is None else text.encode()
+    return text.encode()
 
 
 def add(attributes: der.Element, password: bytes) -> der.Element:
     """The attributes of a CSR with this one. It is a PrintableString where possible, as the RFC recommends."""
-    value = der.write(_PRINTABLE_STRING if _PRINTABLE.fullmatch(password) else _UTF8_STRING, password)
-    own = der.write(der.SEQUENCE, _OID, der.write(der.SET, value))
-    return der.read(der.write(_ATTRIBUTES, *sorted([own, *(other.whole for other in attributes.children())])))
+    tag = _PRINTABLE_STRING if _PRINTABLE.fullmatch(password) else _UTF8_STRING
+    value = der.write(tag, password)
+    encoded = [attribute.whole for attribute in attributes.children()]
+    encoded.append(der.write(der.SEQUENCE, _OID, der.write(der.SET, value)))
+    return der.read(der.write(_ATTRIBUTES, *sorted(encoded)))
 
 
 def is_in(data: bytes) -> bool:
@@ -40,20 +44,29 @@ def is_in(data: bytes) -> bool:
     return _OID in data
 
 
-def find(request: bytes) -> bytes | None:
+def find(csr: bytes) -> bytes | None:
     """The password in a CSR in DER, or None."""
-    fields = der.read_sequence(request)[0].children()
-    own = [attribute for field in fields[3:] for attribute in field.children() if attribute.body.startswith(_OID)]
-    return b"".join(value.body for value in own[0].children()[-1].children()) if own else None
+    fields = der.read_sequence(csr)[0].children()
+    attributes = []
+    for field in fields[3:]:
+        attributes += field.children()
+
+    for attribute in attributes:
+        if attribute.body.startswith(_OID):
+            values = attribute.children()[-1].children()
+            return b"".join(value.body for value in values)
+    return None
 
 
-def remove(request: bytes) -> bytes:
+def remove(csr: bytes) -> bytes:
     """A CSR in DER with an empty password in the place of its own. It can be read, and its signature is invalid."""
-    if not is_in(request) or find(request) is None:
-        return request
-    info, *signature = der.read_sequence(request)
+    if not is_in(csr) or find(csr) is None:
+        return csr
+
+    info, *signature = der.read_sequence(csr)
     *fields, attributes = info.children()
     others = [attribute.whole for attribute in attributes.children() if not attribute.body.startswith(_OID)]
-    fields.append(add(der.read(der.write(_ATTRIBUTES, *others)), b""))
+    without_password = der.read(der.write(_ATTRIBUTES, *others))
+    fields.append(add(without_password, b""))
     emptied = der.write(der.SEQUENCE, *(field.whole for field in fields))
     return der.write(der.SEQUENCE, emptied, *(part.whole for part in signature))

@@ -55,7 +55,7 @@ class Outline:
     names: tuple[bytes, ...]
     rows: tuple[int, ...]
 
-    def has_room(self, beside: Iterable[bytes]) -> bool:
+    def has_room(self, nearby_certificates: Iterable[bytes]) -> bool:
         """Whether more may be in the file than certificates that lie beside it.
 
         OpenSSL and others name a key by the SHA-1 of the certificate that they put in with it, in its localKeyID, and
@@ -64,13 +64,20 @@ class Outline:
         Args:
             beside: DER of the certificates in its folder.
         """
-        known: dict[bytes | None, bytes] = {
-            hashlib.sha1(certificate, usedforsecurity=False).digest(): certificate for certificate in beside
-        }
-        bags = [_read_bag(known.get(_read_local_key_id(names)), names) for names in self.names]
-        if not bags or None in bags or len(self.rows) != 1:
+        by_digest: dict[bytes | None, bytes] = {}
+        for certificate in nearby_certificates:
+            by_digest[hashlib.sha1(certificate, usedforsecurity=False).digest()] = certificate
+
+        bags = []
+        for attributes in self.names:
+            bag = _read_bag(by_digest.get(_read_local_key_id(attributes)), attributes)
+            if bag is None:
+                return True
+            bags.append(bag)
+        if not bags or len(self.rows) != 1:
             return True
-        size = len(der.write(der.SEQUENCE, *(bag for bag in bags if bag)))
+
+        size = len(der.write(der.SEQUENCE, *bags))
         return not size < self.rows[0] <= size + _LARGEST_BLOCK
 
 
@@ -80,10 +87,10 @@ def read_outline(content: bytes) -> Outline:
     return Outline(contents.names, contents.closed_rows)
 
 
-def _read_local_key_id(names: bytes) -> bytes | None:
+def _read_local_key_id(attributes: bytes) -> bytes | None:
     """What the attributes of a key name its certificate by, or None."""
     try:
-        for attribute in der.read(names).expect(der.SET).children():
+        for attribute in der.read(attributes).expect(der.SET).children():
             kind, values = attribute.expect(der.SEQUENCE).children()
             if der.read_dotted(kind) == _LOCAL_KEY_ID:
                 return values.children()[0].expect(der.OCTET_STRING).body
@@ -92,9 +99,9 @@ def _read_local_key_id(names: bytes) -> bytes | None:
     return None
 
 
-def _read_bag(certificate: bytes | None, names: bytes) -> bytes | None:
+def _read_bag(certificate: bytes | None, attributes: bytes) -> bytes | None:
     if certificate is None:
         return None
     value = der.write(0xA0, der.write(der.OCTET_STRING, certificate))
-    inside = der.write(0xA0, der.write(der.SEQUENCE, _X509, value))
-    return der.write(der.SEQUENCE, _CERTIFICATE_BAG, inside, names)
+    bag_value = der.write(0xA0, der.write(der.SEQUENCE, _X509, value))
+    return der.write(der.SEQUENCE, _CERTIFICATE_BAG, bag_value, attributes)

@@ -84,21 +84,22 @@ def judge(evidence: Evidence) -> str:
     _judge_type(evidence)  # 1
     _judge_ssh(evidence)  # 2, 3
     usage = _judge_usage(evidence)  # 4, 5, 6, 7
-    own = evidence.own
-    _judge_key_usages(own)  # 8, 9
-    _judge_extended_key_usages(own)  # 10
-    _judge_agreement(own, usage)  # 11
+    certificates = evidence.own
+    _judge_key_usages(certificates)  # 8, 9
+    _judge_extended_key_usages(certificates)  # 10
+    _judge_agreement(certificates, usage)  # 11
     _judge_named(evidence)  # 12
     _judge_not_readable(evidence)  # 13
-    _judge_confirmation(evidence, own)  # 14
+    _judge_confirmation(evidence, certificates)  # 14
     return usage
 
 
 def judge_without_mark(evidence: Evidence) -> ArchiveRefusal | None:
     """What refuses a key whose token allows it everything, apart from that; only this may raise an alarm."""
     declared = evidence.declared_usage or _algorithms.find_nonsigning_usage(evidence.facts.algorithm)
+    facts = replace(evidence.facts, bound_usage=None)
     try:
-        judge(replace(evidence, facts=replace(evidence.facts, bound_usage=None), declared_usage=declared))
+        judge(replace(evidence, facts=facts, declared_usage=declared))
     except ArchiveRefusal as refusal:
         return refusal
     return None
@@ -168,7 +169,7 @@ def _list_stated_usages(evidence: Evidence) -> dict[str, str]:
         "the usage in this host's receipt": evidence.receipt_usage,
         "the usage of its type": _algorithms.find_usage_of_type(evidence.facts.algorithm),
     }
-    return {who: usage for who, usage in stated.items() if usage is not None}
+    return {source: usage for source, usage in stated.items() if usage is not None}
 
 
 def _judge_usage(evidence: Evidence) -> str:
@@ -178,45 +179,48 @@ def _judge_usage(evidence: Evidence) -> str:
             f"{_name(evidence)}: the token lets this key sign (SIGN or SIGN_RECOVER is set), so it may have signed, "
             "and a signing key is never archived. Generate a new key with the usage key_transport or key_agreement."
         )
-    for who, usage in stated.items():
-        _judge_signing(_name(evidence), who, usage)
+
+    for source, usage in stated.items():
+        _judge_signing(_name(evidence), source, usage)
     if not stated:
         raise UnknownUsageRefused(
             f"{_name(evidence)}: the usage of this key is unknown. If it has never signed, declare usage: "
             "key_transport or key_agreement, and list its certificates."
         )
-    for who, usage in stated.items():
+
+    for source, usage in stated.items():
         if usage != CONFLICT:
-            _judge_algorithm(evidence, who, usage)
+            _judge_algorithm(evidence, source, usage)
     if CONFLICT in stated.values():
         raise UsageConflictRefused(
             f"{_name(evidence)}: the key itself carries several usages, or one that cannot be read. A key must have "
             "exactly one usage: generate a new key."
         )
+
     # What is left is one usage: each type of key has a single one that does not sign.
     return next(iter(stated.values()))
 
 
-def _judge_signing(name: str, who: str, usage: str) -> None:
+def _judge_signing(name: str, source: str, usage: str) -> None:
     if usage in usages.SIGNING:
         raise SigningUsageRefused(
-            f"{name}: {who} is {usage}, and a key that signs or authenticates is never archived. If it is lost, "
+            f"{name}: {source} is {usage}, and a key that signs or authenticates is never archived. If it is lost, "
             "generate a new key and have it certified."
         )
 
 
-def _judge_algorithm(evidence: Evidence, who: str, usage: str) -> None:
+def _judge_algorithm(evidence: Evidence, source: str, usage: str) -> None:
     try:
         _algorithms.check_usage(usage, evidence.facts.algorithm)
     except AlgorithmError as error:
         raise UsageAlgorithmRefused(
-            f"{_name(evidence)}: {who} is {usage}, which a key of the type {evidence.facts.algorithm} cannot have. "
+            f"{_name(evidence)}: {source} is {usage}, which a key of the type {evidence.facts.algorithm} cannot have. "
             f"RSA keys can have key_transport; {_algorithms.list_fitting('key_agreement')} can have key_agreement."
         ) from error
 
 
-def _judge_key_usages(own: tuple[CertificateFacts, ...]) -> None:
-    for certificate in own:
+def _judge_key_usages(certificates: tuple[CertificateFacts, ...]) -> None:
+    for certificate in certificates:
         signing = [bit for bit in certificate.key_usage or () if bit not in usages.NONSIGNING_BITS]
         if signing:
             raise SigningCertificateRefused(
@@ -225,7 +229,7 @@ def _judge_key_usages(own: tuple[CertificateFacts, ...]) -> None:
                 "encryption-only certificate for it. Keep this key until all data encrypted to it has been decrypted "
                 "(docs/reference/usage.md, Keys that sign and encrypt)."
             )
-    for certificate in own:
+    for certificate in certificates:
         if not certificate.key_usage and not certificate.is_for_efs:
             raise NoKeyUsageRefused(
                 f"{_show(certificate)} has no readable key usage, so it allows every use, including signing. Generate "
@@ -233,21 +237,22 @@ def _judge_key_usages(own: tuple[CertificateFacts, ...]) -> None:
             )
 
 
-def _judge_extended_key_usages(own: tuple[CertificateFacts, ...]) -> None:
-    for certificate in own:
+def _judge_extended_key_usages(certificates: tuple[CertificateFacts, ...]) -> None:
+    for certificate in certificates:
         if certificate.extended_key_usage is None:
             continue
-        beyond = usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage)
-        if beyond or not certificate.extended_key_usage:
-            what = _list_some([usages.name_extended_key_usage(oid) for oid in beyond]) if beyond else "none"
+        forbidden = usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage)
+        if forbidden or not certificate.extended_key_usage:
+            names = [usages.name_extended_key_usage(oid) for oid in forbidden]
+            text = _list_some(names) if names else "none"
             raise ExtendedKeyUsageRefused(
-                f"{_show(certificate)} has the extended key usage {what}, which is not only for encryption. Generate "
+                f"{_show(certificate)} has the extended key usage {text}, which is not only for encryption. Generate "
                 "a new key and have it certified for encryption only."
             )
 
 
-def _judge_agreement(own: tuple[CertificateFacts, ...], usage: str) -> None:
-    for certificate in own:
+def _judge_agreement(certificates: tuple[CertificateFacts, ...], usage: str) -> None:
+    for certificate in certificates:
         # RSA keys do not agree, and elliptic ones do not encipher (RFC 3279 section 2.3.1, RFC 8813 section 3).
         if not certificate.is_for_efs and usage_of(frozenset(certificate.key_usage or ())) != usage:
             bits = " and ".join(usages.list_key_usage_bits(usage))
@@ -258,9 +263,9 @@ def _judge_agreement(own: tuple[CertificateFacts, ...], usage: str) -> None:
 
 
 def _judge_named(evidence: Evidence) -> None:
-    fitting = {certificate.source for certificate in evidence.own}
+    matching_files = {certificate.source for certificate in evidence.own}
     for certificate in evidence.named:
-        if certificate.source not in fitting:
+        if certificate.source not in matching_files:
             raise ForeignCertificateRefused(
                 f"certificates: {certificate.source} was given for {_name(evidence)}, but contains a "
                 f"{certificate.kind} for the key {_shorten(certificate.key_id)} and none for this key. List the "
@@ -276,8 +281,8 @@ def _judge_not_readable(evidence: Evidence) -> None:
         )
 
 
-def _judge_confirmation(evidence: Evidence, own: tuple[CertificateFacts, ...]) -> None:
-    if evidence.facts.allows_everything and not any(facts.kind == "certificate" for facts in own):
+def _judge_confirmation(evidence: Evidence, certificates: tuple[CertificateFacts, ...]) -> None:
+    if evidence.facts.allows_everything and not any(facts.kind == "certificate" for facts in certificates):
         raise DeclaredUsageOnlyRefused(
             f"{_name(evidence)}: Windows has marked this key for both signing and encryption, so only a certificate "
             "can show its usage. Give one that allows encryption only."
@@ -285,7 +290,7 @@ def _judge_confirmation(evidence: Evidence, own: tuple[CertificateFacts, ...]) -
     confirmed = (
         evidence.facts.bound_usage or evidence.receipt_usage or _algorithms.find_usage_of_type(evidence.facts.algorithm)
     )
-    if not (confirmed or own or evidence.accept_declared_usage):
+    if not (confirmed or certificates or evidence.accept_declared_usage):
         raise DeclaredUsageOnlyRefused(
             f"{_name(evidence)}: only the declared usage indicates that this key has never signed. Give a certificate "
             "or CSR for it that allows encryption only, or vouch for it with accept_declared_usage: true."

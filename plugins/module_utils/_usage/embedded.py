@@ -34,8 +34,9 @@ _REVOCATION_LIST = re.compile(_LONG + _ANY + rb"\x02\x01\x01\x30", re.S)
 _PKCS12 = re.compile(rb"\x30(?:\x80|\x81.|\x82..|\x83...)\x02\x01\x03\x30", re.S)
 _SIGNED_DATA = re.compile(rb"\x30(?:\x80|\x81.|\x82..|\x83...)\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02", re.S)
 
-#: How Java key stores begin (_keys/containers/keystore.py).
-_JKS, _JCEKS = b"\xfe\xed\xfe\xed", b"\xce\xce\xce\xce"
+#: The magic numbers of Java keystores (_keys/containers/keystore.py).
+_JKS = b"\xfe\xed\xfe\xed"
+_JCEKS = b"\xce\xce\xce\xce"
 
 #: Base64 of a long SEQUENCE, of PEM, or of a Java key store. Line ends and marks of quotation may stand in it.
 _ENCODED = re.compile(rb"(?<![A-Za-z0-9+/])(?:MI[A-P]|LS0tLS1CRUdJTi|/u3\+7Q)[A-Za-z0-9+/\s>|\"',#*]{40,}")
@@ -57,8 +58,10 @@ _MOST_DAMAGED = 100
 _HEAD = 512
 #: What an editor leaves before DER: byte-order marks, NULs, white space.
 _BEFORE = b"\xef\xbb\xbf\xfe\xff\0 \t\r\n"
-#: How a vault file begins, and its application ID (_vault/sqlite.py). SQLite cuts long contents into pages.
-_SQLITE, _VAULT, _VAULT_AT = b"SQLite format 3\0", b"kov1", 68
+#: The header and application ID of a vault file (_vault/sqlite.py). SQLite splits long values across pages.
+_SQLITE = b"SQLite format 3\0"
+_VAULT = b"kov1"
+_VAULT_AT = 68
 _WAL = (b"\x37\x7f\x06\x82", b"\x37\x7f\x06\x83")
 _CONTROLS = re.compile(rb"[\x01-\x06\x0e-\x19\x1c-\x1f]")
 
@@ -93,46 +96,66 @@ def find(data: bytes) -> tuple[Piece, ...]:
     """The DER of every certificate and request in the bytes, each once, and what may be one."""
     # Programs have the first lines of PEM in them, and nothing of it is damaged.
     is_program = not may_hold(data)
-    inside = (piece for piece in _find(data, 0) if not (is_program and isinstance(piece, Damaged)))
-    # Editors end lines with NUL in what they keep of a text.
-    between = _in_base64(data.replace(b"\0", b"\n"), 0) if b"\0" in data else ()
-    pieces = dict.fromkeys((*inside, *between))
-    # The controller knows what its vault has. In any other database a damaged certificate may be this key's.
-    is_vault = _is_vault(data)
-    return tuple(piece for piece in pieces if not (is_vault and isinstance(piece, Damaged)))
+    pieces: dict[Piece, None] = {}
+    for piece in _find(data, 0):
+        if not (is_program and isinstance(piece, Damaged)):
+            pieces[piece] = None
+
+    # Editors end lines with NUL in their swap files.
+    if b"\0" in data:
+        for piece in _in_base64(data.replace(b"\0", b"\n"), 0):
+            pieces[piece] = None
+
+    # The controller knows its vault's content. In any other database, a damaged certificate may be this key's.
+    if _is_vault(data):
+        return tuple(piece for piece in pieces if not isinstance(piece, Damaged))
+    return tuple(pieces)
 
 
 def _is_vault(data: bytes) -> bool:
     """Whether it is a vault file, or the write-ahead log of one: that has the vault's first page once it grows."""
-    start = data[max(data.find(_SQLITE), 0) :][:_HEAD] if data.startswith(_WAL) else data[:_HEAD].lstrip(_BEFORE)
-    return start.startswith(_SQLITE) and start[_VAULT_AT:].startswith(_VAULT)
+    if data.startswith(_WAL):
+        offset = max(data.find(_SQLITE), 0)
+        header = data[offset : offset + _HEAD]
+    else:
+        header = data[:_HEAD].lstrip(_BEFORE)
+    return header.startswith(_SQLITE) and header[_VAULT_AT:].startswith(_VAULT)
 
 
 def _find(data: bytes, depth: int) -> Iterator[Piece]:
     yield from _in_bytes(data)
+
     # Text in UTF-16 or UTF-32 is the same text with NULs; JSON writes line ends as \n.
     text = data.replace(b"\0", b"").replace(b"\\r", b"").replace(b"\\n", b"\n").replace(b"\r", b"\n")
-    announced = list(_ANNOUNCED.finditer(text))
-    edges = [0, *(marker.start() for marker in announced), len(text)]
-    for marker, begin, end in zip([None, *announced], edges, edges[1:]):
-        block = text[begin:end]
+    markers = list(_ANNOUNCED.finditer(text))
+    # Each block ends at the next BEGIN line. The first block is the text before any.
+    boundaries = [marker.start() for marker in markers]
+    boundaries.append(len(text))
+    yield from _in_base64(text[: boundaries[0]], depth)
+
+    for marker, end in zip(markers, boundaries[1:]):
+        block = text[marker.start() : end]
         certificates = list(_in_base64(block, depth))
         yield from certificates
-        if marker is not None and not certificates and _is_damaged(block, marker.group(1) is not None):
+        if not certificates and _is_damaged(block, is_certificate=marker.group(1) is not None):
             yield Damaged("it contains an unreadable PEM certificate")
 
 
 def _in_base64(text: bytes, depth: int) -> Iterator[Piece]:
-    for run in _ENCODED.finditer(text) if depth < _DEEPEST else ():
-        is_shortened = _LEFT_OUT.match(text, run.end()) is not None
+    if depth >= _DEEPEST:
+        return
+    for run in _ENCODED.finditer(text):
+        is_abbreviated = _LEFT_OUT.match(text, run.end()) is not None
         for piece in _find(_decode(run.group()), depth + 1):
-            if not (is_shortened and isinstance(piece, Damaged)):
+            if not (is_abbreviated and isinstance(piece, Damaged)):
                 yield piece
 
 
 def _decode(text: bytes) -> bytes:
     digits = text.translate(None, _NO_BASE64)
-    return base64.b64decode(digits[: len(digits) - (len(digits) % 4 == 1)] + b"==")
+    if len(digits) % 4 == 1:
+        digits = digits[:-1]
+    return base64.b64decode(digits + b"==")
 
 
 def _is_damaged(block: bytes, is_certificate: bool) -> bool:
@@ -141,7 +164,10 @@ def _is_damaged(block: bytes, is_certificate: bool) -> bool:
     Args:
         is_certificate: PKCS#7 and CMS may also hold encrypted messages, and then no certificate.
     """
-    start = block.find(b"\n") + 1 or len(block)
+    line_end = block.find(b"\n")
+    if line_end < 0:
+        return False
+    start = line_end + 1
     end = _NEXT_MARKER.search(block, start)
     body = block[start : end.end() if end else None]
     if _LEFT_OUT.search(body) or not _BASE64_LINE.search(body):
@@ -158,20 +184,22 @@ def _in_bytes(data: bytes) -> Iterator[Piece]:
         yield Damaged("it is a truncated Java keystore")
     if _SIGNED_DATA.match(start) and not _is_whole(start):
         yield Damaged("it is a truncated or damaged PKCS#7 file")
-    place = damaged = 0
-    while beginning := _START.search(data, place):
+
+    offset = 0
+    damaged = 0
+    while match := _START.search(data, offset):
         try:
-            whole = der.read_first(data, beginning.start()).whole
-            certificate_parts.read(whole, tolerant=True)
-            yield whole
-            place = beginning.start() + len(whole)
+            encoded = der.read_first(data, match.start()).whole
+            certificate_parts.read(encoded, tolerant=True)
+            yield encoded
+            offset = match.start() + len(encoded)
         except FormatError:
-            place = beginning.end()
+            offset = match.end()
             damaged += 1
             if damaged > _MOST_DAMAGED:
                 yield Damaged("it contains too many damaged certificates")
                 return
-            if _REVOCATION_LIST.match(data, beginning.start()) is None:
+            if _REVOCATION_LIST.match(data, match.start()) is None:
                 yield Damaged("it contains a damaged certificate or CSR")
 
 
@@ -198,10 +226,10 @@ def _in_pkcs12(data: bytes) -> Iterator[Piece]:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 
     try:
-        inside = pkcs12.read(data)
+        contents = pkcs12.read(data)
     except FormatError:
         yield Damaged("it is a damaged PKCS#12 file")
         return
-    yield from inside.certificates
-    if inside.closed_rows:
+    yield from contents.certificates
+    if contents.closed_rows:
         yield Locked(data)

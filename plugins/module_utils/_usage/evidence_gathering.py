@@ -16,6 +16,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
@@ -78,7 +79,8 @@ def read_named(paths: Sequence[str]) -> tuple[CertificateFacts, ...]:
     """
     certificates: list[CertificateFacts] = []
     for path in paths:
-        certificates += certificate_reading.parse(safe_files.read_file(path, reading.MAX_SIZE, follow_links=True), path)
+        content = safe_files.read_file(path, reading.MAX_SIZE, follow_links=True)
+        certificates += certificate_reading.parse(content, path)
     return tuple(certificates)
 
 
@@ -103,31 +105,36 @@ def gather(
     """
     if not subjects:
         return Gathered(())
-    real: dict[str, str] = {}
-    own = [_list_folders(subject, real) for subject in subjects]
-    folders = list(dict.fromkeys(folder for pair in own for folder in pair))
-    unread = [folder for folder in folders if findings is None or folder not in findings.read_folders]
-    problems: list[str] = []
-    opened = findings.opened if findings else frozenset()
-    near = folder_certificates.search(search, own=unread, exported=_read_exported(state_dir, problems), opened=opened)
+    findings = findings or folder_certificates.Findings()
     places = places or ssh.SshPlaces()
-    ssh_keys = ssh.collect(places, folders)
-    of_ssh = {folder for folder in folders if ssh.is_own_folder(folder, places)}
-    by_secret = _sort_by_key([*near.certificates, *(findings.certificates if findings else ())])
-    problems += [*near.not_looked_at, *ssh_keys.not_looked_at]
+    problems: list[str] = []
+
+    real_paths: dict[str, str] = {}
+    directories_per_key = [_list_folders(subject, real_paths) for subject in subjects]
+    directories = list(dict.fromkeys(chain.from_iterable(directories_per_key)))
+    unread = [directory for directory in directories if directory not in findings.read_folders]
+    exported = _read_exported(state_dir, problems)
+    nearby = folder_certificates.search(search, own=unread, exported=exported, opened=findings.opened)
+
+    ssh_keys = ssh.collect(places, directories)
+    ssh_directories = {directory for directory in directories if ssh.is_own_folder(directory, places)}
+
+    by_secret = _sort_by_key(nearby.certificates + findings.certificates)
+    obstacles = nearby.obstacles + ssh_keys.obstacles
+    problems += nearby.not_looked_at
+    problems += ssh_keys.not_looked_at
     receipts = tuple(_read_receipt(state_dir, subject, problems) for subject in subjects)
-    evidence = tuple(
-        replace(
-            _make_evidence(subject, receipt, by_secret),
-            ssh_uses=(
-                *ssh_keys.places.get(identity.secret_id(subject.facts.public_key), ()),
-                *(reading.show(folder) for folder in lies_in if folder in of_ssh),
-            ),
-            not_readable=_explain_not_readable(lies_in, (*near.obstacles, *ssh_keys.obstacles)),
-        )
-        for subject, receipt, lies_in in zip(subjects, receipts, own)
-    )
-    return Gathered(evidence, receipts, tuple(dict.fromkeys(problems)))
+
+    results = []
+    for subject, receipt, key_directories in zip(subjects, receipts, directories_per_key):
+        evidence = _make_evidence(subject, receipt, by_secret)
+        ssh_uses = ssh_keys.places.get(identity.secret_id(subject.facts.public_key), ())
+        for directory in key_directories:
+            if directory in ssh_directories:
+                ssh_uses += (reading.show(directory),)
+        not_readable = _explain_not_readable(key_directories, obstacles)
+        results.append(replace(evidence, ssh_uses=ssh_uses, not_readable=not_readable))
+    return Gathered(tuple(results), receipts, tuple(dict.fromkeys(problems)))
 
 
 def _read_exported(state_dir: str, problems: list[str]) -> Iterator[str]:
@@ -147,7 +154,7 @@ def _read_receipt(state_dir: str, subject: Subject, problems: list[str]) -> Rece
         return None
 
 
-def _list_folders(subject: Subject, real: dict[str, str]) -> list[str]:
+def _list_folders(subject: Subject, real_paths: dict[str, str]) -> list[str]:
     """The folder of the key's path and that of the file behind it; none for a key on a token.
 
     Args:
@@ -156,37 +163,46 @@ def _list_folders(subject: Subject, real: dict[str, str]) -> list[str]:
     """
     if not subject.path:
         return []
-    folder = os.path.dirname(subject.path)
+
+    directory = os.path.dirname(subject.path)
     if os.path.islink(subject.path):
-        behind = os.path.dirname(os.path.realpath(subject.path))
+        resolved = os.path.dirname(os.path.realpath(subject.path))
     else:
-        behind = real[folder] if folder in real else real.setdefault(folder, os.path.realpath(folder))
-    return list(dict.fromkeys((folder, behind)))
+        if directory not in real_paths:
+            real_paths[directory] = os.path.realpath(directory)
+        resolved = real_paths[directory]
+
+    if resolved == directory:
+        return [directory]
+    return [directory, resolved]
 
 
-def _sort_by_key(facts: Iterable[CertificateFacts]) -> dict[str, dict[bytes, CertificateFacts]]:
+def _sort_by_key(certificates: Iterable[CertificateFacts]) -> dict[str, dict[bytes, CertificateFacts]]:
     """By the ID of their secret, each certificate once however many copies of it lie around."""
     by_secret: dict[str, dict[bytes, CertificateFacts]] = {}
-    for certificate in facts:
-        by_secret.setdefault(certificate.secret_id, {}).setdefault(certificate.der, certificate)
+    for certificate in certificates:
+        by_der = by_secret.setdefault(certificate.secret_id, {})
+        by_der.setdefault(certificate.der, certificate)
     return by_secret
 
 
 def _make_evidence(
     subject: Subject, receipt: Receipt | None, by_secret: dict[str, dict[bytes, CertificateFacts]]
 ) -> Evidence:
-    secret_id = identity.secret_id(subject.facts.public_key)
+    found = by_secret.get(identity.secret_id(subject.facts.public_key), {})
     named = {certificate.der for certificate in subject.named}
     return Evidence(
         facts=subject.facts,
         declared_usage=subject.declared_usage,
         receipt_usage=receipt.usage if receipt else None,
         named=subject.named,
-        nearby=tuple(certificate for data, certificate in by_secret.get(secret_id, {}).items() if data not in named),
+        nearby=tuple(certificate for certificate in found.values() if certificate.der not in named),
         accept_declared_usage=subject.accept_declared_usage,
     )
 
 
-def _explain_not_readable(lies_in: Sequence[str], obstacles: Sequence[Obstacle]) -> tuple[Obstacle, ...]:
-    own = {os.path.realpath(folder) for folder in lies_in} if obstacles else set()
-    return tuple(obstacle for obstacle in obstacles if obstacle.folder in own)
+def _explain_not_readable(directories: Sequence[str], obstacles: Sequence[Obstacle]) -> tuple[Obstacle, ...]:
+    if not obstacles:
+        return ()
+    real_paths = {os.path.realpath(directory) for directory in directories}
+    return tuple(obstacle for obstacle in obstacles if obstacle.folder in real_paths)

@@ -65,7 +65,7 @@ class Findings:
 
 
 def search(
-    folders: Iterable[str],
+    directories: Iterable[str],
     own: Iterable[str] = (),
     exported: Iterable[str] = (),
     opened: frozenset[str] = frozenset(),
@@ -85,24 +85,33 @@ def search(
     Raises:
         OptionError: one of ``folders`` is none, or cannot be looked at to its end: what was asked for is an error.
     """
-    folders = [folder for folder in folders if not _comes_later(folder)]
-    check_folders(folders, "search")
-    gathering = _Gathering({os.path.realpath(folder) for folder in own}, opened)
-    named = {os.path.realpath(folder) for folder in folders}
-    bounds = folder_walk.Bounds(max_files=max_files, too_many=f"there are more than {max_files} files")
-    excludes = (lambda folder, name: os.path.join(folder, name) in skipped) if skipped else None
-    walk = folder_walk.Walk(bounds, lambda head, name: True, every_name=True, excludes=excludes)
-    for step in walk.run(sorted(gathering.own), sorted(named)):
-        if isinstance(step, folder_walk.File):
-            gathering.look_at(step)
-        elif isinstance(step, folder_walk.FolderEnd):
-            gathering.report_left_out(step)
-        elif step.is_folder and step.folder in named - gathering.own:
-            raise OptionError(f"search: {step.text}; archive as root (become: true), or narrow the search")
+    existing = []
+    for directory in directories:
+        if not _comes_later(directory):
+            existing.append(directory)
+    check_folders(existing, "search")
+
+    def is_skipped(directory: str, name: str) -> bool:
+        return os.path.join(directory, name) in skipped
+
+    collector = _Gathering({os.path.realpath(directory) for directory in own}, opened)
+    named = {os.path.realpath(directory) for directory in existing}
+    limits = folder_walk.Bounds(max_files=max_files, too_many=f"there are more than {max_files} files")
+    walk = folder_walk.Walk(limits, lambda head, name: True, every_name=True, excludes=is_skipped if skipped else None)
+    for item in walk.run(sorted(collector.own), sorted(named)):
+        if isinstance(item, folder_walk.File):
+            collector.look_at(item)
+        elif isinstance(item, folder_walk.FolderEnd):
+            collector.report_left_out(item)
+        elif not item.is_folder:
+            collector.report([item.text], item.folder, AS_ROOT)
+        elif item.folder in named - collector.own:
+            raise OptionError(f"search: {item.text}; archive as root (become: true), or narrow the search")
         else:
-            gathering.report([step.text], step.folder, _FOLDER if step.is_folder else AS_ROOT)
-    gathering.judge_encrypted(exported)
-    return gathering.findings()
+            collector.report([item.text], item.folder, _FOLDER)
+
+    collector.judge_encrypted(exported)
+    return collector.findings()
 
 
 @dataclass(frozen=True)
@@ -130,24 +139,26 @@ class _Gathering:
 
     def findings(self) -> Findings:
         """Everything, sorted by path where a message may name the first."""
-        return Findings(
-            tuple(sorted(self._certificates, key=lambda facts: facts.source)),
-            _bound(list(dict.fromkeys(self._problems))),
-            tuple(sorted(dict.fromkeys(self._obstacles), key=lambda obstacle: obstacle.text)),
-        )
+        certificates = sorted(self._certificates, key=lambda facts: facts.source)
+        problems = list(dict.fromkeys(self._problems))
+        obstacles = sorted(dict.fromkeys(self._obstacles), key=lambda obstacle: obstacle.text)
+        return Findings(tuple(certificates), _bound(problems), tuple(obstacles))
 
     def look_at(self, file: folder_walk.File) -> None:
         """Search the content of one file."""
         if file.is_cut and not embedded.may_hold(file.content):
-            return  # a large file that is plainly something else
+            return  # a large file of another type
+
         source = show(file.path)
         problems = []
         if file.is_cut:
             problems.append(f"{source}: not looked at completely, it is over 1 MiB")
         pieces = list(self._open(file))
         certificates = list(_read_facts(pieces, source, problems))
+
         self._certificates += certificates
-        self._beside.setdefault(file.folder, []).extend(facts.der for facts in certificates)
+        in_directory = self._beside.setdefault(file.folder, [])
+        in_directory.extend(facts.der for facts in certificates)
         self.report(problems, file.folder, MEND if pieces else None)
 
     def report_left_out(self, end: folder_walk.FolderEnd) -> None:
@@ -159,11 +170,12 @@ class _Gathering:
         if end.elsewhere:
             self._problems.append(f"{show(end.folder)}: {end.elsewhere} directories on other file systems were skipped")
 
-    def report(self, problems: list[str], folder: str, remedy: str | None) -> None:
+    def report(self, problems: list[str], directory: str, remedy: str | None) -> None:
         """Keep the sentences; with a remedy each is an obstacle, where a key in question lies in the folder."""
         self._problems += problems
-        if remedy and folder in self.own:
-            self._obstacles += [Obstacle(folder, text, remedy) for text in problems]
+        if remedy and directory in self.own:
+            for text in problems:
+                self._obstacles.append(Obstacle(directory, text, remedy))
 
     def _open(self, file: folder_walk.File) -> Iterator[bytes | embedded.Damaged]:
         """The pieces of a file; what stays encrypted is kept for when all files are known."""
@@ -187,9 +199,11 @@ class _Gathering:
 
     def judge_encrypted(self, exported: Iterable[str]) -> None:
         """Report the PKCS#12 files in which a certificate may hide."""
-        known = frozenset(exported) if self._encrypted else frozenset()
+        if not self._encrypted:
+            return
+        exported_digests = frozenset(exported)
         for file in self._encrypted:
-            if file.digest not in known and file.outline.has_room(self._beside.get(file.folder, [])):
+            if file.digest not in exported_digests and file.outline.has_room(self._beside.get(file.folder, [])):
                 text = f"{show(file.path)}: not looked at, the certificates in this PKCS#12 file are encrypted"
                 self.report([text], file.folder, _IN_CLEAR)
 
@@ -209,19 +223,21 @@ def _read_facts(
 
 def _bound(problems: list[str]) -> tuple[str, ...]:
     more = len(problems) - _MAX_PROBLEMS
-    return (*problems[:_MAX_PROBLEMS], f"and {more} more were not looked at") if more > 0 else tuple(problems)
+    if more <= 0:
+        return tuple(problems)
+    return (*problems[:_MAX_PROBLEMS], f"and {more} more were not looked at")
 
 
-def _comes_later(folder: str) -> bool:
+def _comes_later(directory: str) -> bool:
     """Whether an earlier task makes the folder, as far as a check run can tell."""
-    if os.path.isabs(folder) and not os.path.lexists(folder):
-        _predictions.presume(OptionError(f"search: {folder!r} {NO_FOLDER}; create it first"))
+    if os.path.isabs(directory) and not os.path.lexists(directory):
+        _predictions.presume(OptionError(f"search: {directory!r} {NO_FOLDER}; create it first"))
         return True
     return False
 
 
-def check_folders(folders: Iterable[str], option: str) -> None:
+def check_folders(paths: Iterable[str], option: str) -> None:
     """Raise OptionError unless these are absolute paths of folders."""
-    for folder in folders:
-        if not os.path.isabs(folder) or not os.path.isdir(folder):
-            raise OptionError(f"{option}: {folder!r} is not the absolute path of a directory on this host")
+    for path in paths:
+        if not os.path.isabs(path) or not os.path.isdir(path):
+            raise OptionError(f"{option}: {path!r} is not the absolute path of a directory on this host")

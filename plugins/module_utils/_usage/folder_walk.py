@@ -98,7 +98,9 @@ class FolderEnd:
 
 
 Step = Union[File, Missed, FolderEnd]
+#: Device and inode.
 _Identity = tuple[int, int]
+_Queue = list[tuple[str, _Identity]]
 
 
 class Walk:
@@ -133,10 +135,13 @@ class Walk:
         self._every_name = every_name
         self._excludes = excludes
         self._kernels_own, self._mounted = mounts
+        # The value is whether the directory was walked recursively.
         self._seen_folders: dict[_Identity, bool] = {}
         self._seen_files: set[_Identity] = set()
         self._crowded: str | None = None
-        self.files = self.folders = self._next_look = 0
+        self._next_look = 0
+        self.files = 0
+        self.folders = 0
         self.complete = True
 
     def run(self, flat: Iterable[str] = (), deep: Iterable[str] = ()) -> Iterator[Step]:
@@ -147,9 +152,11 @@ class Walk:
             deep: folders below which everything is. That comes last, so that a bound keeps out what was asked for
                 least.
         """
-        entered = dict.fromkeys(os.path.realpath(path) for path in deep)
-        waiting: list[tuple[str, _Identity]] = []
-        for path in dict.fromkeys([*(os.path.realpath(path) for path in flat), *entered]):
+        deep_paths = [os.path.realpath(path) for path in deep]
+        flat_paths = [os.path.realpath(path) for path in flat]
+        recursive = set(deep_paths)
+        queue: _Queue = []
+        for path in dict.fromkeys(flat_paths + deep_paths):
             if not self._may_go_on():
                 yield self._stop(path, f"{show(path)}: not looked at")
                 continue
@@ -160,12 +167,15 @@ class Walk:
             except OSError as error:
                 yield Missed(path, f"{show(path)}: not looked at, {error.strerror}", True)
                 continue
-            yield from self._walk_folder(path, (status.st_dev, status.st_ino), waiting if path in entered else None)
-        while waiting and self._may_go_on():
-            yield from self._walk_folder(*waiting.pop(), waiting)
-        if waiting:
-            path = waiting[-1][0]
-            yield self._stop(path, f"{show(path)} and {len(waiting) - 1} more directories: not looked at")
+            yield from self._walk_folder(path, (status.st_dev, status.st_ino), queue if path in recursive else None)
+
+        while queue and self._may_go_on():
+            path, identity = queue.pop()
+            yield from self._walk_folder(path, identity, queue)
+
+        if queue:
+            path = queue[-1][0]
+            yield self._stop(path, f"{show(path)} and {len(queue) - 1} more directories: not looked at")
         if self._crowded is not None:
             text = f"not looked at completely, {_MOST_WAITING} directories are already queued; search it in parts"
             yield Missed(self._crowded, f"{show(self._crowded)}: {text}", True)
@@ -174,24 +184,21 @@ class Walk:
         self._next_look = min(self.files + _BETWEEN_LOOKS, self._bounds.max_files)
         return self.files < self._bounds.max_files and time.monotonic() < self._bounds.deadline
 
-    def _stop(self, folder: str, text: str) -> Missed:
+    def _stop(self, directory: str, text: str) -> Missed:
         self.complete = False
-        is_full = self.files >= self._bounds.max_files
-        return Missed(folder, f"{text}, {self._bounds.too_many if is_full else self._bounds.too_late}", True)
+        reason = self._bounds.too_many if self.files >= self._bounds.max_files else self._bounds.too_late
+        return Missed(directory, f"{text}, {reason}", True)
 
-    # --- one folder ---------------------------------------------------------------------------------------------------
-
-    def _walk_folder(
-        self, path: str, identity: _Identity, waiting: list[tuple[str, _Identity]] | None
-    ) -> Iterator[Step]:
+    def _walk_folder(self, path: str, identity: _Identity, queue: _Queue | None) -> Iterator[Step]:
         """What is in a folder; the folders in it are put to those that wait, where there is such a list."""
-        is_known = identity in self._seen_folders
-        if is_known and (waiting is None or self._seen_folders[identity]):
+        was_read = identity in self._seen_folders
+        if was_read and (queue is None or self._seen_folders[identity]):
             return
-        self._seen_folders[identity] = waiting is not None
+        self._seen_folders[identity] = queue is not None
         if identity[0] in self._kernels_own:
             yield Missed(path, f"{show(path)}: not looked at, it is a kernel file system", True)
             return
+
         try:
             descriptor = os.open(path, _FOLDER)
         except (FileNotFoundError, NotADirectoryError):
@@ -199,66 +206,78 @@ class Walk:
         except OSError as error:
             yield Missed(path, f"{show(path)}: not looked at, {error.strerror}", True)
             return
+
         try:
             status = os.fstat(descriptor)
             if (status.st_dev, status.st_ino) != identity:
                 yield Missed(path, f"{show(path)}: not looked at, it was replaced meanwhile", True)
                 return
             self.folders += 1
-            yield from self._walk_entries(path, descriptor, status.st_dev, waiting, is_known)
+            yield from self._walk_entries(path, descriptor, status.st_dev, queue, was_read)
         except OSError as error:
             yield Missed(path, f"{show(path)}: not looked at completely, {error.strerror}", True)
         finally:
             os.close(descriptor)
 
     def _walk_entries(
-        self, path: str, folder: int, device: int, waiting: list[tuple[str, _Identity]] | None, is_known: bool
+        self, path: str, dir_fd: int, device: int, queue: _Queue | None, was_read: bool
     ) -> Iterator[Step]:
-        plain = True
-        files = 0
+        fully_read = True
+        has_files = False
         links = 0
-        elsewhere = 0
-        with os.scandir(folder) as entries:
+        mount_points = 0
+        with os.scandir(dir_fd) as entries:
             for entry in entries:
                 name = entry.name
                 flags = _FILE
                 if self._excludes is not None and self._excludes(path, name):
-                    plain = False
+                    fully_read = False
                     continue
+
                 if entry.is_file(follow_symlinks=False):
                     flags |= os.O_NOFOLLOW
                 elif entry.is_symlink():
-                    plain = False
+                    fully_read = False
                     if not (self._every_name and _leads_to_file(entry)):
-                        links += not self._every_name or _leads_out(path, name)
+                        if not self._every_name or _leads_out(path, name):
+                            links += 1
                         continue
                     if not _leads_out(path, name):
-                        continue  # the file lies in this folder, too, and is looked at there
+                        continue  # the target is in this directory, and is read under its own name
                 else:
-                    if waiting is not None and entry.is_dir(follow_symlinks=False):
-                        elsewhere += self._enter(path, entry, device, waiting)
+                    if queue is not None and entry.is_dir(follow_symlinks=False):
+                        is_mount_point = self._enter(path, entry, device, queue)
+                        if is_mount_point:
+                            mount_points += 1
                     continue
-                if is_known:
+
+                if was_read:
                     continue
                 if self.files >= self._next_look and not self._may_go_on():
                     yield self._stop(path, f"{show(path)}: not looked at completely")
                     return
-                self.files += 1
-                result = self._read(folder, path, name, flags)
-                if result is not None:
-                    files += isinstance(result, File)
-                    plain = plain and isinstance(result, File) and not result.is_cut
-                    yield result
-        if files or links or elsewhere:
-            yield FolderEnd(path, plain, links, elsewhere)
 
-    def _enter(self, folder: str, entry: os.DirEntry[str], device: int, waiting: list[tuple[str, _Identity]]) -> bool:
+                self.files += 1
+                result = self._read(dir_fd, path, name, flags)
+                if result is None:
+                    continue
+                if isinstance(result, File):
+                    has_files = True
+                if isinstance(result, Missed) or result.is_cut:
+                    fully_read = False
+                yield result
+
+        if has_files or links or mount_points:
+            yield FolderEnd(path, fully_read, links, mount_points)
+
+    def _enter(self, parent: str, entry: os.DirEntry[str], device: int, queue: _Queue) -> bool:
         """Let a folder wait for its turn; True when it is on another file system, and so does not."""
-        path = os.path.join(folder, entry.name)
+        path = os.path.join(parent, entry.name)
         one_file_system = self._bounds.one_file_system
         if one_file_system and self._mounted.get(path, device) != device:
             # Not even a look: where a file server does not answer, that would wait for ever.
             return self._mounted[path] not in self._kernels_own
+
         try:
             # By the folder's descriptor: the same entry that was listed, whatever its path leads to by now.
             status = entry.stat(follow_symlinks=False)
@@ -266,19 +285,18 @@ class Walk:
             return False
         if one_file_system and status.st_dev != device:
             return status.st_dev not in self._kernels_own
-        if len(waiting) < _MOST_WAITING:
-            waiting.append((path, (status.st_dev, status.st_ino)))
+
+        if len(queue) < _MOST_WAITING:
+            queue.append((path, (status.st_dev, status.st_ino)))
         else:
             self.complete = False
-            self._crowded = folder
+            self._crowded = parent
         return False
 
-    # --- one file -----------------------------------------------------------------------------------------------------
-
-    def _read(self, folder: int, path: str, name: str, flags: int) -> File | Missed | None:
+    def _read(self, dir_fd: int, path: str, name: str, flags: int) -> File | Missed | None:
         """A file that may hold something; None for others, and for one that is gone or was read by another name."""
         try:
-            descriptor = os.open(name, flags, dir_fd=folder)
+            descriptor = os.open(name, flags, dir_fd=dir_fd)
         except FileNotFoundError:
             return None
         except OSError as error:
@@ -307,8 +325,8 @@ class Walk:
         return True
 
 
-def _make_missed(folder: str, name: str, error: OSError) -> Missed:
-    return Missed(folder, f"{show(os.path.join(folder, name))}: not looked at, {error.strerror}")
+def _make_missed(directory: str, name: str, error: OSError) -> Missed:
+    return Missed(directory, f"{show(os.path.join(directory, name))}: not looked at, {error.strerror}")
 
 
 def _leads_to_file(link: os.DirEntry[str]) -> bool:
@@ -321,14 +339,15 @@ def _leads_to_file(link: os.DirEntry[str]) -> bool:
         return False
 
 
-def _leads_out(folder: str, link: str) -> bool:
-    return os.path.dirname(os.path.realpath(os.path.join(folder, link))) != folder
+def _leads_out(directory: str, link: str) -> bool:
+    target = os.path.realpath(os.path.join(directory, link))
+    return os.path.dirname(target) != directory
 
 
 def _read_rest(descriptor: int, head: bytes, status: os.stat_result) -> tuple[bytes, os.stat_result]:
     content = read_on(descriptor, head, MAX_SIZE, status.st_size)
-    now = os.fstat(descriptor)
-    if (now.st_size, now.st_mtime_ns) != (status.st_size, status.st_mtime_ns):
+    current = os.fstat(descriptor)
+    if (current.st_size, current.st_mtime_ns) != (status.st_size, status.st_mtime_ns):
         os.lseek(descriptor, 0, os.SEEK_SET)
-        return read_on(descriptor, b"", MAX_SIZE, now.st_size), now
+        return read_on(descriptor, b"", MAX_SIZE, current.st_size), current
     return content, status

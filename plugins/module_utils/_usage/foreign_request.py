@@ -53,36 +53,40 @@ def write(
     Raises:
         TokenMisbehaved: the signature does not verify, or is not over this.
     """
-    version, subject, dummy, attributes = make_pattern(content)
+    version, subject, _throwaway_key, attributes = make_pattern(content)
     info = der.write(der.SEQUENCE, version.whole, subject.whole, public_key, attributes.whole)
     signature = der.write(der.BIT_STRING, b"\0", sign(info))
-    request = der.write(der.SEQUENCE, info, encode_identifier(algorithm, content.signature_hash), signature)
-    written = pem.write("CERTIFICATE REQUEST", request)
-    if request_profiles.read(written) != content:
+    csr = der.write(der.SEQUENCE, info, encode_identifier(algorithm, content.signature_hash), signature)
+    csr_pem = pem.write("CERTIFICATE REQUEST", csr)
+    if request_profiles.read(csr_pem) != content:
         raise TokenMisbehaved("the token's signature over the CSR does not verify")
-    return written
+    return csr_pem
 
 
 def write_unsigned(content: request_profiles.Content, public_key: bytes) -> bytes:
     """The PEM of the request of a key that decrypts and cannot sign (unsigned_request.py)."""
-    version, subject, dummy, attributes = make_pattern(content)
+    version, subject, _throwaway_key, attributes = make_pattern(content)
     info = der.write(der.SEQUENCE, version.whole, subject.whole, public_key, attributes.whole)
     value = der.write(der.BIT_STRING, b"\0", unsigned_request.make_value(info))
-    written = pem.write("CERTIFICATE REQUEST", der.write(der.SEQUENCE, info, unsigned_request.IDENTIFIER, value))
-    if request_profiles.read(written) != content:
+    csr = der.write(der.SEQUENCE, info, unsigned_request.IDENTIFIER, value)
+    csr_pem = pem.write("CERTIFICATE REQUEST", csr)
+    if request_profiles.read(csr_pem) != content:
         raise AssertionError("only decryption keys are supported here")
-    return written
+    return csr_pem
 
 
 def make_pattern(content: request_profiles.Content) -> list[der.Element]:
     """Version, subject, some public key and attributes of a request that says this (RFC 2986 section 4.1)."""
-    throwaway = ec.generate_private_key(ec.SECP256R1())
-    signed = request_profiles.make_builder(content).sign(throwaway, request_profiles.hash_object("sha256"))
-    *fields, attributes = der.read_sequence(signed.public_bytes(Encoding.DER))[0].children()
-    password = content.challenge_password
-    return [*fields, challenge_passwords.add(attributes, password) if password else attributes]
+    throwaway_key = ec.generate_private_key(ec.SECP256R1())
+    csr = request_profiles.make_builder(content).sign(throwaway_key, request_profiles.hash_object("sha256"))
+    info = der.read_sequence(csr.public_bytes(Encoding.DER))[0]
+    fields = info.children()
+    if content.challenge_password:
+        fields[-1] = challenge_passwords.add(fields[-1], content.challenge_password)
+    return fields
 
 
 def encode_identifier(algorithm: str, hash_name: str | None) -> bytes:
     """DER AlgorithmIdentifier of the signatures of such a key."""
-    return bytes.fromhex(_ALGORITHMS[algorithm.split("-", 1)[0], hash_name])
+    key_type = algorithm.split("-", 1)[0]
+    return bytes.fromhex(_ALGORITHMS[key_type, hash_name])

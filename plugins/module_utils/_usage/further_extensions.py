@@ -64,7 +64,9 @@ def read(item: ContentOptions | PartialContentOptions, usage: str) -> tuple[Exte
                 f"tls_feature: applies only to TLS servers, but the usage of this key is {usage}; remove the option"
             )
         numbers = sorted({_FEATURES[name] for name in item["tls_feature"]})
-        extensions.append(Extension(TLS_FEATURE, der.write(der.SEQUENCE, *map(der.write_integer, numbers)).hex()))
+        features = [der.write_integer(number) for number in numbers]
+        extensions.append(Extension(TLS_FEATURE, der.write(der.SEQUENCE, *features).hex()))
+
     if len({extension.oid for extension in extensions}) < len(extensions):
         raise OptionError("extensions: lists the same OID twice")
     return tuple(sorted(extensions))

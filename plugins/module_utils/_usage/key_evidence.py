@@ -106,7 +106,7 @@ class Evidence:
     def own(self) -> tuple[CertificateFacts, ...]:
         """The certificates and requests that are for this key."""
         secret_id = identity.secret_id(self.facts.public_key)
-        return tuple(certificate for certificate in (*self.named, *self.nearby) if certificate.secret_id == secret_id)
+        return tuple(certificate for certificate in self.named + self.nearby if certificate.secret_id == secret_id)
 
     @property
     def obstacles(self) -> str:
@@ -114,4 +114,5 @@ class Evidence:
         first = self.not_readable[:3]
         more = f" and {len(self.not_readable) - 3} more" if len(self.not_readable) > 3 else ""
         texts = ", ".join(obstacle.text for obstacle in first)
-        return " ".join([f"{texts}{more}.", *dict.fromkeys(obstacle.remedy for obstacle in first)])
+        remedies = dict.fromkeys(obstacle.remedy for obstacle in first)
+        return " ".join([f"{texts}{more}.", *remedies])

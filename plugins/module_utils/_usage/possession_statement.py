@@ -92,16 +92,18 @@ class Statement:
             content: of ``wanted``.
             public_key: DER SubjectPublicKeyInfo of the key that cannot sign.
         """
-        version, subject, dummy, attributes = foreign_request.make_pattern(content)
-        # DER: SET OF is sorted.
-        both = sorted([*(attribute.whole for attribute in attributes.children()), self._make_attribute()])
-        info = der.write(der.SEQUENCE, version.whole, subject.whole, public_key, der.write(_ATTRIBUTES_TAG, *both))
+        version, subject, _throwaway_key, attributes = foreign_request.make_pattern(content)
+        encoded = [attribute.whole for attribute in attributes.children()]
+        encoded.append(self._make_attribute())
+        encoded.sort()  # DER sorts a SET OF
+        info = der.write(der.SEQUENCE, version.whole, subject.whole, public_key, der.write(_ATTRIBUTES_TAG, *encoded))
+
         signature = der.write(der.BIT_STRING, b"\0", self.signer.sign(info, self.hash_name))
         identifier = foreign_request.encode_identifier(self.algorithm, self.hash_name)
-        written = pem.write("CERTIFICATE REQUEST", der.write(der.SEQUENCE, info, identifier, signature))
-        if self.read(written) != content:
+        csr_pem = pem.write("CERTIFICATE REQUEST", der.write(der.SEQUENCE, info, identifier, signature))
+        if self.read(csr_pem) != content:
             raise TokenMisbehaved("the signature over the CSR does not verify")
-        return written
+        return csr_pem
 
     def read(self, data: bytes) -> request_profiles.Content | None:
         """What a request in PEM says; None when it is not signed with this key, or does not name this certificate.
@@ -109,23 +111,30 @@ class Statement:
         Raises:
             FormatError: it is no request in PEM.
         """
-        request = request_profiles.load(data)
+        csr = request_profiles.load(data)
         try:
-            info, identifier, signature = der.read_sequence(request.public_bytes(serialization.Encoding.DER))
+            info, identifier, signature = der.read_sequence(csr.public_bytes(serialization.Encoding.DER))
             attributes = info.children()[3].expect(_ATTRIBUTES_TAG).children()
             if identifier.whole != foreign_request.encode_identifier(self.algorithm, self.hash_name):
                 return None
             self._verify(signature.bits(), info.whole)
-            named = self._make_attribute() in [attribute.whole for attribute in attributes]
-            content = request_profiles.content_of(request)
-            return content if named and len(attributes) == (3 if content.challenge_password else 2) else None
+            has_statement = self._make_attribute() in [attribute.whole for attribute in attributes]
+            content = request_profiles.content_of(csr)
         except (FormatError, InvalidSignature, IndexError, ValueError, UnsupportedAlgorithm):
             return None
 
+        # The extension request, the statement, and the password if there is one.
+        expected_count = 3 if content.challenge_password else 2
+        if not has_statement or len(attributes) != expected_count:
+            return None
+        return content
+
     def _make_attribute(self) -> bytes:
-        to_be_signed = der.read_sequence(self.certificate)[0].children()
-        place = 1 if to_be_signed[0].tag == 0xA0 else 0
-        serial, issuer = to_be_signed[place], to_be_signed[place + 2]  # RFC 5280 section 4.1
+        fields = der.read_sequence(self.certificate)[0].children()
+        if fields[0].tag == 0xA0:  # the optional version (RFC 5280 section 4.1)
+            fields = fields[1:]
+        serial = fields[0]
+        issuer = fields[2]
         signer = der.write(der.SEQUENCE, issuer.whole, serial.whole)
         statement = der.write(der.SEQUENCE, signer, self.certificate)
         return der.write(der.SEQUENCE, der.oid(_ATTRIBUTE), der.write(der.SET, statement))
@@ -176,7 +185,7 @@ def read_statement(signer: Signer, certificate_pem: bytes) -> Statement:
         if not usage.digital_signature:
             raise OptionError("certificate: its key usage does not allow signatures (digitalSignature)")
     except x509.ExtensionNotFound:
-        pass  # then it does not limit the key
+        pass  # without a key usage, the certificate does not limit the key
     return Statement(signer, der_certificate, identity.algorithm_of(identity.make_canonical(public_key)))
 
 

@@ -39,34 +39,42 @@ def read_present(paths: Iterable[str], limit: int, problems: list[str]) -> Itera
     """
     for path in paths:
         try:
-            if not stat.S_ISREG(os.stat(path).st_mode):
-                problems.append(f"{show(path)}: not looked at, it is not a regular file")
-                continue
-            descriptor = os.open(path, _FLAGS)
-            try:
-                status = os.fstat(descriptor)
-                # The file may grow: the limit holds for what is read, not for what was announced.
-                data = read_on(descriptor, b"", limit + 1, status.st_size) if stat.S_ISREG(status.st_mode) else None
-            finally:
-                os.close(descriptor)
+            data = _read_regular_file(path, limit + 1)
         except (FileNotFoundError, NotADirectoryError):
             continue
         except (OSError, ValueError) as error:
-            problems.append(f"{show(path)}: not looked at, {getattr(error, 'strerror', None) or 'not a path'}")
-            continue
-        if data is None or len(data) > limit:
-            reason = "it is not a regular file" if data is None else f"it is over {limit >> 20} MiB"
+            reason = getattr(error, "strerror", None) or "not a path"
             problems.append(f"{show(path)}: not looked at, {reason}")
+            continue
+
+        if data is None:
+            problems.append(f"{show(path)}: not looked at, it is not a regular file")
+        elif len(data) > limit:
+            problems.append(f"{show(path)}: not looked at, it is over {limit >> 20} MiB")
         else:
             yield path, data
 
 
-def read_on(descriptor: int, head: bytes, limit: int, announced: int) -> bytes:
+def _read_regular_file(path: str, limit: int) -> bytes | None:
+    """Return up to ``limit`` bytes of a file, or None if it is not a regular file."""
+    if not stat.S_ISREG(os.stat(path).st_mode):
+        return None
+    descriptor = os.open(path, _FLAGS)
+    try:
+        status = os.fstat(descriptor)
+        if not stat.S_ISREG(status.st_mode):
+            return None
+        return read_on(descriptor, b"", limit, status.st_size)
+    finally:
+        os.close(descriptor)
+
+
+def read_on(descriptor: int, head: bytes, limit: int, size_hint: int) -> bytes:
     """The head and what follows it, up to so many bytes in all, whatever size was announced."""
     chunks = [head]
     size = len(head)
     while size < limit:
-        chunk = os.read(descriptor, min(limit - size, max(announced - size + 1, 4096)))
+        chunk = os.read(descriptor, min(limit - size, max(size_hint - size + 1, 4096)))
         if not chunk:
             break
         chunks.append(chunk)
@@ -74,12 +82,12 @@ def read_on(descriptor: int, head: bytes, limit: int, announced: int) -> bytes:
     return b"".join(chunks)
 
 
-def names(folder: str, problems: list[str]) -> list[str]:
+def names(directory: str, problems: list[str]) -> list[str]:
     """The names in a folder, sorted; none when it is missing, or when it cannot be read, which is reported."""
     try:
-        return sorted(os.listdir(folder))
+        return sorted(os.listdir(directory))
     except (FileNotFoundError, NotADirectoryError):
         return []
     except OSError as error:
-        problems.append(f"{show(folder)}: not looked at, {error.strerror}")
+        problems.append(f"{show(directory)}: not looked at, {error.strerror}")
         return []

@@ -110,9 +110,8 @@ def names(item: NameOptions) -> tuple[x509.Name, tuple[str, ...]]:
         OptionError: one of them cannot be written.
     """
     subject = subjects.read(item["subject"])
-    return subject, tuple(
-        sorted({alternative_names.show(alternative_names.read(text)) for text in item["subject_alt_name"]})
-    )
+    normalized = {alternative_names.show(alternative_names.read(text)) for text in item["subject_alt_name"]}
+    return subject, tuple(sorted(normalized))
 
 
 def read_wanted(item: ContentOptions | PartialContentOptions, usage: str, key_id: str, algorithm: str) -> Content:
@@ -126,34 +125,48 @@ def read_wanted(item: ContentOptions | PartialContentOptions, usage: str, key_id
     Raises:
         OptionError: an option is wrong, or not allowed for the usage.
     """
-    subject, alternatives = names(item)
+    subject, alt_names = names(item)
     purposes = usages.list_extended_key_usages(usage, item["extended_key_usage"])
-    alternatives = alternatives or (_list_host_names(subject) if _SERVER_AUTH in purposes else _list_emails(subject))
-    stamps = _TIME_STAMPING in purposes and usage != "certificate_signing"
-    if stamps and len(purposes) > 1:
+    if not alt_names:
+        alt_names = _list_host_names(subject) if _SERVER_AUTH in purposes else _list_emails(subject)
+
+    is_time_stamping = _TIME_STAMPING in purposes and usage != "certificate_signing"
+    if is_time_stamping and len(purposes) > 1:
         raise OptionError(
             "extended_key_usage: timeStamping must be the only one (RFC 3161); use a dedicated key for it"
         )
-    if not list(subject) and not alternatives:
+    has_subject = bool(list(subject))
+    if not has_subject and not alt_names:
         raise OptionError("subject: is empty; give a subject, or at least one subject_alt_name")
     if item["certificate_authority"] and usage != "certificate_signing":
         raise OptionError(
             f"certificate_authority: a key with the usage {usage} cannot sign certificates; remove the option"
         )
+
     extensions = {(_KEY_USAGE, True)}
-    # A name that stands nowhere else is critical (RFC 5280 section 4.2.1.6).
-    extensions |= {(_SUBJECT_ALT_NAME, not list(subject))} if alternatives else set()
-    extensions |= {(_EXTENDED_KEY_USAGE, stamps)} if purposes else set()
-    extensions |= {(_BASIC_CONSTRAINTS, True)} if item["certificate_authority"] else set()
-    further = further_extensions.read(item, usage)
-    extensions |= {(extension.oid, extension.critical) for extension in further}
-    bits = usages.list_key_usage_bits(usage)
-    authority = item["certificate_authority"]
-    hash_name = _algorithms.choose_signature_hash(algorithm)
-    content = Content(
-        key_id, subject, alternatives, bits, purposes, authority, frozenset(extensions), hash_name, further
+    if alt_names:
+        # The extension is critical if the subject is empty (RFC 5280 section 4.2.1.6).
+        extensions.add((_SUBJECT_ALT_NAME, not has_subject))
+    if purposes:
+        extensions.add((_EXTENDED_KEY_USAGE, is_time_stamping))
+    if item["certificate_authority"]:
+        extensions.add((_BASIC_CONSTRAINTS, True))
+    additional = further_extensions.read(item, usage)
+    for extension in additional:
+        extensions.add((extension.oid, extension.critical))
+
+    return Content(
+        key_id=key_id,
+        subject=subject,
+        alternatives=alt_names,
+        key_usage=usages.list_key_usage_bits(usage),
+        purposes=purposes,
+        certificate_authority=item["certificate_authority"],
+        extensions=frozenset(extensions),
+        signature_hash=_algorithms.choose_signature_hash(algorithm),
+        further=additional,
+        challenge_password=challenge_passwords.read_option(item.get("challenge_password")),
     )
-    return replace(content, challenge_password=challenge_passwords.read_option(item.get("challenge_password")))
 
 
 def omit_derived_emails(content: Content, item: NameOptions) -> Content:
@@ -165,23 +178,31 @@ def omit_derived_emails(content: Content, item: NameOptions) -> Content:
 
 def _list_emails(subject: x509.Name) -> tuple[str, ...]:
     """An address in the subject must also be an alternative name (RFC 5280 section 4.1.2.6)."""
-    values = (str(attribute.value) for attribute in subject.get_attributes_for_oid(x509.NameOID.EMAIL_ADDRESS))
-    return tuple(sorted({f"email:{value}" for value in values if alternative_names.EMAIL.fullmatch(value)}))
+    alt_names = set()
+    for attribute in subject.get_attributes_for_oid(x509.NameOID.EMAIL_ADDRESS):
+        address = str(attribute.value)
+        if alternative_names.EMAIL.fullmatch(address):
+            alt_names.add(f"email:{address}")
+    return tuple(sorted(alt_names))
 
 
 def _list_host_names(subject: x509.Name) -> tuple[str, ...]:
     """A server's common names as alternative names: clients look for a server's name nowhere else (RFC 9525)."""
-    values = (str(attribute.value) for attribute in subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME))
-    return tuple(sorted({name for name in map(_derive_host_name, values) if name}))
+    alt_names = set()
+    for attribute in subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME):
+        name = _derive_host_name(str(attribute.value))
+        if name:
+            alt_names.add(name)
+    return tuple(sorted(alt_names))
 
 
-def _derive_host_name(value: str) -> str | None:
+def _derive_host_name(common_name: str) -> str | None:
     try:
-        return f"IP:{ipaddress.ip_address(value.partition('%')[0])}"
+        return f"IP:{ipaddress.ip_address(common_name.partition('%')[0])}"
     except ValueError:
-        # A plain word is not a host's full name.
-        is_full = alternative_names.DNS_NAME.fullmatch(value) and re.search(r"\.[^.]*[A-Za-z]", value)
-        return f"DNS:{value}" if is_full else None
+        if alternative_names.DNS_NAME.fullmatch(common_name) and re.search(r"\.[^.]*[A-Za-z]", common_name):
+            return f"DNS:{common_name}"
+        return None
 
 
 def write(content: Content, private_key: Any) -> bytes:
@@ -202,21 +223,21 @@ def hash_object(name: str) -> Any:
 
 def make_builder(content: Content) -> Any:
     """cryptography's builder of the request, without key and signature."""
-    built = x509.CertificateSigningRequestBuilder().subject_name(content.subject)
+    builder = x509.CertificateSigningRequestBuilder().subject_name(content.subject)
     critical = dict(content.extensions)
-    built = built.add_extension(_make_key_usage(content.key_usage), critical[_KEY_USAGE])
+    builder = builder.add_extension(_make_key_usage(content.key_usage), critical[_KEY_USAGE])
     if content.alternatives:
-        names = [alternative_names.read(text) for text in content.alternatives]
-        built = built.add_extension(x509.SubjectAlternativeName(names), critical[_SUBJECT_ALT_NAME])
+        alt_names = [alternative_names.read(text) for text in content.alternatives]
+        builder = builder.add_extension(x509.SubjectAlternativeName(alt_names), critical[_SUBJECT_ALT_NAME])
     if content.purposes:
         purposes = [x509.ObjectIdentifier(oid) for oid in content.purposes]
-        built = built.add_extension(x509.ExtendedKeyUsage(purposes), critical[_EXTENDED_KEY_USAGE])
+        builder = builder.add_extension(x509.ExtendedKeyUsage(purposes), critical[_EXTENDED_KEY_USAGE])
     if content.certificate_authority:
-        built = built.add_extension(x509.BasicConstraints(True, None), critical[_BASIC_CONSTRAINTS])
+        builder = builder.add_extension(x509.BasicConstraints(True, None), critical[_BASIC_CONSTRAINTS])
     for extension in content.further:
         value = x509.UnrecognizedExtension(x509.ObjectIdentifier(extension.oid), bytes.fromhex(extension.value))
-        built = built.add_extension(value, extension.critical)
-    return built
+        builder = builder.add_extension(value, extension.critical)
+    return builder
 
 
 def load(data: bytes) -> x509.CertificateSigningRequest:
@@ -233,63 +254,81 @@ def read(data: bytes) -> Content | None:
     Raises:
         FormatError: it is no request in PEM.
     """
-    request = load(data)
+    csr = load(data)
     try:
-        return content_of(request) if is_sound(request) else None
+        return content_of(csr) if is_sound(csr) else None
     except (ValueError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
         return None
 
 
-def is_sound(request: x509.CertificateSigningRequest) -> bool:
+def is_sound(csr: x509.CertificateSigningRequest) -> bool:
     """Whether its key has signed it, or is one that cannot (unsigned_request.py)."""
-    return unsigned_request.is_unsigned(request) or request.is_signature_valid
+    return unsigned_request.is_unsigned(csr) or csr.is_signature_valid
 
 
-def content_of(request: x509.CertificateSigningRequest) -> Content:
+def content_of(csr: x509.CertificateSigningRequest) -> Content:
     """What a request says, whoever signed it.
 
     Raises:
         ValueError, UnsupportedAlgorithm: it says more than can be compared.
     """
-    values = {extension.oid.dotted_string: extension.value for extension in request.extensions}
-    extensions = frozenset((extension.oid.dotted_string, extension.critical) for extension in request.extensions)
-    alternatives = alternatives_of(request)
+    values = {}
+    critical = {}
+    for extension in csr.extensions:
+        values[extension.oid.dotted_string] = extension.value
+        critical[extension.oid.dotted_string] = extension.critical
+
+    alt_names = alternatives_of(csr)
     purposes = tuple(oid.dotted_string for oid in values.get(_EXTENDED_KEY_USAGE, ()))
     constraints = values.get(_BASIC_CONSTRAINTS)
-    authority = bool(constraints and constraints.ca)
-    if constraints and constraints != x509.BasicConstraints(authority, None):
+    is_ca = bool(constraints and constraints.ca)
+    if constraints and constraints != x509.BasicConstraints(is_ca, None):
         raise ValueError("a path length constraint is never requested")
-    hash_name = _read_hash_name(request)
-    key_id = identity.key_id_of_public_key(request.public_key())
-    bits = _list_bits(values.get(_KEY_USAGE))
-    further = _read_further(request, dict(extensions))
-    content = Content(key_id, request.subject, alternatives, bits, purposes, authority, extensions, hash_name, further)
-    return replace(
-        content, challenge_password=challenge_passwords.find(request.public_bytes(serialization.Encoding.DER))
+
+    hash_name = _read_hash_name(csr)
+    key_id = identity.key_id_of_public_key(csr.public_key())
+    key_usage = _list_bits(values.get(_KEY_USAGE))
+    additional = _read_further(csr, critical)
+    return Content(
+        key_id=key_id,
+        subject=csr.subject,
+        alternatives=alt_names,
+        key_usage=key_usage,
+        purposes=purposes,
+        certificate_authority=is_ca,
+        extensions=frozenset(critical.items()),
+        signature_hash=hash_name,
+        further=additional,
+        challenge_password=challenge_passwords.find(csr.public_bytes(serialization.Encoding.DER)),
     )
 
 
-def _read_hash_name(request: x509.CertificateSigningRequest) -> str | None:
+def _read_hash_name(csr: x509.CertificateSigningRequest) -> str | None:
     """Of an unsigned request the one that its key would have signed with, so that both say the same."""
-    if unsigned_request.is_unsigned(request):
-        form = serialization.PublicFormat.SubjectPublicKeyInfo
-        public_key = request.public_key().public_bytes(serialization.Encoding.DER, form)
+    if unsigned_request.is_unsigned(csr):
+        key_format = serialization.PublicFormat.SubjectPublicKeyInfo
+        public_key = csr.public_key().public_bytes(serialization.Encoding.DER, key_format)
         return _algorithms.choose_signature_hash(identity.algorithm_of(public_key))
-    return request.signature_hash_algorithm.name if request.signature_hash_algorithm else None
+    return csr.signature_hash_algorithm.name if csr.signature_hash_algorithm else None
 
 
-def _read_further(request: x509.CertificateSigningRequest, critical: dict[str, bool]) -> tuple[Extension, ...]:
+def _read_further(csr: x509.CertificateSigningRequest, critical: dict[str, bool]) -> tuple[Extension, ...]:
     """Their bytes as they stand there: the library's objects of known ones do not have them in every version."""
-    if critical.keys() <= set(_NAMED):
+    oids = critical.keys() - set(_NAMED)
+    if not oids:
         return ()
-    values = certificate_parts.read(request.public_bytes(serialization.Encoding.DER), tolerant=False).extensions or {}
-    return tuple(sorted(Extension(oid, values[oid].hex(), critical[oid]) for oid in critical.keys() - set(_NAMED)))
+    # Not every version of cryptography exposes the bytes of the extensions that it knows.
+    values = certificate_parts.read(csr.public_bytes(serialization.Encoding.DER), tolerant=False).extensions or {}
+    return tuple(sorted(Extension(oid, values[oid].hex(), critical[oid]) for oid in oids))
 
 
 def alternatives_of(signed: Any) -> tuple[str, ...]:
     """The subject alternative names of a certificate or request, as the options write them, sorted."""
-    named = [extension.value for extension in signed.extensions if extension.oid.dotted_string == _SUBJECT_ALT_NAME]
-    return tuple(sorted(alternative_names.show(name) for names in named for name in names))
+    alt_names = []
+    for extension in signed.extensions:
+        if extension.oid.dotted_string == _SUBJECT_ALT_NAME:
+            alt_names += [alternative_names.show(name) for name in extension.value]
+    return tuple(sorted(alt_names))
 
 
 #: RFC 5280's names of the bits, in cryptography's words.
@@ -307,12 +346,18 @@ _BIT_NAMES = {
 
 
 def _make_key_usage(bits: Sequence[str]) -> x509.KeyUsage:
-    return x509.KeyUsage(**{word: bit in bits for bit, word in _BIT_NAMES.items()})
+    flags = {attribute: bit in bits for bit, attribute in _BIT_NAMES.items()}
+    return x509.KeyUsage(**flags)
 
 
-def _list_bits(value: x509.KeyUsage | None) -> tuple[str, ...]:
-    if value is None:
+def _list_bits(key_usage: x509.KeyUsage | None) -> tuple[str, ...]:
+    if key_usage is None:
         return ()
-    # The last two may only be asked for where keyAgreement is set.
-    asked = [bit for bit in _BIT_NAMES if value.key_agreement or bit not in ("encipherOnly", "decipherOnly")]
-    return tuple(bit for bit in asked if getattr(value, _BIT_NAMES[bit]))
+    bits = []
+    for bit, attribute in _BIT_NAMES.items():
+        # cryptography allows reading these two only if keyAgreement is set.
+        if bit in ("encipherOnly", "decipherOnly") and not key_usage.key_agreement:
+            continue
+        if getattr(key_usage, attribute):
+            bits.append(bit)
+    return tuple(bits)

@@ -62,10 +62,14 @@ def find_explicit_usage(evidence: Evidence) -> str | None:
     facts = evidence.facts
     if facts.bound_usage in _algorithms.SIGNING and not facts.allows_everything:
         return facts.bound_usage
-    bits = {bit for certificate in evidence.own for bit in certificate.key_usage or ()}
+
+    bits: set[str] = set()
+    for certificate in evidence.own:
+        bits.update(certificate.key_usage or ())
     for usage in ("certificate_signing", "signature"):
         if bits.intersection(USAGE_BITS[usage]):
             return usage
+
     is_contradicted = facts.bound_usage in _algorithms.NONSIGNING or evidence.receipt_usage is not None or bool(bits)
     if evidence.declared_usage in _algorithms.SIGNING and not is_contradicted:
         return evidence.declared_usage
@@ -78,12 +82,15 @@ def _find_conflicts(evidence: Evidence, usage: str) -> Iterator[str]:
         "the task": evidence.declared_usage,
         "this host's receipt": evidence.receipt_usage,
     }
-    yield from (f"{who} says {other}" for who, other in stated.items() if other not in (None, usage))
+    for source, stated_usage in stated.items():
+        if stated_usage not in (None, usage):
+            yield f"{source} says {stated_usage}"
     if evidence.ssh_uses and usage != "authentication":
         yield f"it appears in {evidence.ssh_uses[0]}, so it authenticates"
     for certificate in evidence.own:
         source = f"{certificate.source}: this {certificate.kind} for it"
-        yield from (f"{source} {text}" for text in _find_beyond(certificate, usage))
+        for text in _find_beyond(certificate, usage):
+            yield f"{source} {text}"
 
 
 def _find_beyond(certificate: CertificateFacts, usage: str) -> Iterator[str]:

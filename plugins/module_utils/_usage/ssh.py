@@ -80,14 +80,15 @@ class SshKeys:
     obstacles: tuple[Obstacle, ...] = ()
 
 
-def is_own_folder(folder: str, where: SshPlaces) -> bool:
+def is_own_folder(directory: str, ssh_paths: SshPlaces) -> bool:
     """Whether a folder is one in which SSH's programs keep their keys."""
-    parts = os.path.normpath(folder).split(os.sep)
-    below = [os.path.normpath(where.folder), os.path.realpath(where.folder)]
-    return ".ssh" in parts or any((folder + os.sep).startswith(top + os.sep) for top in below)
+    if ".ssh" in os.path.normpath(directory).split(os.sep):
+        return True
+    roots = (os.path.normpath(ssh_paths.folder) + os.sep, os.path.realpath(ssh_paths.folder) + os.sep)
+    return (directory + os.sep).startswith(roots)
 
 
-def collect(where: SshPlaces, folders: Iterable[str] = ()) -> SshKeys:
+def collect(ssh_paths: SshPlaces, key_directories: Iterable[str] = ()) -> SshKeys:
     """Read all places.
 
     Args:
@@ -97,40 +98,39 @@ def collect(where: SshPlaces, folders: Iterable[str] = ()) -> SshKeys:
     Raises:
         FileError: when a file of ``where.extra`` cannot be read: the user named it.
     """
-    places: dict[str, list[str]] = {}
     problems: list[str] = []
-    extra = [(path, safe_files.read_file(path, MAX_SIZE, follow_links=True)) for path in where.extra]
-    beside = [
-        os.path.join(folder, name)
-        for folder in dict.fromkeys(os.path.realpath(folder) for folder in folders)
-        for name in reading.names(folder, problems)
-        if ".pub" in name or "authorized_keys" in name
-    ]
-    paths = list(
-        dict.fromkeys([*_list_server_files(where.folder, problems), *_list_account_files(where, problems), *beside])
-    )
+    files = [(path, safe_files.read_file(path, MAX_SIZE, follow_links=True)) for path in ssh_paths.extra]
+    nearby = _list_nearby_files(key_directories, problems)
+    paths = _list_server_files(ssh_paths.folder, problems)
+    paths += _list_account_files(ssh_paths, problems)
+    paths += nearby
+    files += reading.read_present(dict.fromkeys(paths), MAX_SIZE, problems)
+
+    found: dict[str, list[str]] = {}
     obstacles: list[Obstacle] = []
-    for path, data in [*extra, *reading.read_present(paths, MAX_SIZE, problems)]:
+    for path, data in files:
         for public_key in dict.fromkeys(_read_public_keys(data)):
             if public_key is not None:
-                places.setdefault(identity.secret_id(public_key), []).append(reading.show(path))
-            elif path in beside:
+                found.setdefault(identity.secret_id(public_key), []).append(reading.show(path))
+            elif path in nearby:
                 text = f"{reading.show(path)}: not looked at, an SSH public key in it is damaged"
                 obstacles.append(Obstacle(os.path.dirname(path), text))
-    problems += [obstacle.text for obstacle in obstacles]
-    by_secret = {secret_id: tuple(paths) for secret_id, paths in places.items()}
+                problems.append(text)
+
+    by_secret = {secret_id: tuple(key_paths) for secret_id, key_paths in found.items()}
     return SshKeys(by_secret, tuple(dict.fromkeys(problems)), tuple(obstacles))
 
 
-def list_authorized_files(where: SshPlaces, problems: list[str]) -> list[str]:
+def list_authorized_files(ssh_paths: SshPlaces, problems: list[str]) -> list[str]:
     """Where this host's SSH server looks for the keys of its accounts; files that need not be there.
 
     Args:
         where: this host's places.
         problems: gets one sentence per folder or file that cannot be read.
     """
-    named = [path for path in _list_server_files(where.folder, problems) if not path.endswith(".pub")]
-    return list(dict.fromkeys([*named, *_list_account_files(where, problems)]))
+    paths = [path for path in _list_server_files(ssh_paths.folder, problems) if not path.endswith(".pub")]
+    paths += _list_account_files(ssh_paths, problems)
+    return list(dict.fromkeys(paths))
 
 
 def read_key_ids(data: bytes) -> list[str]:
@@ -138,20 +138,26 @@ def read_key_ids(data: bytes) -> list[str]:
 
     Types without an ID here (DSA, FIDO keys, unknown ones) and broken lines are passed over.
     """
-    return list(dict.fromkeys(identity.key_id(public_key) for public_key in _read_public_keys(data) if public_key))
+    key_ids = (identity.key_id(public_key) for public_key in _read_public_keys(data) if public_key)
+    return list(dict.fromkeys(key_ids))
 
 
 def _read_public_keys(data: bytes) -> Iterator[bytes | None]:
     """The canonical DER SubjectPublicKeyInfo of each; None for a line that names an RSA or EC key and holds none."""
-    text = data.replace(b"\0", b"")  # as UTF-16 has them
+    text = data.replace(b"\0", b"")  # converts UTF-16
     if b"BEGIN SSH2 PUBLIC KEY" in text:
         text = _BROKEN_LINE.sub(b"", text)
+
     for line in text.splitlines():
         if line.lstrip().startswith(b"#"):
             continue
-        public_keys = [public_key for public_key in map(_read_blob, _BLOB.findall(line)) if public_key is not None]
-        yield from public_keys
-        if not public_keys and _NAMED.search(line):
+        has_key = False
+        for blob in _BLOB.findall(line):
+            public_key = _read_blob(blob)
+            if public_key is not None:
+                has_key = True
+                yield public_key
+        if not has_key and _NAMED.search(line):
             yield None
 
 
@@ -164,44 +170,70 @@ def _read_blob(text: bytes) -> bytes | None:
         return None
 
 
-def _list_server_files(folder: str, problems: list[str]) -> list[str]:
+def _list_nearby_files(directories: Iterable[str], problems: list[str]) -> list[str]:
+    """Return the ``.pub`` and ``authorized_keys`` files in the directories."""
     paths = []
-    for name in reading.names(folder, problems):
-        path = os.path.join(folder, name)
-        if fnmatch.fnmatchcase(name, "ssh_host_*.pub"):
-            paths.append(path)
-        elif name.startswith("authorized_keys"):
-            inside = reading.names(path, problems) if os.path.isdir(path) else None
-            paths += [path] if inside is None else [os.path.join(path, entry) for entry in inside]
+    for directory in dict.fromkeys(os.path.realpath(path) for path in directories):
+        for name in reading.names(directory, problems):
+            if ".pub" in name or "authorized_keys" in name:
+                paths.append(os.path.join(directory, name))
     return paths
 
 
-def _list_account_files(where: SshPlaces, problems: list[str]) -> list[str]:
-    patterns = _read_patterns(where.folder, problems)
-    lines = [data.splitlines() for _path, data in reading.read_present([where.accounts], 1 << 24, problems)]
-    accounts = [line.split(b":") for line in (lines[0] if lines else [])]
-    accounts = [fields for fields in accounts if len(fields) == 7 and fields[5].startswith(b"/")]
+def _list_server_files(directory: str, problems: list[str]) -> list[str]:
+    paths = []
+    for name in reading.names(directory, problems):
+        path = os.path.join(directory, name)
+        if fnmatch.fnmatchcase(name, "ssh_host_*.pub"):
+            paths.append(path)
+        elif name.startswith("authorized_keys"):
+            if os.path.isdir(path):
+                paths += [os.path.join(path, entry) for entry in reading.names(path, problems)]
+            else:
+                paths.append(path)
+    return paths
+
+
+def _list_account_files(ssh_paths: SshPlaces, problems: list[str]) -> list[str]:
+    patterns = _read_patterns(ssh_paths.folder, problems)
+    accounts = []
+    for _path, data in reading.read_present([ssh_paths.accounts], 1 << 24, problems):
+        for line in data.splitlines():
+            fields = line.split(b":")
+            if len(fields) == 7 and fields[5].startswith(b"/"):
+                accounts.append(fields)
     if len(accounts) > MAX_ACCOUNTS:
-        problems.append(
-            f"{reading.show(where.accounts)}: only the first {MAX_ACCOUNTS} of {len(accounts)} accounts were looked at"
-        )
-    return [_expand(pattern, fields) for fields in accounts[:MAX_ACCOUNTS] for pattern in patterns]
+        source = reading.show(ssh_paths.accounts)
+        problems.append(f"{source}: only the first {MAX_ACCOUNTS} of {len(accounts)} accounts were looked at")
+
+    paths = []
+    for account in accounts[:MAX_ACCOUNTS]:
+        for pattern in patterns:
+            paths.append(_expand(pattern, account))
+    return paths
 
 
-def _read_patterns(folder: str, problems: list[str]) -> list[str]:
+def _read_patterns(directory: str, problems: list[str]) -> list[str]:
     """The defaults, and every AuthorizedKeysFile of sshd_config and sshd_config.d (in Match blocks too)."""
+    paths = [os.path.join(directory, "sshd_config")]
+    drop_in_directory = os.path.join(directory, "sshd_config.d")
+    for name in reading.names(drop_in_directory, problems):
+        if name.endswith(".conf"):
+            paths.append(os.path.join(drop_in_directory, name))
+
     patterns = list(_DEFAULT_PATTERNS)
-    parts = os.path.join(folder, "sshd_config.d")
-    files = [os.path.join(parts, name) for name in reading.names(parts, problems) if name.endswith(".conf")]
-    for _path, data in reading.read_present([os.path.join(folder, "sshd_config"), *files], MAX_SIZE, problems):
+    for _path, data in reading.read_present(paths, MAX_SIZE, problems):
         for match in _PATTERN_LINE.finditer(data):
-            patterns += [os.fsdecode(word.strip(b'"')) for word in match.group(1).split(b"#")[0].split()]
-    return list(dict.fromkeys(pattern for pattern in patterns if pattern.lower() != "none"))
+            arguments = match.group(1).split(b"#")[0].split()
+            patterns += [os.fsdecode(argument.strip(b'"')) for argument in arguments]
+    return [pattern for pattern in dict.fromkeys(patterns) if pattern.lower() != "none"]
 
 
 def _expand(pattern: str, account: list[bytes]) -> str:
     """An AuthorizedKeysFile pattern for one account (sshd_config(5), TOKENS); relative ones begin at the home."""
-    name, uid, home = (os.fsdecode(account[index]) for index in (0, 2, 5))
+    name = os.fsdecode(account[0])
+    uid = os.fsdecode(account[2])
+    home = os.fsdecode(account[5])
     tokens = {"%": "%", "h": home, "u": name, "U": uid}
     path = re.sub("%(.)", lambda match: tokens.get(match.group(1), match.group()), pattern)
     return os.path.normpath(os.path.join(home, path))

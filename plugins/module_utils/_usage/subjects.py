@@ -20,6 +20,7 @@ import re
 import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, note_missing_library
@@ -78,7 +79,11 @@ def read(value: object) -> x509.Name:
     if value is None:
         return x509.Name([])
     if isinstance(value, dict):
-        return x509.Name([_make_attribute(name, text) for name, texts in value.items() for text in _make_list(texts)])
+        attributes = []
+        for name, texts in value.items():
+            for text in _make_list(texts):
+                attributes.append(_make_attribute(name, text))
+        return x509.Name(attributes)
     if isinstance(value, str):
         return _from_text(value)
     raise OptionError(
@@ -88,28 +93,35 @@ def read(value: object) -> x509.Name:
 
 def _from_text(text: str) -> x509.Name:
     parts, stray = _split_text(text)
-    complaint = f"subject: {stray[:80]!r} has no attribute type, such as CN= or O=" if stray else ""
+    problem = f"subject: {stray[:80]!r} has no attribute type, such as CN= or O=" if stray else ""
+    rdns = []
     try:
-        name = x509.Name(
-            [_make_part([_make_attribute(attribute.name, attribute.value) for attribute in part]) for part in parts]
-        )
+        for part in parts:
+            attributes = [_make_attribute(attribute.name, attribute.value) for attribute in part]
+            rdns.append(_make_part(attributes))
     except OptionError as error:
-        if not complaint:
+        if not problem:
             raise
-        raise OptionError(f"{complaint}; and {error}") from error
-    if complaint:
-        shown = _write_dictionary([attribute for part in parts for attribute in part])
-        raise OptionError(f"{complaint}. If it is part of a value, write the subject as a dictionary: {shown}")
-    return name
+        raise OptionError(f"{problem}; and {error}") from error
+
+    if problem:
+        suggestion = _write_dictionary(list(chain.from_iterable(parts)))
+        raise OptionError(f"{problem}. If it is part of a value, write the subject as a dictionary: {suggestion}")
+    return x509.Name(rdns)
 
 
 def _write_dictionary(attributes: Sequence[_Part]) -> str:
     """The attributes as YAML; in quotes, for the country NO is no boolean."""
     values: dict[str, list[str]] = {}
     for attribute in attributes:
-        values.setdefault(_find_known_name(attribute.name), []).append("'" + attribute.value.replace("'", "''") + "'")
-    shown = {name: texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]" for name, texts in values.items()}
-    return "{" + ", ".join(f"{name}: {value}" for name, value in shown.items()) + "}"
+        quoted = "'" + attribute.value.replace("'", "''") + "'"
+        values.setdefault(_find_known_name(attribute.name), []).append(quoted)
+
+    entries = []
+    for name, texts in values.items():
+        value = texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
+        entries.append(f"{name}: {value}")
+    return "{" + ", ".join(entries) + "}"
 
 
 def _make_part(attributes: list[x509.NameAttribute[Any]]) -> x509.RelativeDistinguishedName:
@@ -123,7 +135,10 @@ def _make_part(attributes: list[x509.NameAttribute[Any]]) -> x509.RelativeDistin
 
 def _find_known_name(name: str) -> str:
     """The name as the table has it: its case says nothing (RFC 4512 section 2.5)."""
-    return next((known for known in _ATTRIBUTES if known.lower() == str(name).lower()), name)
+    for known in _ATTRIBUTES:
+        if known.lower() == str(name).lower():
+            return known
+    return name
 
 
 def _make_list(value: object) -> list[object]:
@@ -161,8 +176,8 @@ def _make_long_common_name(value: str) -> x509.NameAttribute[Any]:
     content = der.write(der.SEQUENCE, der.write_integer(0), name, key, der.write(_ATTRIBUTES_OF_REQUEST))
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
-        request = x509.load_der_x509_csr(der.write(der.SEQUENCE, content, algorithm, der.write_bits(bytes(64))))
-        return next(iter(request.subject))
+        csr = x509.load_der_x509_csr(der.write(der.SEQUENCE, content, algorithm, der.write_bits(bytes(64))))
+        return next(iter(csr.subject))
 
 
 # --- the text forms ---
@@ -202,48 +217,59 @@ def _split_text(text: str) -> tuple[list[list[_Part]], str | None]:
         OptionError: a backslash escapes nothing, or nothing stands beside a separator.
     """
     is_openssl = text.startswith("/")
-    attributes, stray = _split_attributes(text[1:], _OPENSSL) if is_openssl else _split_attributes(text, _RFC_4514)
-    parts: list[list[_Part]] = []
+    if is_openssl:
+        attributes, stray = _split_attributes(text[1:], _OPENSSL)
+    else:
+        attributes, stray = _split_attributes(text, _RFC_4514)
+
+    rdns: list[list[_Part]] = []
     for attribute in attributes:
         if attribute.joined:
-            parts[-1].append(attribute)
+            rdns[-1].append(attribute)
         else:
-            parts.append([attribute])
-    return parts if is_openssl else parts[::-1], stray
+            rdns.append([attribute])
+    if not is_openssl:
+        rdns.reverse()
+    return rdns, stray
 
 
-def _split_attributes(text: str, piece: re.Pattern[str]) -> tuple[list[_Part], str | None]:
-    parts: list[_Part] = []
+def _split_attributes(text: str, pattern: re.Pattern[str]) -> tuple[list[_Part], str | None]:
+    attributes: list[_Part] = []
     stray = None
-    place = 0
-    end = "," if text else ""
-    while end:
-        match = piece.match(text, place)
+    offset = 0
+    separator = "," if text else ""
+    while separator:
+        match = pattern.match(text, offset)
         if match is None:
             raise OptionError(
-                f"subject: cannot be parsed at {text[place:][:40]!r}; a backslash must be followed by a comma, plus "
+                f"subject: cannot be parsed at {text[offset:][:40]!r}; a backslash must be followed by a comma, plus "
                 "sign, quote or two hexadecimal digits; write a literal backslash as two"
             )
+
         value = _unescape(match)
         if match["name"]:
-            parts.append(_Part(match["name"], value, joined=end == "+"))
+            attributes.append(_Part(match["name"], value, joined=separator == "+"))
         elif not value:
             raise OptionError(f"subject: {text[:80]!r} has an empty component; remove the extra separator")
         else:
-            stray = stray or value
-            before = parts.pop() if parts else _Part("CN", "")
-            between = text[place - 1 : match.start("whole")] if place else ""
-            parts.append(replace(before, value=f"{before.value}{between}{value}"))
-        place = match.end()
-        end = match["end"]
-    return parts, stray
+            if stray is None:
+                stray = value
+            if not attributes:
+                attributes.append(_Part("CN", ""))
+            previous = attributes[-1]
+            between = text[offset - 1 : match.start("whole")] if offset else ""
+            attributes[-1] = replace(previous, value=f"{previous.value}{between}{value}")
+        offset = match.end()
+        separator = match["end"]
+    return attributes, stray
 
 
 def _unescape(match: re.Match[str]) -> str:
-    value = match["value"] if match["quoted"] is None else match["quoted"]
+    is_quoted = match["quoted"] is not None
+    value = match["quoted"] if is_quoted else match["value"]
+    hexadecimal = _HEXADECIMAL.fullmatch(value)
     try:
-        hexadecimal = _HEXADECIMAL.fullmatch(value) if match["quoted"] is None else None
-        if hexadecimal:
+        if hexadecimal and not is_quoted:
             return bytes.fromhex(hexadecimal[1]).decode("utf-8")
         return _ESCAPED.sub(_read_byte, value.encode("utf-8")).decode("utf-8")
     except ValueError as error:
@@ -268,25 +294,36 @@ class _Limit:
     character: str = r"[^\0]"
 
 
-def _limit_text(most: int) -> _Limit:
-    return _Limit(1, most, f"1 to {most} characters", "shorten it, or omit it if it is empty")
+def _limit_text(max_length: int) -> _Limit:
+    return _Limit(1, max_length, f"1 to {max_length} characters", "shorten it, or omit it if it is empty")
 
 
 _COUNTRY = _Limit(2, 2, "two letters", "use the ISO 3166 code, such as DE for Germany", "[A-Za-z]")
 _PRINTABLE = _Limit(
-    *(1, 64, "1 to 64 characters from A to Z, digits, spaces and '()+,-./:=?", "use only these characters"),
+    1,
+    64,
+    "1 to 64 characters from A to Z, digits, spaces and '()+,-./:=?",
+    "use only these characters",
     r"[A-Za-z0-9 '()+,./:=?-]",
 )
 #: RFC 5280, appendix A.1, whose bounds are mandatory. Each version of cryptography checks other ones, and writes the
 #: rest as a malformed name that CAs refuse. So all are checked here.
 _LIMITS = {
     "2.5.4.3": _Limit(1, 64, "1 to 64 characters", "put long names into subject_alt_name, and a short one here"),
-    **dict.fromkeys(("2.5.4.6", "1.3.6.1.4.1.311.60.2.1.3"), _COUNTRY),
-    **dict.fromkeys(("2.5.4.5", "2.5.4.46"), _PRINTABLE),
-    **dict.fromkeys(("2.5.4.7", "2.5.4.8", "2.5.4.65"), _limit_text(128)),
-    **dict.fromkeys(("2.5.4.10", "2.5.4.11", "2.5.4.12"), _limit_text(64)),
+    "2.5.4.6": _COUNTRY,
+    "1.3.6.1.4.1.311.60.2.1.3": _COUNTRY,  # jurisdictionCountryName
+    "2.5.4.5": _PRINTABLE,
+    "2.5.4.46": _PRINTABLE,  # dnQualifier
+    "2.5.4.7": _limit_text(128),
+    "2.5.4.8": _limit_text(128),
+    "2.5.4.65": _limit_text(128),  # pseudonym
+    "2.5.4.10": _limit_text(64),
+    "2.5.4.11": _limit_text(64),
+    "2.5.4.12": _limit_text(64),
     "1.2.840.113549.1.9.1": _Limit(
-        *(1, 255, "1 to 255 ASCII characters"),
+        1,
+        255,
+        "1 to 255 ASCII characters",
         "write its domain in the xn-- form, and omit an address with non-ASCII characters before the @",
         r"[\x01-\x7f]",
     ),

@@ -34,13 +34,13 @@ def make_value(info: bytes) -> bytes:
     return der.write(der.OCTET_STRING, hashlib.sha1(info, usedforsecurity=False).digest())
 
 
-def is_unsigned(request: Any) -> bool:
+def is_unsigned(csr: Any) -> bool:
     """Whether a request of cryptography is of this form, and for encryption only."""
     try:
-        info, identifier, signature = der.read_sequence(request.public_bytes(Encoding.DER))
+        info, identifier, signature = der.read_sequence(csr.public_bytes(Encoding.DER))
         if identifier.whole != IDENTIFIER or signature.bits() != make_value(info.whole):
             return False
-        usage = request.extensions.get_extension_for_class(x509.KeyUsage).value
+        usage = csr.extensions.get_extension_for_class(x509.KeyUsage).value
     except (FormatError, ValueError, x509.ExtensionNotFound):
         return False
     return not any(getattr(usage, bit) for bit in _SIGNING_BITS)

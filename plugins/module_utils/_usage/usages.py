@@ -61,8 +61,14 @@ EXTENDED_KEY_USAGES = {
 
 _ENCRYPTION = ("emailProtection", "msEFS", "msEFSRecovery", "msBitLocker", "msDocumentEncryption")
 _AUTHENTICATION = (
-    *("serverAuth", "clientAuth", "ipsecIKE", "secureShellClient", "secureShellServer"),
-    *("pkinitClient", "pkinitKdc", "smartcardLogon"),
+    "serverAuth",
+    "clientAuth",
+    "ipsecIKE",
+    "secureShellClient",
+    "secureShellServer",
+    "pkinitClient",
+    "pkinitKdc",
+    "smartcardLogon",
 )
 _SIGNATURE = ("codeSigning", "emailProtection", "timeStamping", "OCSPSigning", "documentSigning", "msDocumentSigning")
 
@@ -92,7 +98,7 @@ def list_key_usage_bits(usage: str) -> tuple[str, ...]:
     return tuple(bit for bit in KEY_USAGE_BITS if bit in USAGE_BITS[usage])
 
 
-def list_extended_key_usages(usage: str, wanted: list[str]) -> tuple[str, ...]:
+def list_extended_key_usages(usage: str, requested: list[str]) -> tuple[str, ...]:
     """The dotted OIDs of the option ``extended_key_usage``, in its order, if the usage allows each of them.
 
     One that is not known here may be for anything, so it is nothing for a key that may be archived.
@@ -105,16 +111,21 @@ def list_extended_key_usages(usage: str, wanted: list[str]) -> tuple[str, ...]:
         OptionError: for one that the usage does not allow, or that is named twice.
     """
     allowed = {name: EXTENDED_KEY_USAGES[name] for name in ALLOWED_EXTENDED_KEY_USAGES[usage]}
-    oids = tuple(EXTENDED_KEY_USAGES.get(item, item) for item in wanted)
-    for item, oid in zip(wanted, oids):
+    oids = []
+    for item in requested:
+        oid = EXTENDED_KEY_USAGES.get(item, item)
         if oid not in allowed.values() and not (usage in SIGNING and is_own(oid)):
+            choices = ", ".join(allowed)
+            if usage in SIGNING:
+                choices += ", or a dotted OID that has no name here"
             raise OptionError(
-                f"extended_key_usage: {item!r} is not allowed for a key with the usage {usage}; choose from "
-                f"{', '.join(allowed)}{', or a dotted OID that has no name here' if usage in SIGNING else ''}"
+                f"extended_key_usage: {item!r} is not allowed for a key with the usage {usage}; choose from {choices}"
             )
+        oids.append(oid)
+
     if len(set(oids)) != len(oids):
         raise OptionError("extended_key_usage: lists the same usage twice")
-    return oids
+    return tuple(oids)
 
 
 def is_own(oid: str) -> bool:
@@ -127,10 +138,13 @@ def name_extended_key_usage(oid: str) -> str:
     """The name of an extended key usage where there is one here, otherwise the OID itself."""
     if oid == ANY_EXTENDED_KEY_USAGE:
         return "anyExtendedKeyUsage"
-    return next((name for name, known in EXTENDED_KEY_USAGES.items() if known == oid), oid)
+    for name, known_oid in EXTENDED_KEY_USAGES.items():
+        if known_oid == oid:
+            return name
+    return oid
 
 
-def is_for_efs(key_usage: Collection[str] | None, purposes: Collection[str] | None, is_authority: bool) -> bool:
+def is_for_efs(key_usage: Collection[str] | None, purposes: Collection[str] | None, is_ca: bool) -> bool:
     """Whether a certificate has no key usage, and lets its key do nothing but EFS, as Windows makes them.
 
     Such a key may only be used for what is named there (RFC 5280 section 4.2.1.12), and the key of no authority
@@ -141,7 +155,7 @@ def is_for_efs(key_usage: Collection[str] | None, purposes: Collection[str] | No
         purposes: extended key usages, as names or dotted OIDs, or None without the extension.
         is_authority: of the certificate.
     """
-    return key_usage is None and not is_authority and bool(purposes) and _list_dotted(purposes) <= _EFS
+    return key_usage is None and not is_ca and bool(purposes) and _list_dotted(purposes) <= _EFS
 
 
 def is_for_tls(key_usage: Collection[str] | None, purposes: Collection[str] | None) -> bool:
@@ -154,7 +168,7 @@ def is_for_tls(key_usage: Collection[str] | None, purposes: Collection[str] | No
     return signs and bool(purposes) and _list_dotted(purposes) <= _TLS
 
 
-def agrees(usage: str, key_usage: Collection[str] | None, purposes: Collection[str] | None, is_authority: bool) -> bool:
+def agrees(usage: str, key_usage: Collection[str] | None, purposes: Collection[str] | None, is_ca: bool) -> bool:
     """Whether a certificate that exists already agrees with the declared usage of its key.
 
     One without a key usage, as ``openssl req -x509`` and keytool write them, agrees with ``authentication`` unless it
@@ -163,12 +177,13 @@ def agrees(usage: str, key_usage: Collection[str] | None, purposes: Collection[s
     bits = frozenset(key_usage or ())
     if usage in NONSIGNING:
         only_encrypts = usage_of(bits) == usage and not list_beyond_encryption(key_usage, purposes)
-        return only_encrypts or is_for_efs(key_usage, purposes, is_authority)
+        return only_encrypts or is_for_efs(key_usage, purposes, is_ca)
+
     allowed = _list_dotted(ALLOWED_EXTENDED_KEY_USAGES[usage])
     if not all(oid in allowed or is_own(oid) for oid in _list_dotted(purposes)):
         return False
     if usage == "certificate_signing":
-        return is_authority and (key_usage is None or bits - {"digitalSignature", "cRLSign"} == {"keyCertSign"})
+        return is_ca and (key_usage is None or bits - {"digitalSignature", "cRLSign"} == {"keyCertSign"})
     if usage == "authentication" and (key_usage is None or is_for_tls(key_usage, purposes)):
         return True
     return bool(bits) and bits <= USAGE_BITS[usage]

@@ -24,7 +24,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     except HostFailed as error:
         rows = [make_row(certificate, "failed", str(error)) for certificate in certificates]
         raise HostFailed({**error.result, "results": rows}) from error
-    if problems := dict.fromkeys(row["problem"] or "" for row in reply.results if row["state"] == "failed"):
-        message = f"not all certificates are revoked: {'; '.join(problems)}"
+
+    problems = [row["problem"] or "" for row in reply.results if row["state"] == "failed"]
+    if problems:
+        distinct_problems = dict.fromkeys(problems)
+        message = f"not all certificates are revoked: {'; '.join(distinct_problems)}"
         raise HostFailed({**reply.raw, "failed": True, "msg": message, "error_class": reply.relay})
     return dict(reply.raw)
