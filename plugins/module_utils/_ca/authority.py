@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What an authority certifies, and within which limits (RFC 5280 section 4.2.1): nothing here signs.
+"""Check CSRs against a CA's limits (RFC 5280 section 4.2.1), and prepare certificates. Nothing here signs.
 
-Limits are those of its own certificate and of the ones above it that stand in the same file: their end, path length,
-name constraints and extended key usages. A certificate says what its request says, and no extension is copied that
-is not known here or was not named by whoever has the authority.
+The limits come from the CA's certificate and from its issuers in the same file: expiry, path length, name constraints
+and extended key usages. A certificate has the content of its CSR. An extension is copied only if it is known here or
+the CA's operator has allowed it.
 """
 
 from __future__ import annotations
@@ -45,22 +45,23 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-#: How far the clocks of those who use a certificate may be behind.
+#: The allowance for relying parties whose clocks are slow.
 BACKDATING = datetime.timedelta(hours=1)
 _KNOWN = ("KeyUsage", "ExtendedKeyUsage", "SubjectAlternativeName", "BasicConstraints", "TLSFeature")
 
 
 class Authority:
-    """An authority's certificate, and those above it as far as its file has them."""
+    """A CA certificate, with as much of its chain as its file contains."""
 
     def __init__(self, content: bytes, extensions: Sequence[str] = ()) -> None:
-        """
+        """Load and validate a CA's certificate chain.
+
         Args:
-            content: of the file; the authority's own certificate is the first one.
-            extensions: dotted OIDs of further ones that a request may ask for.
+            content: The content of the certificate file. The CA's own certificate comes first.
+            extensions: The dotted OIDs of additional extensions that a CSR may request.
 
         Raises:
-            OptionError: it is not a CA certificate, or what follows is not the chain above it.
+            OptionError: A certificate is not a CA certificate, or the chain is out of order.
         """
         for oid in extensions:
             further_extensions.check_oid(oid)
@@ -93,7 +94,7 @@ class Authority:
         return key_usage is None or bool(key_usage.crl_sign)
 
     def has_signed(self, certificate: x509.Certificate) -> bool:
-        """By name and signature, so that it also holds for certificates without a record."""
+        """Return whether this CA issued a certificate, by its issuer name and signature. No record is needed."""
         ca_certificate = self.chain[0]
         if certificate.issuer != ca_certificate.subject:
             return False
@@ -102,10 +103,13 @@ class Authority:
     def certificate(
         self, csr_pem: str, days: int, url_extensions: Sequence[x509.ExtensionType] = ()
     ) -> tuple[str, x509.CertificateBuilder]:
-        """The key ID of a request, and what to sign for it. ``links`` are from ``make_links``.
+        """Validate a CSR, and return its key ID and the certificate to sign.
+
+        Args:
+            url_extensions: The result of ``make_links``.
 
         Raises:
-            IssuerRefused: the request does not verify, or is beyond the authority's limits.
+            IssuerRefused: The CSR is invalid, or exceeds the CA's limits.
         """
         csr, content = _read_request(csr_pem, self._extensions)
         self._check(csr, content)
@@ -136,6 +140,7 @@ class Authority:
         return content.key_id, builder
 
     def _check(self, csr: x509.CertificateSigningRequest, content: request_profiles.Content) -> None:
+        """Raise IssuerRefused if a CSR violates the chain's path length, name constraints or extended key usages."""
         path_length = self._find_path_length()
         if content.certificate_authority and path_length is not None and path_length < 0:
             raise IssuerRefused("the CA's path length constraint forbids issuing CA certificates")
@@ -155,7 +160,7 @@ class Authority:
                 raise IssuerRefused(f"the CA's extended key usage does not permit {', '.join(forbidden_purposes)}")
 
     def _find_path_length(self) -> int | None:
-        """The path length of an authority right below this one; None for any, less than 0 when there may be none."""
+        """Return the path length for a direct subordinate CA: None if unlimited, negative if none is allowed."""
         lengths: list[int] = []
         for depth, certificate in enumerate(self.chain):
             limit = _make_extension(certificate, x509.BasicConstraints).path_length
@@ -164,12 +169,12 @@ class Authority:
         return min(lengths, default=None)
 
     def make_key_identifier(self) -> x509.AuthorityKeyIdentifier:
-        """The authority key identifier of what this CA signs."""
+        """Return the authority key identifier for certificates and CRLs that this CA signs."""
         return certificate_signature.identify_issuer(self.chain[0].public_key(), self.chain[0])
 
 
 def make_links(options: LinkOptions) -> list[x509.ExtensionType]:
-    """The extensions for the options ``crl_url``, ``ca_issuers_url`` and ``ocsp_url``; raises OptionError."""
+    """Return the extensions for the options ``crl_url``, ``ca_issuers_url`` and ``ocsp_url``, or raise OptionError."""
     crl = _parse_url("crl_url", options.get("crl_url"))
     ca_issuers = _parse_url("ca_issuers_url", options.get("ca_issuers_url"))
     ocsp = _parse_url("ocsp_url", options.get("ocsp_url"))
@@ -198,6 +203,7 @@ def _parse_url(option: str, url: str | None) -> x509.UniformResourceIdentifier |
 
 
 def _list_beyond_purposes(ca_purposes: x509.ExtendedKeyUsage | None, requested: Sequence[str]) -> list[str]:
+    """Return the names of the requested extended key usages that a CA certificate does not permit."""
     if ca_purposes is None:
         return []
     allowed = [oid.dotted_string for oid in ca_purposes]
@@ -207,6 +213,7 @@ def _list_beyond_purposes(ca_purposes: x509.ExtendedKeyUsage | None, requested: 
 
 
 def _read(content: bytes) -> tuple[x509.Certificate, ...]:
+    """Parse a CA's certificate file. Raise OptionError unless it has certificates, and all may sign certificates."""
     try:
         parsed = certificate_reading.parse(content, "certificate")
         chain_facts = [facts for facts in parsed if facts.kind == certificate_parts.CERTIFICATE]
@@ -230,6 +237,7 @@ def _read(content: bytes) -> tuple[x509.Certificate, ...]:
 def _read_request(
     csr_pem: str, allowed_extensions: Sequence[str]
 ) -> tuple[x509.CertificateSigningRequest, request_profiles.Content]:
+    """Parse a PEM CSR. Raise IssuerRefused unless its signature, extensions and key usage are acceptable."""
     try:
         csr = x509.load_der_x509_csr(pem.read_only(csr_pem, pem.REQUEST))
         content = request_profiles.content_of(csr)
@@ -261,6 +269,7 @@ def _read_request(
 
 
 def _make_extension(signed: Any, extension_class: type) -> Any:
+    """Return the value of an extension of a certificate or CSR, or None if it is absent."""
     for extension in signed.extensions:
         if isinstance(extension.value, extension_class):
             return extension.value
@@ -268,6 +277,9 @@ def _make_extension(signed: Any, extension_class: type) -> Any:
 
 
 def read_moment(signed: Any, attribute: str) -> datetime.datetime:
-    """Versions before 42 tell times without their zone, and later ones warn of that."""
+    """Return a time attribute of a certificate or CRL, such as ``not_valid_after``, in UTC.
+
+    cryptography before version 42 has only naive times, and later versions warn when those are read.
+    """
     aware = getattr(signed, f"{attribute}_utc", None)
     return aware or getattr(signed, attribute).replace(tzinfo=datetime.timezone.utc)

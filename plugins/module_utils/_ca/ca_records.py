@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a CA has issued and revoked: one file for each, in the CA's directory (docs/formats.md).
+"""The records of a CA: one file for each issued certificate and each revocation (docs/formats.md).
 
-Whoever changes the directory holds its lock. A revocation is never removed, and the CRL is derived from these files,
-so a run that is killed between the two is completed by the next one. Everything here is public.
+Every writer holds the directory's lock. A revocation is never removed, and the CRL is derived from these files, so the
+next run completes one that was killed between writing the two. All content is public.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ KEY_COMPROMISE = "keyCompromise"
 REASONS = (KEY_COMPROMISE, "cessationOfOperation")
 _FORMAT = "keyops-revoked/1"
 _FIELDS = {"serial": str, "key_id": str, "reason": str, "revoked_at": str}
-#: Seconds: all hosts of a play may ask one CA at once.
+#: In seconds. It is long because all hosts of a play may use one CA at once.
 _PATIENCE = 300.0
 
 
@@ -50,23 +50,26 @@ class Revocation:
 
 
 class Records:
-    """The directory of one CA key."""
+    """The directory with the records of one CA key."""
 
     def __init__(self, directory: str | None, certificate_path: str, key_id: str) -> None:
-        """``option`` is ``records``. The key ID in the path keeps CAs apart that share it."""
+        """Locate a CA's records under ``directory``, or by default next to its certificate.
+
+        The path includes the key ID, so that several CAs can share the directory.
+        """
         default = os.path.join(os.path.realpath(os.path.dirname(certificate_path)), "ca-records")
         self.path = os.path.join(os.path.abspath(directory or default), key_id[:16])
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[None]:
-        """Create the directory if necessary, and keep other runs out; raises FileError."""
+        """Create the CA's record directory if necessary and hold its lock, or raise FileError."""
         for name in ("issued", "revoked"):
             safe_directories.make_folder(os.path.join(self.path, name), 0o755)
         with file_locks.hold(self.path, ["ca"], _PATIENCE, _explain_blocked):
             yield
 
     def check_writable(self) -> None:
-        """Raise FileError if this process cannot write the directory, or create it."""
+        """Raise FileError if this process cannot write or create the CA's record directory."""
         path = self.path
         while not os.path.lexists(path):
             path = os.path.dirname(path)
@@ -75,7 +78,7 @@ class Records:
             raise FileError(f"{self.path}: the directory belongs to another user")
 
     def add_issued(self, certificates: Iterable[x509.Certificate]) -> None:
-        """Record certificates, durably."""
+        """Durably record issued certificates."""
         files = []
         for certificate in certificates:
             name = f"{identity.key_id_of_public_key(certificate.public_key())}-{certificate.serial_number:x}.pem"
@@ -84,7 +87,7 @@ class Records:
         safe_files.write_new(files)
 
     def list_issued(self) -> list[tuple[str, str]]:
-        """Key ID and serial number of each recorded certificate."""
+        """Return the key ID and hexadecimal serial number of each recorded certificate."""
         issued = []
         for name in self._list("issued", ".pem"):
             key_id, _dash, serial = name.removesuffix(".pem").partition("-")
@@ -92,7 +95,7 @@ class Records:
         return issued
 
     def add_revocations(self, revocations: Iterable[Revocation]) -> None:
-        """Record revocations, durably; each replaces an earlier one of its certificate."""
+        """Durably record revocations. Each replaces any earlier revocation of the same certificate."""
         files = []
         for revocation in revocations:
             path = os.path.join(self.path, "revoked", f"{revocation.serial}.json")
@@ -101,7 +104,7 @@ class Records:
         safe_files.replace_all(files)
 
     def read_revocations(self) -> dict[str, Revocation]:
-        """By serial number; raises StateError if one is damaged."""
+        """Return the recorded revocations by serial number. Raise StateError if one is damaged."""
         revocations = {}
         for name in self._list("revoked", ".json"):
             revocation = _read_revocation(os.path.join(self.path, "revoked", name))
@@ -109,6 +112,7 @@ class Records:
         return revocations
 
     def _list(self, subdirectory: str, suffix: str) -> list[str]:
+        """Return the sorted names of the files with this suffix in a subdirectory, which may be missing."""
         path = os.path.join(self.path, subdirectory)
         try:
             return sorted(name for name in os.listdir(path) if name.endswith(suffix))
@@ -123,6 +127,7 @@ def _explain_blocked(_subject: str, holder: str) -> FileError:
 
 
 def _read_revocation(path: str) -> Revocation:
+    """Read one revocation file, or raise StateError if it is damaged."""
     try:
         value = canonical.load_object(safe_files.read_file(path), _FORMAT, _FIELDS)
         times.parse(value["revoked_at"])

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Reads a CA's reply in the forms that CAs send, and finds the key's certificate and its path in it.
+"""Parse a CA's reply in any common format, and find the key's certificate and its certification path in it.
 
-Nothing is trusted here: the controller validates the path that comes out (plugin_utils/_certificates/issued.py).
+Nothing is trusted here: the controller validates the resulting path (plugin_utils/_certificates/issued.py).
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ class _Candidate:
 
 
 def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
-    """All certificates and CSRs in PEM, DER or base64, each alone or in PKCS#7; raises FormatError."""
+    """Return all certificates and CSRs in PEM, DER or base64 data, bare or in PKCS#7, or raise FormatError."""
     blocks = []
     try:
         for block in _split(data):
@@ -64,6 +64,7 @@ def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
 
 
 def _split(data: bytes) -> list[bytes]:
+    """Return the binary objects in PEM, base64 or concatenated DER data, or raise FormatError."""
     if pem.looks_like_pem(data):
         blocks = [block.content for block in pem.split(data) if block.label in _LABELS]
         if blocks:
@@ -80,7 +81,7 @@ def _split(data: bytes) -> list[bytes]:
 
 
 def _unwrap(block: bytes) -> list[bytes]:
-    """The certificates of a SignedData (RFC 5652 section 5.1), or else the block itself."""
+    """Return the certificates of a SignedData (RFC 5652 section 5.1), or else the block itself."""
     if _SIGNED_DATA not in block[:20]:
         return [der.read_first(block).whole]
 
@@ -93,9 +94,9 @@ def _unwrap(block: bytes) -> list[bytes]:
 
 
 def build_path(reply: Sequence[CertificateFacts], key_id: str) -> tuple[CertificateFacts, ...]:
-    """The key's certificate, then each issuer that the reply has.
+    """Return the key's certificate, followed by each of its issuers that the CA's reply contains.
 
-    Without a certificate of the key, the path begins with another one, which the validation then refuses.
+    If the reply has no certificate for the key, the path begins with another one, which validation then refuses.
     """
     unique = {facts.der: facts for facts in reply if facts.kind == certificate_parts.CERTIFICATE}
     candidates = [_make_candidate(facts) for facts in unique.values()]
@@ -113,7 +114,7 @@ def build_path(reply: Sequence[CertificateFacts], key_id: str) -> tuple[Certific
 
 
 def name_unused(reply: Sequence[CertificateFacts], path: Sequence[CertificateFacts]) -> str:
-    """The subjects of the certificates that are not in the path."""
+    """Return the subjects of the certificates in a CA's reply that are not in the path, for a message."""
     used = {facts.der for facts in path}
     subjects = []
     for facts in reply:
@@ -123,6 +124,7 @@ def name_unused(reply: Sequence[CertificateFacts], path: Sequence[CertificateFac
 
 
 def _make_candidate(facts: CertificateFacts) -> _Candidate:
+    """Extract the names and validity that path building needs from a certificate."""
     issuer, _validity, subject = certificate_parts.read(facts.der, tolerant=True).fields[2:5]
     description = describe.describe_certificate(facts)
     not_before = description["not_before"] or ""
@@ -132,7 +134,7 @@ def _make_candidate(facts: CertificateFacts) -> _Candidate:
 
 
 def _fold(name: der.Element) -> bytes:
-    """A name without its string types, which may differ between a subject and the issuer that names it."""
+    """Return a distinguished name without its string types, which may differ between subject and issuer fields."""
     bodies = []
     for rdn in name.children():
         for attribute in rdn.children():
@@ -141,7 +143,7 @@ def _fold(name: der.Element) -> bytes:
 
 
 def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -> _Candidate | None:
-    """The best certificate with the issuer's name. If its signature fails, the validation says so."""
+    """Return the best issuer for the path's last certificate. If no signature verifies, validation reports it."""
     last = path[-1]
     used = {(certificate.subject, certificate.facts.key_id) for certificate in path}
     used_subjects = {certificate.subject for certificate in path}

@@ -4,7 +4,7 @@
 
 """The CRL of a CA (RFC 5280 section 5), as ``crl.pem`` and ``crl.der`` in the directory of its records.
 
-A new one is due when the revocations have changed, or a third of the present one's period has passed. A CRL is never
+A new one is due when the revocations have changed, or a third of the current one's period has passed. A CRL is never
 replaced by one that lacks any of its entries: that would make a revoked certificate valid again.
 """
 
@@ -36,10 +36,15 @@ _LIMIT = 256 * 1024 * 1024
 
 
 class Crl:
-    """The present CRL and its successor. Use it while the records are locked."""
+    """A CA's current CRL, which can be replaced. Use it while the records are locked."""
 
     def __init__(self, ca: Authority, records: Records, days: int) -> None:
-        """Raises OptionError for ``days``, and StateError if the CRL cannot be read."""
+        """Load the CA's current CRL, if there is one.
+
+        Raises:
+            OptionError: ``days``, the validity period of a new CRL, is out of range.
+            StateError: The CRL is damaged.
+        """
         if not 1 <= days <= 3650:
             raise OptionError("crl_days: it must be 1 to 3650")
         self._authority = ca
@@ -56,7 +61,7 @@ class Crl:
 
     @property
     def next_update(self) -> str | None:
-        """Of the present CRL, if there is one."""
+        """The nextUpdate time of the current CRL, if there is one."""
         if self._present is None:
             return None
         return times.write_time(read_moment(self._present, "next_update"))
@@ -71,13 +76,13 @@ class Crl:
             )
 
     def list_unlisted(self, revocations: Mapping[str, Revocation]) -> list[Revocation]:
-        """The revocations that the CRL lacks, or has with another reason."""
+        """Return the revocations that the CRL lacks, or lists with another reason."""
         return [
             revocation for serial, revocation in revocations.items() if self._entries.get(serial) != revocation.reason
         ]
 
     def is_due(self, revocations: Mapping[str, Revocation]) -> bool:
-        """Whether ``write`` is needed."""
+        """Return whether a new CRL must be issued."""
         if self._present is None or self.list_unlisted(revocations):
             return True
 
@@ -90,7 +95,7 @@ class Crl:
         return not is_fresh or self._present.issuer != self._authority.chain[0].subject
 
     def write(self, revocations: Mapping[str, Revocation], key: Any) -> None:
-        """Sign a new CRL and replace both files."""
+        """Sign a new CRL, and replace its PEM and DER files."""
         now = times.now()
         entries = [_make_entry(revocation) for revocation in revocations.values()]
         builder = x509.CertificateRevocationListBuilder(self._authority.chain[0].subject, revoked_certificates=entries)
@@ -113,6 +118,7 @@ class Crl:
         self._present = signed
 
     def _read_number(self) -> int:
+        """Return the current CRL number, or 0 if there is none."""
         if self._present is not None:
             for extension in self._present.extensions:
                 if isinstance(extension.value, x509.CRLNumber):
@@ -121,6 +127,7 @@ class Crl:
 
 
 def _read_reason(entry: x509.RevokedCertificate) -> str | None:
+    """Return the revocation reason of a CRL entry, or None."""
     for extension in entry.extensions:
         if isinstance(extension.value, x509.CRLReason):
             return extension.value.reason.value

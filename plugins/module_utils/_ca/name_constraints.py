@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The names that an authority may certify (name constraints, RFC 5280 section 4.2.1.10).
+"""Check names against a CA's name constraints (RFC 5280 section 4.2.1.10).
 
-Where a name could be read in two ways, the one counts that lets the authority do less.
+If a name is ambiguous, the more restrictive interpretation applies.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _HOST = re.compile(r"(?:\*\.)?[A-Za-z0-9_-]+(?:\.[A-Za-z0-9_-]+)+")
 
 
 def names_of(subject: x509.Name, alt_names: Sequence[x509.GeneralName]) -> list[tuple[type, Any]]:
-    """Every name that constraints apply to, with its kind: the subject as a whole and what programs read out of it."""
+    """Return the type and value of each name that constraints apply to, including names inside the subject."""
     names = [(type(name), name.value) for name in alt_names]
     if list(subject):
         names.append((x509.DirectoryName, subject))
@@ -43,7 +43,7 @@ def names_of(subject: x509.Name, alt_names: Sequence[x509.GeneralName]) -> list[
 
 
 def list_beyond(constraints: x509.NameConstraints, names: Sequence[tuple[type, Any]]) -> list[str]:
-    """The names that the constraints forbid, for people."""
+    """Return the names that the constraints forbid, formatted for a message."""
     permitted = constraints.permitted_subtrees or []
     excluded = constraints.excluded_subtrees or []
     forbidden = []
@@ -61,11 +61,11 @@ def list_beyond(constraints: x509.NameConstraints, names: Sequence[tuple[type, A
 
 
 def _leave_uncertain(_name: Any, _base: Any) -> None:
-    """Of a kind that nothing here reads."""
+    """Return None, since it is unknown whether a name of an unsupported type matches a constraint."""
 
 
 def _match_dns(name: str, base: str) -> bool | None:
-    """None: a wildcard may stand for a name below ``base`` or not."""
+    """Return whether a DNS name is in the subtree ``base``, or None for a wildcard that may or may not be."""
     name = name.lower()
     base = base.lower()
     if not base or name == base or name.endswith("." + base.lstrip(".")):
@@ -76,19 +76,21 @@ def _match_dns(name: str, base: str) -> bool | None:
 
 
 def _match_host(host: str, base: str) -> bool:
-    """Of an address: one host, or with a dot in front all hosts below a domain."""
+    """Return whether the host of an email address or URI equals ``base``, or is under a ``base`` like ``.example``."""
     host = host.lower()
     base = base.lower()
     return host.endswith(base) if base.startswith(".") else host == base
 
 
 def _email(name: str, base: str) -> bool:
+    """Return whether an email address matches a constraint, which is a mailbox, a host or a domain."""
     mailbox, _at, host = name.rpartition("@")
     base_mailbox, at, base_host = base.rpartition("@")
     return _match_host(host, base_host) and (not at or mailbox == base_mailbox)
 
 
 def _match_uri(name: str, base: str) -> bool | None:
+    """Return whether a URI's host matches a constraint, or None if the URI has no host."""
     try:
         host = urlsplit(name).hostname
     except ValueError:
@@ -97,13 +99,14 @@ def _match_uri(name: str, base: str) -> bool | None:
 
 
 def _match_directory(name: x509.Name, base: x509.Name) -> bool:
+    """Return whether a distinguished name begins with the RDNs of ``base``."""
     rdns = [_fold_names(rdn) for rdn in name.rdns]
     base_rdns = [_fold_names(rdn) for rdn in base.rdns]
     return rdns[: len(base_rdns)] == base_rdns
 
 
 def _fold_names(rdn: x509.RelativeDistinguishedName) -> list[tuple[str, str]]:
-    """Compared as RFC 5280 section 7.1 wants it, without a difference between cases and in white space."""
+    """Return an RDN's sorted OIDs and values, with case and white space normalized (RFC 5280 section 7.1)."""
     attributes = []
     for attribute in rdn:
         value = " ".join(str(attribute.value).casefold().split())
@@ -111,7 +114,7 @@ def _fold_names(rdn: x509.RelativeDistinguishedName) -> list[tuple[str, str]]:
     return sorted(attributes)
 
 
-#: By the kind of name, whether one lies below a base: True, False, or None where that is not certain.
+#: By name type, a function that returns whether a name is in a subtree, or None if that is uncertain.
 _FITS: dict[str, Callable[[Any, Any], bool | None]] = {
     "DNSName": _match_dns,
     "RFC822Name": _email,

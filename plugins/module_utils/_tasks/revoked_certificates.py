@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Revocation by a CA whose key is a file on this host or on a token.
+"""Revoke certificates with a CA key that is in a file on this host or on a token.
 
-1. A certificate is the CA's if its signature verifies; no record is needed. If none is, nothing else happens.
+1. A certificate belongs to the CA if its signature verifies; no record is needed. If none does, nothing else happens.
 2. For ``keyCompromise``, the other recorded certificates of the same key are revoked, too.
 3. The revocations are recorded, and then the CRL is written. The key is loaded only if a new CRL is due.
 
@@ -43,7 +43,7 @@ except ImportError as error:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
-    """See the module's docstring."""
+    """Revoke those of the given certificates that this CA issued, and update its CRL."""
     certificates = read_certificates(task.params["certificates"])
     ca = Authority(safe_files.read_file(task.params["certificate"], follow_links=True))
     issued = [certificate for certificate in certificates if ca.has_signed(certificate)]  # 1
@@ -78,7 +78,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
 
 
 def read_certificates(texts: Sequence[str]) -> list[x509.Certificate]:
-    """The first certificate of each text; raises OptionError."""
+    """Return the first certificate of each PEM text, or raise OptionError."""
     certificates = []
     for index, text in enumerate(texts):
         try:
@@ -92,7 +92,7 @@ def read_certificates(texts: Sequence[str]) -> list[x509.Certificate]:
 def make_row(
     certificate: x509.Certificate, state: str, problem: str | None = None, changed: bool = False
 ) -> RevocationRow:
-    """One item of ``results``."""
+    """Return the item of ``results`` that reports a certificate's revocation state."""
     digest = canonical.hash_bytes(certificate.public_bytes(Encoding.DER))
     return {"digest": digest, "state": state, "changed": changed, "problem": problem}
 
@@ -104,7 +104,11 @@ def _read_key_id(certificate: x509.Certificate) -> str:
 def _revoke(
     task: HostTask[protocol.Options], ca: Authority, certificates: Sequence[x509.Certificate]
 ) -> tuple[bool, list[Revocation], protocol.CrlResult]:
-    """Whether the CRL has changed, the revocations that are new in it, and further return values."""
+    """Record the revocations, and issue a new CRL if one is due.
+
+    Returns:
+        Whether the CRL changed, the revocations that are new in it, and the module's return values about the CRL.
+    """
     params = task.params
     if not ca.may_sign_crls:
         raise IssuerRefused("the CA certificate lacks the key usage cRLSign; reissue it with that usage")
@@ -138,7 +142,10 @@ def _revoke(
 def _list_new(
     records: Records, existing: Mapping[str, Revocation], certificates: Sequence[x509.Certificate], reason: str
 ) -> list[Revocation]:
-    """``keyCompromise`` replaces another reason and keeps its date; nothing replaces ``keyCompromise``."""
+    """Return the revocations to record. For ``keyCompromise``, include all recorded certificates of the same keys.
+
+    ``keyCompromise`` replaces another reason and keeps its date; nothing replaces ``keyCompromise``.
+    """
     key_id_by_serial = {f"{certificate.serial_number:x}": _read_key_id(certificate) for certificate in certificates}
     if any(certificate.serial_number <= 0 for certificate in certificates):
         raise IssuerRefused("a CRL cannot list a serial number that is not positive; replace the CA")

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Certificates signed with an authority's key, which is a file on this host or lies on a token.
+"""Issue certificates with a CA key that is in a file on this host or on a token.
 
-1. Every request is checked against the authority's limits (_ca/authority.py) and against the keys that were revoked as
-   compromised, before anything is signed. In check mode that is all.
+1. Before anything is signed, every CSR is checked against the CA's limits (_ca/authority.py) and against the keys that
+   were revoked as compromised. Check mode stops here.
 2. The certificates are recorded before they are returned, and the CRL is refreshed if that is due.
 
-If the default directory of the records is read-only, step 2 is left out with a warning.
+If the default directory of the records is read-only, step 2 is skipped with a warning.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ except ImportError as error:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
-    """See the module's docstring."""
+    """Issue and record a certificate for each CSR, and refresh the CRL if that is due."""
     params = task.params
     if not 1 <= params["days"] <= 36500:
         raise OptionError("days: it must be 1 to 36500")
@@ -77,7 +77,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
 
 
 def _check_records(records: Records, params: protocol.Options) -> list[str]:
-    """A warning if nothing can be recorded; an error if the task relies on the records."""
+    """Return a warning if the CA's record directory is not writable, or raise FileError if the task relies on it."""
     try:
         records.check_writable()
     except FileError as error:
@@ -92,7 +92,7 @@ def _check_records(records: Records, params: protocol.Options) -> list[str]:
 def _make_builders(
     ca: Authority, params: protocol.Options, revocations: list[Revocation]
 ) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
-    """By the number of its CSR, each certificate to sign, and each refusal."""
+    """Validate the CSRs. Return the certificates to sign and the refusal messages, both by the CSR's index."""
     compromised = {revocation.key_id: revocation for revocation in revocations if revocation.reason == KEY_COMPROMISE}
     url_extensions = make_links(params)
     builders = {}
@@ -114,7 +114,7 @@ def _make_builders(
 
 
 def _make_row(certificate: x509.Certificate | None, ca: Authority) -> IssuedRow:
-    """The certificate with the chain above it; verifiers have the root already."""
+    """Return the result for one CSR: the certificate and its chain, without the root, which verifiers already have."""
     intermediates = [issuer for issuer in ca.chain if issuer.issuer != issuer.subject]
     issued = None
     if certificate:

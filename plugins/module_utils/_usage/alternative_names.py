@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Subject alternative names (RFC 5280 section 4.2.1.6) as the options write them, and back.
+"""Parse and format subject alternative names (RFC 5280 section 4.2.1.6) in the syntax of the options.
 
-``UPN:`` is the name by which Windows knows who logs on with a smart card. It is one kind of otherName; any other, such
-as the principal of a Kerberos server (RFC 4556), is written with its OID and its value in DER.
+``UPN:`` is the otherName that Windows uses for smart card logon. Any other otherName, such as the principal of a
+Kerberos server (RFC 4556), is written with its OID and its value in DER.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-#: Of a host's name (RFC 1035 section 2.3.4).
+#: One label of a host name (RFC 1035 section 2.3.4).
 _LABEL = r"[A-Za-z0-9_](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?"
 DNS_NAME = re.compile(rf"(?:\*\.)?{_LABEL}(?:\.{_LABEL})*")
 EMAIL = re.compile(r"[!-?A-~]+@[!-?A-~]+")
@@ -39,11 +39,7 @@ _PRINCIPAL = re.compile(r"[^\s@]+@[^\s@]+")
 
 
 def read(text: str) -> x509.GeneralName:
-    """The name that the option says.
-
-    Raises:
-        OptionError: it is of no form that is known here.
-    """
+    """Parse a subject alternative name such as ``DNS:example.com``, or raise OptionError."""
     kind, _colon, value = text.partition(":")
     if kind == "DNS" and len(value) <= 253 and DNS_NAME.fullmatch(value):
         return x509.DNSName(value)
@@ -71,7 +67,7 @@ def read(text: str) -> x509.GeneralName:
 
 
 def show(name: x509.GeneralName) -> str:
-    """The name as the option writes it; what no option can say, as the library shows it."""
+    """Format a subject alternative name in the syntax of the option, or with ``repr`` if its type has none."""
     if isinstance(name, x509.OtherName):
         return _show_other(name.type_id.dotted_string, name.value)
     kinds = {x509.DNSName: "DNS", x509.RFC822Name: "email", x509.UniformResourceIdentifier: "URI", x509.IPAddress: "IP"}

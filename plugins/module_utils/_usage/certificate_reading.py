@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Certificates (RFC 5280) and certificate requests (PKCS#10, RFC 2986), read for what they say of their public key.
+"""Read the key ID and usages from certificates (RFC 5280) and CSRs (PKCS#10, RFC 2986).
 
 Invariants:
 
-- The bytes come from anywhere and are trusted for nothing: a certificate here can only ever make a key *less*
-  archivable, or confirm what the user has declared; so no signature or date is looked at. A request's own signature
-  is no signing evidence: PKCS#10 wants it as proof of possession from every key.
-- A file that the user names is read strictly: any block that cannot be read is an error.
-  It is PEM with several blocks (a chain, a key with its certificate) or DER.
-- Of what a search turns up (embedded.py), a certificate whose extensions cannot be read counts as one without a key
-  usage: it is not dropped, because whoever can break an extension could otherwise hide the certificate.
+- The input is untrusted. A certificate can only make a key *less* archivable, or confirm the declared usage, so no
+  signature or date is checked. A CSR's own signature is not evidence of signing: PKCS#10 requires it of every key as
+  proof of possession.
+- A file that the user names is read strictly: any unreadable block is an error. It is DER, or PEM with several blocks
+  (a chain, a key with its certificate).
+- If a search (embedded.py) finds a certificate with unreadable extensions, it counts as one without a key usage.
+  Dropping it would let an attacker hide a certificate by breaking an extension.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 _KEY_USAGE = "2.5.29.15"
 _EXTENDED_KEY_USAGE = "2.5.29.37"
 _BASIC_CONSTRAINTS = "2.5.29.19"
-#: szOID_APPLICATION_CERT_POLICIES: where it stands, Windows obeys it and not the extended key usage.
+#: szOID_APPLICATION_CERT_POLICIES: Windows gives it precedence over the extended key usage.
 _APPLICATION_POLICIES = "1.3.6.1.4.1.311.21.10"
-#: Bytes of a key usage; the standard has nine bits.
+#: The standard defines only nine bits.
 _LONGEST_USAGE = 9
 _BOOLEAN = 0x01
 
@@ -44,14 +44,14 @@ class _Usages(TypedDict):
 
 
 def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
-    """All certificates and requests in the bytes of a file that was named, in their order.
+    """Parse all certificates and CSRs in a file, in order.
 
     Args:
-        data: PEM with any text and other blocks around it, or DER.
-        source: path, for the facts and for messages.
+        data: DER, or PEM with any text and other blocks around it.
+        source: The file's path, for the results and for messages.
 
     Raises:
-        FormatError: when there is none, or one cannot be read.
+        FormatError: There is no certificate or CSR, or one is invalid.
     """
     if _is_der(data) or (data[:1] == b"\x30" and not pem.looks_like_pem(data)):
         blocks = [data]
@@ -69,20 +69,16 @@ def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
 
 
 def read_tolerantly(data: bytes, source: str) -> CertificateFacts:
-    """The facts of DER that a search turned up; extensions that cannot be read count as none.
+    """Parse a DER certificate or CSR, and treat unreadable extensions as absent.
 
     Raises:
-        FormatError: it is neither a certificate nor a request, or its public key cannot be read.
+        FormatError: The data is neither a certificate nor a CSR, or its public key is unreadable.
     """
     return _read_facts(data, source, tolerant=True)
 
 
 def read_der(data: bytes, source: str) -> CertificateFacts:
-    """The facts of one DER certificate or request, strictly.
-
-    Raises:
-        FormatError: when it cannot be read, or bytes follow it.
-    """
+    """Parse exactly one DER certificate or CSR; raise FormatError if it is invalid or has trailing bytes."""
     if data[:1] == b"\x30":
         facts = parse(data, source)[0]
         if facts.der == data:
@@ -91,7 +87,7 @@ def read_der(data: bytes, source: str) -> CertificateFacts:
 
 
 def _is_der(data: bytes) -> bool:
-    """By its structure: text may begin with the character 0 too, which is the tag of a SEQUENCE."""
+    """Return whether the data is one DER SEQUENCE. The tag is not enough, since it is also the character 0."""
     try:
         return der.read(data).tag == der.SEQUENCE
     except FormatError:
@@ -99,6 +95,7 @@ def _is_der(data: bytes) -> bool:
 
 
 def _read_facts(data: bytes, source: str, tolerant: bool) -> CertificateFacts:
+    """Parse a DER certificate or CSR. With ``tolerant``, unreadable extensions count as absent."""
     parts = certificate_parts.read(data, tolerant)
     facts = CertificateFacts(
         source=source,
@@ -118,6 +115,7 @@ def _read_facts(data: bytes, source: str, tolerant: bool) -> CertificateFacts:
 
 
 def _read_usages(extensions: dict[str, bytes]) -> _Usages:
+    """Return the key usage, extended key usage and CA flag from DER extension values by OID."""
     key_usage = None
     if _KEY_USAGE in extensions:
         key_usage = _set_bits(der.read(extensions[_KEY_USAGE]).expect(der.BIT_STRING).body)
@@ -132,7 +130,7 @@ def _read_usages(extensions: dict[str, bytes]) -> _Usages:
 
 
 def _read_application_policies(extensions: dict[str, bytes]) -> list[str]:
-    """SEQUENCE OF SEQUENCE {OID, ...}, as certificatePolicies (RFC 5280 section 4.2.1.4)."""
+    """Return the OIDs of Microsoft's application policies, encoded as certificatePolicies (RFC 5280 4.2.1.4)."""
     if _APPLICATION_POLICIES not in extensions:
         return []
     policies = [
@@ -144,7 +142,7 @@ def _read_application_policies(extensions: dict[str, bytes]) -> list[str]:
 
 
 def _is_authority(extensions: dict[str, bytes]) -> bool:
-    """By basicConstraints; one that cannot be read counts as an authority's, which only makes a key less archivable."""
+    """Return the CA flag of basicConstraints, or True if it is unreadable, which only makes a key less archivable."""
     try:
         fields = der.read_sequence(extensions.get(_BASIC_CONSTRAINTS, b"\x30\x00"))
     except FormatError:
@@ -153,6 +151,7 @@ def _is_authority(extensions: dict[str, bytes]) -> bool:
 
 
 def _set_bits(body: bytes) -> tuple[str, ...]:
+    """Return the names of the bits that are set in the body of a keyUsage BIT STRING."""
     if not 0 < len(body) <= _LONGEST_USAGE or body[0] > 7 or (body[0] and len(body) == 1):
         raise FormatError("its key usage is not a bit string")
 

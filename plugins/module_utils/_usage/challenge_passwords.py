@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The attribute challengePassword of a CSR (RFC 2985 section 5.4.1), with which SCEP authorizes an enrolment.
+"""The CSR attribute challengePassword (RFC 2985 section 5.4.1), with which SCEP authorizes an enrolment.
 
-It stands in the CSR in plain text. So such a CSR is a secret, too, and leaves its host only after ``remove``.
+The password is stored in plain text, so such a CSR is a secret and leaves its host only after ``remove``.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _PRINTABLE = re.compile(rb"[A-Za-z0-9 '()+,./:=?-]+")
 
 
 def read_option(text: str | None) -> bytes | None:
-    """The password of the option; raises OptionError."""
+    """Validate and encode the option ``challenge_password``, or raise OptionError."""
     if text is None:
         return None
     if not (0 < len(text) <= 255 and text.isprintable()):
@@ -31,7 +31,7 @@ def read_option(text: str | None) -> bytes | None:
 
 
 def add(attributes: der.Element, password: bytes) -> der.Element:
-    """The attributes of a CSR with this one. It is a PrintableString where possible, as the RFC recommends."""
+    """Return a CSR's attributes with the password added, as a PrintableString if possible (as RFC 2985 recommends)."""
     tag = _PRINTABLE_STRING if _PRINTABLE.fullmatch(password) else _UTF8_STRING
     value = der.write(tag, password)
     encoded = [attribute.whole for attribute in attributes.children()]
@@ -40,12 +40,12 @@ def add(attributes: der.Element, password: bytes) -> der.Element:
 
 
 def is_in(data: bytes) -> bool:
-    """Whether DER names the attribute anywhere; it need not be well-formed."""
+    """Return whether the challengePassword OID occurs anywhere in the data, which need not be valid DER."""
     return _OID in data
 
 
 def find(csr: bytes) -> bytes | None:
-    """The password in a CSR in DER, or None."""
+    """Return the challenge password of a DER CSR, or None."""
     fields = der.read_sequence(csr)[0].children()
     attributes = []
     for field in fields[3:]:
@@ -59,7 +59,7 @@ def find(csr: bytes) -> bytes | None:
 
 
 def remove(csr: bytes) -> bytes:
-    """A CSR in DER with an empty password in the place of its own. It can be read, and its signature is invalid."""
+    """Return a DER CSR with its challenge password emptied. It can still be parsed, but its signature is invalid."""
     if not is_in(csr) or find(csr) is None:
         return csr
 

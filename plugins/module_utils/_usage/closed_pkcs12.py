@@ -2,13 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""PKCS#12 files whose certificates are encrypted: what shows from outside that no other certificate hides in one.
+"""Check that a PKCS#12 file with encrypted certificates hides no unknown certificate.
 
-1. It opens with a passphrase that everybody knows; then its certificates are read like all others.
-2. It is just as large as with the certificates alone that lie beside it.
-3. It was exported here, so its certificates have been judged (folder_certificates.py).
+The file hides none in these cases:
 
-Whatever shows in none of these ways counts as hidden.
+1. A well-known passphrase decrypts it. Its certificates are then read like all others.
+2. It has exactly the size that it would have with only the certificates from its directory.
+3. This host exported it, so its certificates have been evaluated (folder_certificates.py).
+
+In any other case, it counts as hiding one.
 """
 
 from __future__ import annotations
@@ -23,24 +25,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 
-#: Java's own, which its trust stores have, and an empty one.
+#: The default of Java's trust stores, and the empty passphrase.
 _KNOWN_PASSPHRASES = ("changeit", "")
 _CERTIFICATE_BAG = der.oid("1.2.840.113549.1.12.10.1.3")
 _X509 = der.oid("1.2.840.113549.1.9.22.1")
 _LOCAL_KEY_ID = "1.2.840.113549.1.9.21"
-#: Padding fills up one block of a cipher. No certificate is as small.
+#: Padding adds at most one cipher block. No certificate is that small.
 _LARGEST_BLOCK = 16
 
 
 def open_by_common_passphrases(content: bytes, deadline: float) -> tuple[bytes, ...]:
-    """DER of all certificates in a file that a passphrase opens that everybody knows; none when anything stays closed.
+    """Return the DER certificates of a PKCS#12 file if a well-known passphrase decrypts all of them.
 
-    Args:
-        content: of the file.
-        deadline: by time.monotonic(); no part is tried after it.
+    Nothing is tried after ``deadline``, a value of time.monotonic().
     """
     for passphrase in _KNOWN_PASSPHRASES:
-        # A wrong passphrase may give what looks right at first.
+        # A wrong passphrase may yield data that seems valid at first.
         with contextlib.suppress(FormatError):
             contents = pkcs12.read(content, passphrase, lambda: time.monotonic() < deadline)
             if contents.certificates and not contents.closed_rows:
@@ -50,19 +50,21 @@ def open_by_common_passphrases(content: bytes, deadline: float) -> tuple[bytes, 
 
 @dataclass(frozen=True)
 class Outline:
-    """What an encrypted file shows: the attributes of its keys, and the size of each encrypted row."""
+    """The structure of a PKCS#12 file that is visible without its passphrase.
+
+    Attributes:
+        names: The DER attributes of each key.
+        rows: The size of each encrypted SafeContents.
+    """
 
     names: tuple[bytes, ...]
     rows: tuple[int, ...]
 
     def has_room(self, nearby_certificates: Iterable[bytes]) -> bool:
-        """Whether more may be in the file than certificates that lie beside it.
+        """Return whether the file may contain more than the given DER certificates from its directory.
 
-        OpenSSL and others name a key by the SHA-1 of the certificate that they put in with it, in its localKeyID, and
-        give the certificate the same attributes. So the size with these certificates and no others is known.
-
-        Args:
-            beside: DER of the certificates in its folder.
+        OpenSSL and others set a key's localKeyID to the SHA-1 of its certificate, and give the certificate the same
+        attributes. The size with exactly these certificates is therefore known.
         """
         by_digest: dict[bytes | None, bytes] = {}
         for certificate in nearby_certificates:
@@ -82,13 +84,13 @@ class Outline:
 
 
 def read_outline(content: bytes) -> Outline:
-    """What a PKCS#12 file shows without its passphrase."""
+    """Return the structure of a PKCS#12 file that is visible without its passphrase."""
     contents = pkcs12.read(content)
     return Outline(contents.names, contents.closed_rows)
 
 
 def _read_local_key_id(attributes: bytes) -> bytes | None:
-    """What the attributes of a key name its certificate by, or None."""
+    """Return the localKeyID from a key's DER attributes, or None."""
     try:
         for attribute in der.read(attributes).expect(der.SET).children():
             kind, values = attribute.expect(der.SEQUENCE).children()
@@ -100,6 +102,7 @@ def _read_local_key_id(attributes: bytes) -> bytes | None:
 
 
 def _read_bag(certificate: bytes | None, attributes: bytes) -> bytes | None:
+    """Encode the SafeBag of a certificate, if there is one."""
     if certificate is None:
         return None
     value = der.write(0xA0, der.write(der.OCTET_STRING, certificate))

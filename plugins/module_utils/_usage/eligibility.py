@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Decides whether a key may be archived. A signing key never is: not by option, not by mislabelling.
+"""Decide whether a key may be archived. No option or wrong label lets a signing key be archived.
 
-The steps come in this order, and the first that objects is the refusal; so a key has a single class. usage.md
-shows this list (tests/lib/page_tables.py writes it).
+The steps run in this order, and the first that fails determines the error class. tests/lib/page_tables.py copies this
+list to usage.md.
 
  1. SigningOnlyTypeRefused: the key type can only sign (Ed25519, Ed448, DSA, RSASSA-PSS, ML-DSA, SLH-DSA), regardless of
     the declared usage.
@@ -35,14 +35,14 @@ shows this list (tests/lib/page_tables.py writes it).
 16. FrozenRefused: the key is frozen.
 17. PolicyRefused: the task's policy forbids archiving keys with this usage.
 
-``judge`` does steps 1 to 14 on the host. The controller does the rest: it knows the vault (``judge_against_vault``) and
-the policy. What lets a certificate pass steps 9 and 10 is in usages.py.
+``judge`` runs steps 1 to 14 on the host. The controller runs the rest, since it knows the policy and the vault
+(``judge_against_vault``). The rules for steps 9 and 10 are in usages.py.
 
-Steps 8 to 11 look at all certificates, named or found, one step after the other. A named file may hold other
-certificates beside the key's own: a chain. Everything is an allow-list: what is unknown is refused.
+Each of steps 8 to 11 checks all of the key's certificates, named or found, before the next step begins. A named file
+may also contain a chain. Every rule is an allow-list: anything unknown is refused.
 
-Residual: a host that lies about its keys can archive its own mislabelled key (docs/threat-model.md); the vault's
-signing register (``judge_against_vault``) and the fleet audit stand behind this.
+Residual risk: a dishonest host can archive its own mislabelled key (docs/threat-model.md). The signing register and
+the fleet audit mitigate this.
 """
 
 from __future__ import annotations
@@ -76,10 +76,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 
 def judge(evidence: Evidence) -> str:
-    """The one nonsigning usage of a key that may be archived.
+    """Check that a key may be archived, and return its nonsigning usage.
 
     Raises:
-        ArchiveRefusal: a subclass of it, by the steps above.
+        ArchiveRefusal: The subclass of the first step that fails.
     """
     _judge_type(evidence)  # 1
     _judge_ssh(evidence)  # 2, 3
@@ -95,7 +95,10 @@ def judge(evidence: Evidence) -> str:
 
 
 def judge_without_mark(evidence: Evidence) -> ArchiveRefusal | None:
-    """What refuses a key whose token allows it everything, apart from that; only this may raise an alarm."""
+    """Return why a key could not be archived even if the usage stored in it were ignored, or None.
+
+    For a key whose token allows every operation, only such a refusal may raise an alarm.
+    """
     declared = evidence.declared_usage or _algorithms.find_nonsigning_usage(evidence.facts.algorithm)
     facts = replace(evidence.facts, bound_usage=None)
     try:
@@ -106,22 +109,17 @@ def judge_without_mark(evidence: Evidence) -> ArchiveRefusal | None:
 
 
 def judge_declared(name: str, usage: str | None) -> None:
-    """Step 4 for a key that does not exist yet: of it nothing but the declared usage can be known.
-
-    Raises:
-        SigningUsageRefused
-    """
+    """Raise SigningUsageRefused if a key that does not exist yet is declared with a signing usage (step 4)."""
     if usage is not None:
         _judge_signing(name, "the declared usage", usage)
 
 
 def judge_against_vault(key_id: str, registered: bool, frozen: str | None) -> None:
-    """Refuse a key that the vault knows better; the register goes before the freeze.
+    """Refuse to archive a key that is in the vault's signing register or is frozen, in that order.
 
     Args:
-        key_id: of the key.
-        registered: whether the vault's signing register has the key.
-        frozen: why the key is frozen, or None.
+        registered: Whether the key is in the signing register.
+        frozen: The reason why the key is frozen, or None.
 
     Raises:
         SigningRegisterRefused, FrozenRefused
@@ -139,6 +137,7 @@ def judge_against_vault(key_id: str, registered: bool, frozen: str | None) -> No
 
 
 def _judge_type(evidence: Evidence) -> None:
+    """Refuse a key whose algorithm can only sign."""
     algorithm = evidence.facts.algorithm
     if _algorithms.can_only_sign(algorithm):
         raise SigningOnlyTypeRefused(
@@ -149,6 +148,7 @@ def _judge_type(evidence: Evidence) -> None:
 
 
 def _judge_ssh(evidence: Evidence) -> None:
+    """Refuse a key that is in OpenSSH format or is used for SSH."""
     if evidence.facts.container == "openssh":
         raise OpenSshKeyRefused(
             f"{_name(evidence)}: this key is in OpenSSH format, so it is an authentication key, which is never "
@@ -162,7 +162,7 @@ def _judge_ssh(evidence: Evidence) -> None:
 
 
 def _list_stated_usages(evidence: Evidence) -> dict[str, str]:
-    """Every usage that something says, by who says it."""
+    """Return every usage that is stated for the key, by a description of its source."""
     stated = {
         "the usage in the key itself": evidence.facts.bound_usage,
         "the declared usage": evidence.declared_usage,
@@ -173,6 +173,7 @@ def _list_stated_usages(evidence: Evidence) -> dict[str, str]:
 
 
 def _judge_usage(evidence: Evidence) -> str:
+    """Return the key's usage; refuse one that signs, is unknown or ambiguous, or does not suit the algorithm."""
     stated = _list_stated_usages(evidence)
     if evidence.facts.container == "token" and evidence.facts.bound_usage in usages.SIGNING:
         raise SigningAttributeRefused(
@@ -197,7 +198,7 @@ def _judge_usage(evidence: Evidence) -> str:
             "exactly one usage: generate a new key."
         )
 
-    # What is left is one usage: each type of key has a single one that does not sign.
+    # The remaining usages are all equal, since each key type has only one nonsigning usage.
     return next(iter(stated.values()))
 
 
@@ -210,6 +211,7 @@ def _judge_signing(name: str, source: str, usage: str) -> None:
 
 
 def _judge_algorithm(evidence: Evidence, source: str, usage: str) -> None:
+    """Refuse a usage that the key's algorithm does not support."""
     try:
         _algorithms.check_usage(usage, evidence.facts.algorithm)
     except AlgorithmError as error:
@@ -220,6 +222,7 @@ def _judge_algorithm(evidence: Evidence, source: str, usage: str) -> None:
 
 
 def _judge_key_usages(certificates: tuple[CertificateFacts, ...]) -> None:
+    """Refuse a key if one of its certificates or CSRs allows signing or lacks a key usage."""
     for certificate in certificates:
         signing = [bit for bit in certificate.key_usage or () if bit not in usages.NONSIGNING_BITS]
         if signing:
@@ -238,6 +241,7 @@ def _judge_key_usages(certificates: tuple[CertificateFacts, ...]) -> None:
 
 
 def _judge_extended_key_usages(certificates: tuple[CertificateFacts, ...]) -> None:
+    """Refuse a key if one of its certificates or CSRs has an extended key usage that is not only for encryption."""
     for certificate in certificates:
         if certificate.extended_key_usage is None:
             continue
@@ -252,8 +256,9 @@ def _judge_extended_key_usages(certificates: tuple[CertificateFacts, ...]) -> No
 
 
 def _judge_agreement(certificates: tuple[CertificateFacts, ...], usage: str) -> None:
+    """Refuse a key if one of its certificates or CSRs allows a kind of encryption other than ``usage``."""
     for certificate in certificates:
-        # RSA keys do not agree, and elliptic ones do not encipher (RFC 3279 section 2.3.1, RFC 8813 section 3).
+        # RSA has no key agreement, and EC has no key transport (RFC 3279 section 2.3.1, RFC 8813 section 3).
         if not certificate.is_for_efs and usage_of(frozenset(certificate.key_usage or ())) != usage:
             bits = " and ".join(usages.list_key_usage_bits(usage))
             raise UsageConflictRefused(
@@ -263,6 +268,7 @@ def _judge_agreement(certificates: tuple[CertificateFacts, ...], usage: str) -> 
 
 
 def _judge_named(evidence: Evidence) -> None:
+    """Refuse a key if a certificate file that the user named for it contains nothing for this key."""
     matching_files = {certificate.source for certificate in evidence.own}
     for certificate in evidence.named:
         if certificate.source not in matching_files:
@@ -274,6 +280,7 @@ def _judge_named(evidence: Evidence) -> None:
 
 
 def _judge_not_readable(evidence: Evidence) -> None:
+    """Refuse a key if an unreadable file in its directory may be a certificate."""
     if evidence.not_readable:
         raise EvidenceNotReadable(
             f"{_name(evidence)}: the key's directory contains an unreadable file that may be a certificate that "
@@ -282,6 +289,7 @@ def _judge_not_readable(evidence: Evidence) -> None:
 
 
 def _judge_confirmation(evidence: Evidence, certificates: tuple[CertificateFacts, ...]) -> None:
+    """Refuse a key if nothing confirms its declared usage."""
     if evidence.facts.allows_everything and not any(facts.kind == "certificate" for facts in certificates):
         raise DeclaredUsageOnlyRefused(
             f"{_name(evidence)}: Windows has marked this key for both signing and encryption, so only a certificate "
@@ -310,6 +318,6 @@ def _shorten(key_id: str) -> str:
 
 
 def _list_some(items: tuple[str, ...] | list[str]) -> str:
-    """At most three of them, since whoever wrote a file decides how many there are."""
+    """Join at most three items for a message, since their number comes from an untrusted file."""
     more = f" and {len(items) - 3} more" if len(items) > 3 else ""
     return ", ".join(items[:3]) + more

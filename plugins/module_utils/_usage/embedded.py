@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Certificates and certificate requests wherever they stand in a file, however it was saved.
+"""Find certificates and CSRs anywhere in a file, however it was saved.
 
-People save them with a byte-order mark, in UTF-16, below what ``openssl s_client`` prints, without their first line,
-in YAML, in bundles and key stores. So neither a file's name nor its first bytes say what is in it: its bytes, and all
-base64 in them, are searched for the structure that only certificates and requests have.
+People save them with a byte-order mark, in UTF-16, in the output of ``openssl s_client``, without their first line,
+in YAML, in bundles and in keystores. Neither a file's name nor its first bytes show its content, so its bytes and all
+base64 in them are searched for the structure of certificates and CSRs.
 
-Invariant: what may be a certificate and cannot be read is reported as damaged; what an editor keeps of one, too, with
-its lines in another order or with other bytes between them. Text about certificates, examples that a person has
-shortened, and other formats that are whole, are not reported. The work is in proportion to the size of the file.
+Invariant: unreadable data that may be a certificate is reported as damaged. That includes an editor's swap file, where
+lines are reordered or have other bytes between them. Text about certificates, abbreviated examples and intact files
+of other formats are not reported. The work is linear in the size of the file.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import cert
 
 _LONG = rb"\x30(?:\x81.|\x82..|\x83...)"
 _ANY = rb"\x30(?:[\x00-\x7f]|\x81.|\x82..|\x83...)"
-#: SEQUENCE in SEQUENCE, then what a certificate, a request, or a certificate of version 1 begins with. The last is also
-#: how a revocation list begins, whose version is 1.
+#: The first fields, inside two SEQUENCEs, of a certificate, a CSR, or a version 1 certificate. The last alternative
+#: also matches a CRL, whose version field is 1.
 _FIRST_FIELDS = rb"(?:\xa0\x03\x02\x01.\x02|\x02\x01\x00\x30|\x02[\x01-\x15].{1,21}?\x30.\x06)"
 _START = re.compile(_LONG + rb"(?=" + _ANY + _FIRST_FIELDS + rb")", re.S)
 _REVOCATION_LIST = re.compile(_LONG + _ANY + rb"\x02\x01\x01\x30", re.S)
@@ -38,25 +38,25 @@ _SIGNED_DATA = re.compile(rb"\x30(?:\x80|\x81.|\x82..|\x83...)\x06\x09\x2a\x86\x
 _JKS = b"\xfe\xed\xfe\xed"
 _JCEKS = b"\xce\xce\xce\xce"
 
-#: Base64 of a long SEQUENCE, of PEM, or of a Java key store. Line ends and marks of quotation may stand in it.
+#: Base64 of a long SEQUENCE, of PEM, or of a Java keystore. It may contain line breaks and quoting characters.
 _ENCODED = re.compile(rb"(?<![A-Za-z0-9+/])(?:MI[A-P]|LS0tLS1CRUdJTi|/u3\+7Q)[A-Za-z0-9+/\s>|\"',#*]{40,}")
 _BASE64 = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 _NO_BASE64 = bytes(set(range(256)) - set(_BASE64))
 _ANNOUNCED = re.compile(rb"BEGIN (?!ATTRIBUTE )(?:[A-Z0-9]+ )?(?:(CERTIFICATE)|PKCS ?#?7|CMS)")
 _BASE64_LINE = re.compile(rb"^[ \t>|\"',#*]*[A-Za-z0-9+/]{16,}[= \t>|\"',#*]*$", re.M)
 _NEXT_MARKER = re.compile(rb"-----(?:BEGIN|END) |\Z")
-#: Dots for what a person has left out: behind the text, or on a line before the last one of the block. (Dots on a line
-#: also end a document in YAML.)
+#: An ellipsis in an abbreviated example: directly after the base64, or before the block's END line. (A line of dots
+#: also ends a YAML document.)
 _DOTS = rb"[\[(<]?(?:\.\.\.|\xe2\x80\xa6)"
 _LEFT_OUT = re.compile(rb"(?<=[A-Za-z0-9+/])" + _DOTS + rb"|" + _DOTS + rb"[^-]*-----END ")
-#: PEM in base64 in PEM: nobody does more.
+#: PEM in base64 in PEM is the deepest nesting in practice.
 _DEEPEST = 3
-#: In one file; one is enough to refuse a key.
+#: Per file; one is enough to refuse a key.
 _MOST_DAMAGED = 100
 
-#: Bytes by which text is known from programs, images and the like.
+#: The number of bytes examined to distinguish text from binary files.
 _HEAD = 512
-#: What an editor leaves before DER: byte-order marks, NULs, white space.
+#: Bytes that an editor may put before DER: byte-order marks, NULs, white space.
 _BEFORE = b"\xef\xbb\xbf\xfe\xff\0 \t\r\n"
 #: The header and application ID of a vault file (_vault/sqlite.py). SQLite splits long values across pages.
 _SQLITE = b"SQLite format 3\0"
@@ -68,14 +68,14 @@ _CONTROLS = re.compile(rb"[\x01-\x06\x0e-\x19\x1c-\x1f]")
 
 @dataclass(frozen=True)
 class Damaged:
-    """Something that may be a certificate and cannot be read; ``what`` is a sentence's end about it."""
+    """Unreadable data that may be a certificate; ``what`` describes it for a message."""
 
     what: str
 
 
 @dataclass(frozen=True)
 class Locked:
-    """A PKCS#12 file in which more than keys is encrypted, so that certificates may be in it (closed_pkcs12.py)."""
+    """A PKCS#12 file with encrypted parts other than keys, which may be certificates (closed_pkcs12.py)."""
 
     content: bytes = field(repr=False)
 
@@ -84,7 +84,7 @@ Piece = Union[bytes, Damaged, Locked]
 
 
 def may_hold(head: bytes) -> bool:
-    """Whether a file that begins so may hold any: it is text in some encoding, DER, BER or a key store."""
+    """Return whether a file with these first bytes is text in any encoding, DER, BER or a keystore."""
     head = head[:_HEAD]
     start = head.lstrip(_BEFORE)
     if start[:1] == b"\x30" and start[1:2] >= b"\x80":
@@ -93,8 +93,8 @@ def may_hold(head: bytes) -> bool:
 
 
 def find(data: bytes) -> tuple[Piece, ...]:
-    """The DER of every certificate and request in the bytes, each once, and what may be one."""
-    # Programs have the first lines of PEM in them, and nothing of it is damaged.
+    """Return each distinct DER certificate and CSR in the data, and each damaged or encrypted part that may be one."""
+    # Programs contain PEM header lines, which are not damaged certificates.
     is_program = not may_hold(data)
     pieces: dict[Piece, None] = {}
     for piece in _find(data, 0):
@@ -113,7 +113,7 @@ def find(data: bytes) -> tuple[Piece, ...]:
 
 
 def _is_vault(data: bytes) -> bool:
-    """Whether it is a vault file, or the write-ahead log of one: that has the vault's first page once it grows."""
+    """Return whether the data is an SQLite vault or its write-ahead log, which has the first page once it grows."""
     if data.startswith(_WAL):
         offset = max(data.find(_SQLITE), 0)
         header = data[offset : offset + _HEAD]
@@ -123,9 +123,10 @@ def _is_vault(data: bytes) -> bool:
 
 
 def _find(data: bytes, depth: int) -> Iterator[Piece]:
+    """Search the data for certificates as binary and as text. ``depth`` counts the base64 layers already decoded."""
     yield from _in_bytes(data)
 
-    # Text in UTF-16 or UTF-32 is the same text with NULs; JSON writes line ends as \n.
+    # Text in UTF-16 or UTF-32 is the same text with NULs; JSON writes line breaks as \n.
     text = data.replace(b"\0", b"").replace(b"\\r", b"").replace(b"\\n", b"\n").replace(b"\r", b"\n")
     markers = list(_ANNOUNCED.finditer(text))
     # Each block ends at the next BEGIN line. The first block is the text before any.
@@ -142,6 +143,7 @@ def _find(data: bytes, depth: int) -> Iterator[Piece]:
 
 
 def _in_base64(text: bytes, depth: int) -> Iterator[Piece]:
+    """Decode each run of base64 in the text, and search it for certificates."""
     if depth >= _DEEPEST:
         return
     for run in _ENCODED.finditer(text):
@@ -152,6 +154,7 @@ def _in_base64(text: bytes, depth: int) -> Iterator[Piece]:
 
 
 def _decode(text: bytes) -> bytes:
+    """Decode base64 that may be truncated or contain other characters."""
     digits = text.translate(None, _NO_BASE64)
     if len(digits) % 4 == 1:
         digits = digits[:-1]
@@ -159,10 +162,10 @@ def _decode(text: bytes) -> bytes:
 
 
 def _is_damaged(block: bytes, is_certificate: bool) -> bool:
-    """Whether a PEM block in which nothing was found is more than text about such blocks.
+    """Return whether a PEM block without a readable certificate is damaged, rather than an example or prose.
 
     Args:
-        is_certificate: PKCS#7 and CMS may also hold encrypted messages, and then no certificate.
+        is_certificate: False for PKCS#7 and CMS, which may hold an encrypted message instead.
     """
     line_end = block.find(b"\n")
     if line_end < 0:
@@ -176,6 +179,7 @@ def _is_damaged(block: bytes, is_certificate: bool) -> bool:
 
 
 def _in_bytes(data: bytes) -> Iterator[Piece]:
+    """Search binary data for DER certificates and CSRs, and report damaged ones and damaged containers."""
     start = data.lstrip(_BEFORE)
     if _PKCS12.match(start):
         yield from _in_pkcs12(start)
@@ -204,14 +208,14 @@ def _in_bytes(data: bytes) -> Iterator[Piece]:
 
 
 def _is_cut_off(data: bytes) -> bool:
-    # Not at the top: few folders with keys have a Java key store.
+    # Imported lazily: few key directories have a Java keystore.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import keystore
 
     return not keystore.read(data).whole
 
 
 def _is_whole(data: bytes) -> bool:
-    # Not at the top: few folders with keys have a PKCS#7 file.
+    # Imported lazily: few key directories have a PKCS#7 file.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber
 
     try:
@@ -222,7 +226,7 @@ def _is_whole(data: bytes) -> bool:
 
 
 def _in_pkcs12(data: bytes) -> Iterator[Piece]:
-    # Not at the top: few folders with keys have a PKCS#12 file.
+    # Imported lazily: few key directories have a PKCS#12 file.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 
     try:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Decides whether a key may have encrypted data. If so, it is removed only when it can be recovered.
+"""Decide whether a key may have encrypted data. If so, it is removed only when it can be recovered.
 
 This is the opposite of eligibility.py. There, anything that could let a key sign keeps it out of the archive. Here,
 anything that could have let others encrypt to a key keeps it on its host. A declared usage is believed only where it
@@ -58,6 +58,7 @@ def _carries_signing_usage(facts: KeyFacts) -> bool:
 
 
 def _is_foreign_tls_key(evidence: Evidence) -> bool:
+    """Return whether a key without a stored usage is declared to authenticate, and has a named TLS-only certificate."""
     facts = evidence.facts
     carries_no_usage = facts.bound_usage is None or facts.allows_everything
     if not carries_no_usage or evidence.declared_usage != "authentication":

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Gathers everything that this host shows of what keys have been used for: one pass for all keys of a task.
+"""Gather the usage evidence on this host, in one pass for all keys of a task.
 
-Looked at: the facts of the key itself, this host's receipt, the certificates that the user names, certificates in the
-key's own file and folder (the folder of the path, and of the file behind it where the path is a link) and in folders
-that the user adds, and SSH (see ssh.py), with the ``.pub`` files in the key's own folder and that folder's own name.
+The sources are: the key itself; this host's receipt; the certificates that the user names; certificates in the key's
+file, in its directory (also that of a symbolic link's target) and in directories that the user adds; and SSH (ssh.py),
+including the ``.pub`` files in the key's directory and that directory's name.
 
-Nothing here decides; eligibility.judge() does. What could not be looked at is handed on, so that the flow can say it.
+eligibility.py evaluates the evidence. Anything that could not be examined is returned, so that the task can report it.
 """
 
 from __future__ import annotations
@@ -38,14 +38,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 @dataclass(frozen=True)
 class Subject:
-    """One key in question.
+    """A key for which evidence is gathered.
 
     Attributes:
-        facts: its public facts.
-        path: absolute path of its file, as the user wrote it; empty for a key on a token.
-        declared_usage: what the user says, or None.
-        named: what read_named() gave for the certificates that the user names.
-        accept_declared_usage: the user vouches for the declared usage of a key that was not made here.
+        path: The absolute path of the key file as the user wrote it; empty for a key on a token.
+        named: The certificates that the user names, from ``read_named``.
+        accept_declared_usage: Whether the user vouches for the declared usage of a key that was not generated here.
     """
 
     facts: KeyFacts
@@ -57,12 +55,10 @@ class Subject:
 
 @dataclass(frozen=True)
 class Gathered:
-    """What is known, in the order of the subjects.
+    """The evidence and this host's receipt for each key, in the order of the keys.
 
     Attributes:
-        evidence: per subject.
-        receipts: this host's receipt per subject, or None.
-        not_looked_at: one sentence for everything that could not be looked at.
+        not_looked_at: A message for everything that could not be examined.
     """
 
     evidence: tuple[Evidence, ...]
@@ -71,11 +67,11 @@ class Gathered:
 
 
 def read_named(paths: Sequence[str]) -> tuple[CertificateFacts, ...]:
-    """The certificates and requests in the files that the user names for one key.
+    """Return the certificates and CSRs in the files that the user names for one key.
 
     Raises:
-        FileError: one cannot be read.
-        FormatError: one holds no certificate, or a broken one.
+        FileError: A file cannot be read.
+        FormatError: A file contains no certificate, or an invalid one.
     """
     certificates: list[CertificateFacts] = []
     for path in paths:
@@ -91,17 +87,17 @@ def gather(
     places: ssh.SshPlaces | None = None,
     findings: folder_certificates.Findings | None = None,
 ) -> Gathered:
-    """All evidence about the keys.
+    """Collect the certificates, CSRs, SSH files and receipts that show how each key has been used.
 
     Args:
-        subjects: the keys.
-        state_dir: where this host's receipts are.
-        search: further folders to look for certificates in, and in all below them.
-        places: where SSH's files are; None for this host's usual ones.
-        findings: what a search of the flow's own has found already; it counts as evidence too.
+        subjects: The keys.
+        state_dir: The directory with this host's receipts.
+        search: Additional directories to search recursively for certificates.
+        places: The SSH files to read; None for the defaults.
+        findings: The result of the caller's own search, which also counts as evidence.
 
     Raises:
-        FileError: when a file of ``places.extra`` or the state folder cannot be read.
+        FileError: A file of ``places.extra`` or the state directory cannot be read.
     """
     if not subjects:
         return Gathered(())
@@ -138,15 +134,15 @@ def gather(
 
 
 def _read_exported(state_dir: str, problems: list[str]) -> Iterator[str]:
-    """SHA-256 of every file that this host is known to have exported."""
-    # Not at the top: asked for only where certificates in a PKCS#12 file stay closed.
+    """Yield the SHA-256 of every file that this host is known to have exported."""
+    # Imported lazily: only needed for a PKCS#12 file whose certificates stay encrypted.
     from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports
 
     yield from _exports.read_digests(state_dir, problems)
 
 
 def _read_receipt(state_dir: str, subject: Subject, problems: list[str]) -> Receipt | None:
-    """The receipt; a broken one is reported and counts as none, so that archiving the key again mends it."""
+    """Return the key's archive receipt. A damaged one is reported and ignored, so that archiving again repairs it."""
     try:
         return _receipts.read_receipt(state_dir, subject.facts.key_id)
     except StateError as error:
@@ -155,12 +151,7 @@ def _read_receipt(state_dir: str, subject: Subject, problems: list[str]) -> Rece
 
 
 def _list_folders(subject: Subject, real_paths: dict[str, str]) -> list[str]:
-    """The folder of the key's path and that of the file behind it; none for a key on a token.
-
-    Args:
-        subject: the key.
-        real: real paths of folders that are known already.
-    """
+    """Return a key file's directory as written and with links resolved. ``real_paths`` caches resolved directories."""
     if not subject.path:
         return []
 
@@ -178,7 +169,7 @@ def _list_folders(subject: Subject, real_paths: dict[str, str]) -> list[str]:
 
 
 def _sort_by_key(certificates: Iterable[CertificateFacts]) -> dict[str, dict[bytes, CertificateFacts]]:
-    """By the ID of their secret, each certificate once however many copies of it lie around."""
+    """Group certificates by private key (``secret_id``), then by DER, and keep the first copy of each."""
     by_secret: dict[str, dict[bytes, CertificateFacts]] = {}
     for certificate in certificates:
         by_der = by_secret.setdefault(certificate.secret_id, {})
@@ -189,6 +180,7 @@ def _sort_by_key(certificates: Iterable[CertificateFacts]) -> dict[str, dict[byt
 def _make_evidence(
     subject: Subject, receipt: Receipt | None, by_secret: dict[str, dict[bytes, CertificateFacts]]
 ) -> Evidence:
+    """Combine a key's declaration, receipt and certificates into its usage evidence."""
     found = by_secret.get(identity.secret_id(subject.facts.public_key), {})
     named = {certificate.der for certificate in subject.named}
     return Evidence(
@@ -202,6 +194,7 @@ def _make_evidence(
 
 
 def _explain_not_readable(directories: Sequence[str], obstacles: Sequence[Obstacle]) -> tuple[Obstacle, ...]:
+    """Return the unreadable files that are in the given directories."""
     if not obstacles:
         return ()
     real_paths = {os.path.realpath(directory) for directory in directories}

@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Finds certificates and requests in the folders of keys, and in folders that the user names.
+"""Find certificates and CSRs in the directories of keys, and in directories that the user names.
 
-Bounded in files, in bytes per file and in time for encrypted ones. Every file is read, and links to files are followed,
-since a certificate is public and certbot and its like lay it elsewhere. Whatever a bound or a link kept from being
-looked at is reported.
+The number of files, the bytes per file and the time for encrypted files are limited. Every file is read, and links to
+files are followed, since certificates are public and tools like certbot store them elsewhere. Anything that is skipped
+because of a limit or a link is reported.
 
-What may be a certificate in a key's own folder and cannot be looked at is an obstacle to archiving, because it is the
-cheapest way to hide one (embedded.py says what may be). A folder that the user asks for must be one, and be looked at
-to its end."""
+An unreadable file in a key's directory that may be a certificate (see embedded.py) blocks archiving, because that is
+the easiest way to hide one. A directory that the user names must exist and be searched completely.
+"""
 
 from __future__ import annotations
 
@@ -34,27 +34,27 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.reading im
 
 MAX_FILES = 20_000
 _MAX_PROBLEMS = 100
-#: For trying passphrases on all encrypted files; whoever wrote one decides what a try costs.
+#: The total time for trying passphrases, since a file's author chooses the cost of an attempt.
 _MAX_SECONDS = 20
 _IN_CLEAR = (
     "List it in keys with its passphrase, re-export it with unencrypted certificates (openssl pkcs12 -export "
     "-certpbe NONE), or move it to another directory."
 )
 _FOLDER = "Archive as root (become: true), or move the key to a directory of its own."
-#: What is reported of a path that was to be searched.
+#: The message for a search path that is not a directory.
 NO_FOLDER = "is not a directory on this host"
 
 
 @dataclass(frozen=True)
 class Findings:
-    """What is in the folders.
+    """The result of a search for certificates.
 
     Attributes:
-        certificates: certificates and requests, for whatever key.
-        not_looked_at: one sentence per file, folder or bound that stood in the way.
-        obstacles: of these, what may be a certificate in an own folder.
-        opened: SHA-256 of encrypted PKCS#12 files whose certificates are among these, or were judged before.
-        read_folders: real paths of folders that were looked at as hard as own ones and had no obstacle.
+        certificates: The certificates and CSRs, for any key.
+        not_looked_at: A message for each skipped file or directory, and each limit that was reached.
+        obstacles: The skipped items in a key's directory that may be certificates.
+        opened: The SHA-256 of encrypted PKCS#12 files whose certificates are included or were evaluated earlier.
+        read_folders: The real paths of directories that were searched as strictly as a key's, with nothing unreadable.
     """
 
     certificates: tuple[CertificateFacts, ...] = ()
@@ -72,18 +72,18 @@ def search(
     max_files: int = MAX_FILES,
     skipped: frozenset[str] = frozenset(),
 ) -> Findings:
-    """Look into every regular file of the folders, each folder and file once.
+    """Search every regular file in the directories for certificates and CSRs, each directory and file once.
 
     Args:
-        folders: absolute paths that the user names; folders below them are looked at, too.
-        own: folders in which the keys in question lie; they come first, and nothing below them is entered.
-        exported: SHA-256 of files that were written here and hide nothing; asked for when there is need.
-        opened: as in ``Findings``.
-        max_files: over all folders.
-        skipped: paths, in real folders, of files that the caller reads itself.
+        directories: Absolute paths that the user names. They are searched recursively.
+        own: The directories of the keys. They are searched first, without their subdirectories.
+        exported: The SHA-256 of files that this host exported, which hide nothing. Iterated only if needed.
+        opened: The SHA-256 of encrypted PKCS#12 files whose certificates the caller already knows.
+        max_files: The limit for all directories together.
+        skipped: The paths, with resolved directories, of files that the caller reads itself.
 
     Raises:
-        OptionError: one of ``folders`` is none, or cannot be looked at to its end: what was asked for is an error.
+        OptionError: One of ``directories`` is not a directory, or cannot be searched completely.
     """
     existing = []
     for directory in directories:
@@ -116,7 +116,7 @@ def search(
 
 @dataclass(frozen=True)
 class _Encrypted:
-    """A PKCS#12 file with encrypted certificates; ``digest`` is the file's SHA-256, ``outline`` closed_pkcs12's."""
+    """A PKCS#12 file with encrypted certificates, its SHA-256, and its visible structure (closed_pkcs12.py)."""
 
     folder: str
     path: str
@@ -125,7 +125,7 @@ class _Encrypted:
 
 
 class _Gathering:
-    """What a search has come to so far."""
+    """Collects the certificates and problems of one search."""
 
     def __init__(self, own: Iterable[str], opened: frozenset[str]) -> None:
         self.own = frozenset(own)
@@ -138,14 +138,14 @@ class _Gathering:
         self._seconds = float(_MAX_SECONDS)
 
     def findings(self) -> Findings:
-        """Everything, sorted by path where a message may name the first."""
+        """Return the search result, sorted by path where a message may quote the first item."""
         certificates = sorted(self._certificates, key=lambda facts: facts.source)
         problems = list(dict.fromkeys(self._problems))
         obstacles = sorted(dict.fromkeys(self._obstacles), key=lambda obstacle: obstacle.text)
         return Findings(tuple(certificates), _bound(problems), tuple(obstacles))
 
     def look_at(self, file: folder_walk.File) -> None:
-        """Search the content of one file."""
+        """Collect the certificates and CSRs in one file, and report its unreadable parts."""
         if file.is_cut and not embedded.may_hold(file.content):
             return  # a large file of another type
 
@@ -162,7 +162,7 @@ class _Gathering:
         self.report(problems, file.folder, MEND if pieces else None)
 
     def report_left_out(self, end: folder_walk.FolderEnd) -> None:
-        """What a walk leaves out by rule."""
+        """Report the symbolic links and mount points in a directory that were not followed."""
         if end.links:
             self._problems.append(
                 f"{show(end.folder)}: {end.links} symbolic links to other directories were not followed"
@@ -171,19 +171,19 @@ class _Gathering:
             self._problems.append(f"{show(end.folder)}: {end.elsewhere} directories on other file systems were skipped")
 
     def report(self, problems: list[str], directory: str, remedy: str | None) -> None:
-        """Keep the sentences; with a remedy each is an obstacle, where a key in question lies in the folder."""
+        """Record problems. Those with a remedy block archiving if they are in a key's directory."""
         self._problems += problems
         if remedy and directory in self.own:
             for text in problems:
                 self._obstacles.append(Obstacle(directory, text, remedy))
 
     def _open(self, file: folder_walk.File) -> Iterator[bytes | embedded.Damaged]:
-        """The pieces of a file; what stays encrypted is kept for when all files are known."""
+        """Yield a file's DER certificates and damaged parts. Set aside PKCS#12 data that cannot be decrypted."""
         for piece in embedded.find(file.content):
             if not isinstance(piece, embedded.Locked):
                 yield piece
                 continue
-            # Not at the top: few folders with keys have such a file.
+            # Imported lazily: few key directories have such a file.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import closed_pkcs12
 
             digest = hashlib.sha256(file.content).hexdigest()
@@ -198,7 +198,7 @@ class _Gathering:
                 self._encrypted.append(_Encrypted(file.folder, file.path, digest, outline))
 
     def judge_encrypted(self, exported: Iterable[str]) -> None:
-        """Report the PKCS#12 files in which a certificate may hide."""
+        """Report the encrypted PKCS#12 files that may hide a certificate. Call this after all files are read."""
         if not self._encrypted:
             return
         exported_digests = frozenset(exported)
@@ -211,6 +211,7 @@ class _Gathering:
 def _read_facts(
     pieces: Iterable[bytes | embedded.Damaged], source: str, problems: list[str]
 ) -> Iterator[CertificateFacts]:
+    """Parse DER certificates and CSRs, and add a message to ``problems`` for each damaged one."""
     for piece in pieces:
         if isinstance(piece, embedded.Damaged):
             problems.append(f"{source}: not looked at, {piece.what}")
@@ -229,7 +230,7 @@ def _bound(problems: list[str]) -> tuple[str, ...]:
 
 
 def _comes_later(directory: str) -> bool:
-    """Whether an earlier task makes the folder, as far as a check run can tell."""
+    """Return whether a directory is missing. Only check mode allows that, since an earlier task may create it."""
     if os.path.isabs(directory) and not os.path.lexists(directory):
         _predictions.presume(OptionError(f"search: {directory!r} {NO_FOLDER}; create it first"))
         return True
@@ -237,7 +238,7 @@ def _comes_later(directory: str) -> bool:
 
 
 def check_folders(paths: Iterable[str], option: str) -> None:
-    """Raise OptionError unless these are absolute paths of folders."""
+    """Raise OptionError unless every path is the absolute path of a directory."""
     for path in paths:
         if not os.path.isabs(path) or not os.path.isdir(path):
             raise OptionError(f"{option}: {path!r} is not the absolute path of a directory on this host")

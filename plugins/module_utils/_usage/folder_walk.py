@@ -2,19 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The one walk through folders: hands on the files that may hold keys or certificates, and what it could not look at.
+"""Walk directories; yield the files that may contain keys or certificates, and anything that could not be read.
 
-Archiving walks the folders of keys (folder_certificates.py), an inspection whole hosts (_discovery/search.py). Other
-people own these folders, and may change them while they are walked. Therefore:
+Archiving walks the directories of keys (folder_certificates.py), and discovery walks whole hosts
+(_discovery/search.py). Other users own these directories and may change them during the walk. Therefore:
 
-- A folder is opened by its path and must be the very folder (device and inode) that its parent listed; a file is opened
-  relative to the folder's descriptor. No symbolic link to a folder is followed.
-- Only what is a regular file by the listing is opened (opening a device can act on it), without waiting (a FIFO that
-  took its place gives nothing), and it must be one by its descriptor to be handed on.
-- At most MAX_SIZE bytes of a file are read, and only when its first bytes say that it may hold something. One that
-  changes while it is read is read again, once.
-- Nothing is sorted or collected per folder, so that a folder with millions of files costs no memory; folders that wait
-  are bounded.
+- A directory is opened by its path, and must have the device and inode that its parent listed. A file is opened
+  relative to the directory's descriptor. No symbolic link to a directory is followed.
+- Only entries listed as regular files are opened, since opening a device can have side effects. Opening does not block,
+  in case a FIFO has replaced the file, and a file is yielded only if its descriptor also shows a regular file.
+- At most ``MAX_SIZE`` bytes of a file are read, and only if its first bytes are of interest. A file that changes while
+  it is read is read once more.
+- Nothing is sorted or collected per directory, so millions of files cost no memory. The directory queue is limited.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ from typing import Union
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.reading import MAX_SIZE, read_on, show
 
-#: Bytes that are read of every file, and by which it is decided. Most that hold a key have no more.
+#: The bytes that are read from every file to decide whether to read the rest. Most key files are no larger.
 HEAD_SIZE = 4096
 _BETWEEN_LOOKS = 64
 _MOST_WAITING = 200_000
@@ -38,13 +37,14 @@ _FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC | os.O_NOFOLLOW
 
 @dataclass(frozen=True)
 class Bounds:
-    """How far a walk goes.
+    """The limits of a directory walk.
 
     Attributes:
-        one_file_system: no other file system is entered.
-        max_files: over all folders.
-        deadline: of time.monotonic().
-        too_many, too_late: why it ended there, as the end of a sentence.
+        one_file_system: Whether to skip other file systems.
+        max_files: The limit for all directories together.
+        deadline: A value of time.monotonic().
+        too_many: The end of the message if ``max_files`` is reached.
+        too_late: The end of the message if the deadline passes.
     """
 
     one_file_system: bool = True
@@ -56,7 +56,7 @@ class Bounds:
 
 @dataclass(frozen=True)
 class File:
-    """A file that may hold something: its folder and path, its status, and its first MAX_SIZE bytes."""
+    """A file of interest, with its first ``MAX_SIZE`` bytes."""
 
     folder: str
     path: str
@@ -65,16 +65,13 @@ class File:
 
     @property
     def is_cut(self) -> bool:
-        """Whether it has more bytes than were read."""
+        """Whether the file is larger than the part that was read."""
         return self.status.st_size > MAX_SIZE
 
 
 @dataclass(frozen=True)
 class Missed:
-    """What could not be looked at: a file in the folder, or (``is_folder``) the folder itself, to its end.
-
-    ``text`` is a sentence that names it and says why.
-    """
+    """An unreadable file, or an incompletely read directory (``is_folder``). ``text`` gives its path and the reason."""
 
     folder: str
     text: str
@@ -83,12 +80,12 @@ class Missed:
 
 @dataclass(frozen=True)
 class FolderEnd:
-    """The end of a folder from which something came.
+    """The summary that follows a directory in which files, links or mount points were found.
 
     Attributes:
-        plain: every entry of it that could be a file was read to its end, and none is a link.
-        links: symbolic links that were not followed.
-        elsewhere: folders in it that are on other file systems and were not entered.
+        plain: Whether every entry that could be a file was read completely, and none is a link.
+        links: The number of symbolic links that were not followed.
+        elsewhere: The number of subdirectories that were skipped because they are on other file systems.
     """
 
     folder: str
@@ -104,11 +101,12 @@ _Queue = list[tuple[str, _Identity]]
 
 
 class Walk:
-    """One walk.
+    """One directory walk.
 
     Attributes:
-        files, folders: how many were opened.
-        complete: no bound has cut it short.
+        files: The number of files opened.
+        folders: The number of directories opened.
+        complete: False if a limit ended the walk early.
     """
 
     def __init__(
@@ -119,16 +117,15 @@ class Walk:
         excludes: Callable[[str, str], bool] | None = None,
         mounts: tuple[frozenset[int], Mapping[str, int]] = (frozenset(), {}),
     ) -> None:
-        """Prepare it.
+        """Configure a directory walk.
 
         Args:
-            bounds: see there.
-            wants: ``wants(head, name)``: whether a file is read on and handed on. ``head`` are its first HEAD_SIZE
-                bytes; fewer are the whole file.
-            every_name: each name of a file counts: a link to a file elsewhere is followed. Otherwise no link is, and a
-                file with several names is read once.
-            excludes: ``excludes(folder, name)``: whether an entry is passed over.
-            mounts: devices that are the kernel's own and never entered, and the device at each mount point.
+            wants: Decides from a file's first ``HEAD_SIZE`` bytes and its name whether to read and yield it. Fewer
+                bytes are the whole file.
+            every_name: Whether to read a file under each of its names, and follow links to files in other directories.
+                Otherwise no link is followed, and a file with several hard links is read once.
+            excludes: Decides from a directory and an entry's name whether to skip the entry.
+            mounts: The devices of kernel file systems, which are never entered, and the device at each mount point.
         """
         self._bounds = bounds
         self._wants = wants
@@ -145,12 +142,11 @@ class Walk:
         self.complete = True
 
     def run(self, flat: Iterable[str] = (), deep: Iterable[str] = ()) -> Iterator[Step]:
-        """Walk the folders; a missing one has nothing in it.
+        """Walk the directories. A missing directory counts as empty.
 
         Args:
-            flat: folders below which nothing is entered.
-            deep: folders below which everything is. That comes last, so that a bound keeps out what was asked for
-                least.
+            flat: Directories to read without their subdirectories.
+            deep: Directories to read recursively. They come last, so that a limit cuts off the least important part.
         """
         deep_paths = [os.path.realpath(path) for path in deep]
         flat_paths = [os.path.realpath(path) for path in flat]
@@ -181,16 +177,18 @@ class Walk:
             yield Missed(self._crowded, f"{show(self._crowded)}: {text}", True)
 
     def _may_go_on(self) -> bool:
+        """Return whether the walk is within its file and time limits, and schedule the next check."""
         self._next_look = min(self.files + _BETWEEN_LOOKS, self._bounds.max_files)
         return self.files < self._bounds.max_files and time.monotonic() < self._bounds.deadline
 
     def _stop(self, directory: str, text: str) -> Missed:
+        """Mark the walk as incomplete, and return a report of the limit that was reached."""
         self.complete = False
         reason = self._bounds.too_many if self.files >= self._bounds.max_files else self._bounds.too_late
         return Missed(directory, f"{text}, {reason}", True)
 
     def _walk_folder(self, path: str, identity: _Identity, queue: _Queue | None) -> Iterator[Step]:
-        """What is in a folder; the folders in it are put to those that wait, where there is such a list."""
+        """Yield the files of one directory, and add its subdirectories to the queue if there is one."""
         was_read = identity in self._seen_folders
         if was_read and (queue is None or self._seen_folders[identity]):
             return
@@ -222,6 +220,7 @@ class Walk:
     def _walk_entries(
         self, path: str, dir_fd: int, device: int, queue: _Queue | None, was_read: bool
     ) -> Iterator[Step]:
+        """Yield the files of an open directory unless they were read before, and queue its subdirectories."""
         fully_read = True
         has_files = False
         links = 0
@@ -271,15 +270,15 @@ class Walk:
             yield FolderEnd(path, fully_read, links, mount_points)
 
     def _enter(self, parent: str, entry: os.DirEntry[str], device: int, queue: _Queue) -> bool:
-        """Let a folder wait for its turn; True when it is on another file system, and so does not."""
+        """Queue a subdirectory. Return True if it is skipped for being on another, non-kernel file system."""
         path = os.path.join(parent, entry.name)
         one_file_system = self._bounds.one_file_system
         if one_file_system and self._mounted.get(path, device) != device:
-            # Not even a look: where a file server does not answer, that would wait for ever.
+            # Even stat() would hang if a file server does not respond.
             return self._mounted[path] not in self._kernels_own
 
         try:
-            # By the folder's descriptor: the same entry that was listed, whatever its path leads to by now.
+            # This uses the parent's descriptor, so it is the listed entry even if the path has changed.
             status = entry.stat(follow_symlinks=False)
         except OSError:
             return False
@@ -294,7 +293,7 @@ class Walk:
         return False
 
     def _read(self, dir_fd: int, path: str, name: str, flags: int) -> File | Missed | None:
-        """A file that may hold something; None for others, and for one that is gone or was read by another name."""
+        """Read a file. Return None if it is of no interest, no longer exists, or was read under another name."""
         try:
             descriptor = os.open(name, flags, dir_fd=dir_fd)
         except FileNotFoundError:
@@ -302,7 +301,7 @@ class Walk:
         except OSError as error:
             return _make_missed(path, name, error)
         try:
-            # Here most of the time goes, half of it in the kernel: nothing is made for a file that holds nothing.
+            # Most of the time is spent here, half of it in the kernel, so build nothing for an irrelevant file.
             head = os.read(descriptor, HEAD_SIZE)
             if not self._wants(head, name):
                 return None
@@ -318,6 +317,7 @@ class Walk:
             os.close(descriptor)
 
     def _was_seen(self, status: os.stat_result) -> bool:
+        """Remember a file with hard links, and return whether to skip it as already read."""
         identity = (status.st_dev, status.st_ino)
         if self._every_name or identity not in self._seen_files:
             self._seen_files.add(identity)
@@ -330,7 +330,7 @@ def _make_missed(directory: str, name: str, error: OSError) -> Missed:
 
 
 def _leads_to_file(link: os.DirEntry[str]) -> bool:
-    """Whether a link leads to a regular file, or to where this process may not look; not a folder, device or circle."""
+    """Return whether a symbolic link points to a regular file, or to a path that this process may not access."""
     try:
         return link.is_file()
     except PermissionError:
@@ -345,6 +345,7 @@ def _leads_out(directory: str, link: str) -> bool:
 
 
 def _read_rest(descriptor: int, head: bytes, status: os.stat_result) -> tuple[bytes, os.stat_result]:
+    """Return a file's content and status, given its first bytes. Read it once more if it changed meanwhile."""
     content = read_on(descriptor, head, MAX_SIZE, status.st_size)
     current = os.fstat(descriptor)
     if (current.st_size, current.st_mtime_ns) != (status.st_size, status.st_mtime_ns):

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Certificate requests of keys whose private half is not here: somebody else, such as a token, signs.
+"""Create CSRs whose signature comes from an external signer, such as a token.
 
-A request is built with a throwaway key, and then gets the public key and the signature that it is for. What comes out
-is read and verified like every other request before it is handed on.
+The CSR is built with a throwaway key, and then receives the real public key and signature. The result is parsed and
+verified like any other CSR before it is returned.
 """
 
 from __future__ import annotations
@@ -42,16 +42,15 @@ _ALGORITHMS = {
 def write(
     content: request_profiles.Content, public_key: bytes, algorithm: str, sign: Callable[[bytes], bytes]
 ) -> bytes:
-    """The PEM of the request.
+    """Return a PEM CSR that is signed by a callback.
 
     Args:
-        content: as ``profiles.wanted`` gave it for this key.
-        public_key: DER SubjectPublicKeyInfo.
-        algorithm: of the key, one word as in the option.
-        sign: gives the signature over what it gets, in the form that stands in a request.
+        public_key: The DER SubjectPublicKeyInfo.
+        algorithm: The name of the key's algorithm, as in the option.
+        sign: Returns the signature of its argument, encoded as in a CSR.
 
     Raises:
-        TokenMisbehaved: the signature does not verify, or is not over this.
+        TokenMisbehaved: The signature does not verify.
     """
     version, subject, _throwaway_key, attributes = make_pattern(content)
     info = der.write(der.SEQUENCE, version.whole, subject.whole, public_key, attributes.whole)
@@ -64,7 +63,7 @@ def write(
 
 
 def write_unsigned(content: request_profiles.Content, public_key: bytes) -> bytes:
-    """The PEM of the request of a key that decrypts and cannot sign (unsigned_request.py)."""
+    """Return an unsigned PEM CSR for a key that can only decrypt (unsigned_request.py)."""
     version, subject, _throwaway_key, attributes = make_pattern(content)
     info = der.write(der.SEQUENCE, version.whole, subject.whole, public_key, attributes.whole)
     value = der.write(der.BIT_STRING, b"\0", unsigned_request.make_value(info))
@@ -76,7 +75,7 @@ def write_unsigned(content: request_profiles.Content, public_key: bytes) -> byte
 
 
 def make_pattern(content: request_profiles.Content) -> list[der.Element]:
-    """Version, subject, some public key and attributes of a request that says this (RFC 2986 section 4.1)."""
+    """Return the version, subject, a throwaway public key and the attributes of a CSR (RFC 2986 section 4.1)."""
     throwaway_key = ec.generate_private_key(ec.SECP256R1())
     csr = request_profiles.make_builder(content).sign(throwaway_key, request_profiles.hash_object("sha256"))
     info = der.read_sequence(csr.public_bytes(Encoding.DER))[0]
@@ -87,6 +86,6 @@ def make_pattern(content: request_profiles.Content) -> list[der.Element]:
 
 
 def encode_identifier(algorithm: str, hash_name: str | None) -> bytes:
-    """DER AlgorithmIdentifier of the signatures of such a key."""
+    """Return the DER AlgorithmIdentifier of a signature with this key algorithm and hash."""
     key_type = algorithm.split("-", 1)[0]
     return bytes.fromhex(_ALGORITHMS[key_type, hash_name])

@@ -2,10 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Extensions that a request asks for beside those that follow from the key's usage: TLS features, and any in DER.
+"""CSR extensions in addition to those that follow from the key's usage: TLS features, and arbitrary ones in DER.
 
-None of them may widen what the key is for. So an extension that says what a key may do, or that another option writes,
-is refused here.
+None may widen the key's usage. An extension that defines what a key may do, or that another option sets, is refused.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_con
     PartialContentOptions,
 )
 
-#: RFC 7633: the server promises a stapled OCSP answer (must-staple). By the names of the TLS extensions.
+#: RFC 7633: the server promises a stapled OCSP response (must-staple). The features are TLS extension numbers.
 TLS_FEATURE = "1.3.6.1.5.5.7.1.24"
 _FEATURES = {"status_request": 5, "status_request_v2": 17}
 
@@ -31,7 +30,7 @@ _REFUSED = {
     "2.5.29.17": "use subject_alt_name",
     "2.5.29.19": "use certificate_authority",
     TLS_FEATURE: "use tls_feature",
-    # Both say what a key is for, to Windows and to old programs, whatever the extended key usage says.
+    # For Windows and for old programs, these two override the extended key usage.
     "1.3.6.1.4.1.311.21.10": "Windows gives it precedence over the extended key usage; use extended_key_usage",
     "2.16.840.1.113730.1.1": "it is obsolete; use extended_key_usage",
 }
@@ -40,7 +39,7 @@ _OID = re.compile(r"[0-2](\.(0|[1-9][0-9]*))+")
 
 @dataclass(frozen=True, order=True)
 class Extension:
-    """One extension: dotted OID, DER of its value in hexadecimal, and whether it is critical."""
+    """An extension with its dotted OID and its DER value in hexadecimal."""
 
     oid: str
     value: str
@@ -48,14 +47,10 @@ class Extension:
 
 
 def read(item: ContentOptions | PartialContentOptions, usage: str) -> tuple[Extension, ...]:
-    """What the options ``tls_feature`` and ``extensions`` ask for, sorted.
-
-    Args:
-        item: of the option ``keys``; either may be missing.
-        usage: of the key.
+    """Return the sorted CSR extensions that a key's optional ``tls_feature`` and ``extensions`` request.
 
     Raises:
-        OptionError: one is not allowed, or no DER.
+        OptionError: An extension is not allowed, or is not valid DER.
     """
     extensions = [_read_extension(extension) for extension in item.get("extensions") or ()]
     if item.get("tls_feature"):
@@ -73,11 +68,7 @@ def read(item: ContentOptions | PartialContentOptions, usage: str) -> tuple[Exte
 
 
 def check_oid(oid: str) -> None:
-    """Refuse an extension that could widen what a key is for.
-
-    Raises:
-        OptionError: it could, or is no OID.
-    """
+    """Raise OptionError if an extension's OID is malformed, or the extension could widen a key's usage."""
     if not _OID.fullmatch(oid):
         raise OptionError(f"extensions: {oid!r} is not a dotted OID; write it in quotes, like '1.3.6.1.4.1.311.20.2'")
     if oid in _REFUSED:
@@ -85,6 +76,7 @@ def check_oid(oid: str) -> None:
 
 
 def _read_extension(option: ExtensionOption) -> Extension:
+    """Validate and parse one item of the option ``extensions``."""
     check_oid(option["oid"])
     try:
         value = bytes.fromhex(re.sub(r"^\s*DER:|[\s:]", "", option["value"]))

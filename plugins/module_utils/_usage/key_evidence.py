@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The frozen dataclasses of evidence; they hold public facts only."""
+"""The dataclasses of usage evidence. They hold only public facts."""
 
 from __future__ import annotations
 
@@ -15,17 +15,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import cha
 
 @dataclass(frozen=True)
 class CertificateFacts:
-    """What one certificate or certificate request says of its public key.
+    """The public key and usages in one certificate or CSR.
 
     Attributes:
-        source: path it was read from, or what else names it.
+        source: The path it was read from, or another description of its origin.
         kind: ``certificate`` or ``certificate request``.
-        key_id: key ID of its public key.
-        secret_id: the same for whatever public keys belong to one private key (``identity.secret_id``).
-        key_usage: names of the set bits (RFC 5280 names, e.g. ``keyEncipherment``), or None without the extension.
-        extended_key_usage: dotted OIDs, or None without the extension.
-        der: its DER bytes.
-        is_authority: basicConstraints says so, or cannot be read.
+        secret_id: An ID that all public keys of one private key share (``identity.secret_id``).
+        key_usage: The RFC 5280 names of the set bits, such as ``keyEncipherment``, or None without the extension.
+        extended_key_usage: Dotted OIDs, or None without the extension.
+        is_authority: Whether basicConstraints has CA:TRUE or is unreadable.
     """
 
     source: str
@@ -39,22 +37,22 @@ class CertificateFacts:
 
     @property
     def has_secret(self) -> bool:
-        """Whether it is a CSR with a challenge password."""
+        """Whether this is a CSR with a challenge password."""
         return self.kind != "certificate" and challenge_passwords.is_in(self.der)
 
     @property
     def public_der(self) -> bytes:
-        """What may leave the host."""
+        """The DER without any challenge password, which may leave the host."""
         return challenge_passwords.remove(self.der) if self.has_secret else self.der
 
     @property
     def is_for_efs(self) -> bool:
-        """Whether it is a certificate that limits its key to EFS without a key usage (usages.py)."""
+        """Whether this is a certificate without a key usage that limits its key to Windows EFS."""
         is_certificate = self.kind == "certificate"
         return is_certificate and usages.is_for_efs(self.key_usage, self.extended_key_usage, self.is_authority)
 
 
-#: What helps where something in a key's own folder may be its certificate and cannot be looked at.
+#: Remedies for an unreadable file in a key's directory that may be its certificate.
 AS_ROOT = "Archive as root (become: true), or move the file to another directory if it does not belong to this key."
 MEND = (
     "Repair the file, or move it to another directory if it is obsolete or does not belong to this key. Do not delete "
@@ -64,12 +62,12 @@ MEND = (
 
 @dataclass(frozen=True)
 class Obstacle:
-    """Something in a key's own folder that may be its certificate and cannot be looked at.
+    """An unreadable item in a key's directory that may be its certificate.
 
     Attributes:
-        folder: its real path.
-        text: which it is, and why.
-        remedy: what helps, as a sentence.
+        folder: The real path of the directory.
+        text: The item's path and the reason why it is unreadable.
+        remedy: A sentence of advice for the user.
     """
 
     folder: str
@@ -79,18 +77,15 @@ class Obstacle:
 
 @dataclass(frozen=True)
 class Evidence:
-    """Everything known on the host that shows what one key has been used for.
+    """Everything on the host that shows how one key has been used.
 
     Attributes:
-        facts: the key's public facts.
-        declared_usage: what the user says, or None.
-        receipt_usage: what this host's receipt says, or None.
-        named: certificates and requests that the user names for this key.
-        nearby: those that lie beside it, or in folders that were searched.
-        ssh_uses: places where the key stands for SSH (``authorized_keys``, host keys, ``.pub`` files, SSH's folders).
-        not_readable: everything in the key's own folder that may be a certificate or request, and could not be looked
-            at.
-        accept_declared_usage: the user vouches for the declared usage of a key that was not made here.
+        receipt_usage: The usage in this host's receipt, or None.
+        named: The certificates and CSRs that the user names for this key.
+        nearby: The certificates and CSRs in the key's directory or in searched directories.
+        ssh_uses: The paths that show SSH use (``authorized_keys``, host keys, ``.pub`` files, SSH directories).
+        not_readable: The unreadable items in the key's directory that may be certificates or CSRs.
+        accept_declared_usage: Whether the user vouches for the declared usage of a key that was not generated here.
     """
 
     facts: KeyFacts
@@ -104,13 +99,13 @@ class Evidence:
 
     @property
     def own(self) -> tuple[CertificateFacts, ...]:
-        """The certificates and requests that are for this key."""
+        """The certificates and CSRs for this key."""
         secret_id = identity.secret_id(self.facts.public_key)
         return tuple(certificate for certificate in self.named + self.nearby if certificate.secret_id == secret_id)
 
     @property
     def obstacles(self) -> str:
-        """What could not be looked at and what helps, as the end of a message: at most three of them."""
+        """The first three unreadable files and their remedies, as the end of a message."""
         first = self.not_readable[:3]
         more = f" and {len(self.not_readable) - 3} more" if len(self.not_readable) > 3 else ""
         texts = ", ".join(obstacle.text for obstacle in first)

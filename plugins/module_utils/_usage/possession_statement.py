@@ -2,12 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Certificate requests of keys that cannot sign: signed by another key of the same owner (RFC 9883).
+"""CSRs for keys that cannot sign, signed by another key of the same owner (RFC 9883).
 
-X25519 and X448 keys can only agree on keys. The owner states that it has such a key, with a key that it signs with and
-whose certificate was issued before. The request names that certificate in the attribute ``statementOfPossession``; the
-authority decides whether it trusts the statement. Subject and alternative names stand for the same owner, so the
-subject of the request is the certificate's.
+X25519 and X448 keys support only key agreement. The owner states possession of such a key with a signing key that is
+already certified. The CSR names that certificate in the attribute ``statementOfPossession``, and the CA decides whether
+to trust the statement. Both keys have the same owner, so the CSR must have the certificate's subject.
 """
 
 from __future__ import annotations
@@ -41,11 +40,11 @@ _ATTRIBUTES_TAG = 0xA0  # [0] IMPLICIT in a CertificationRequestInfo (RFC 2986)
 
 @dataclasses.dataclass(frozen=True)
 class Signer:
-    """A key that signs, in a file or on a token.
+    """A signing key, in a file or on a token.
 
     Attributes:
-        public_key: cryptography's object.
-        sign: the signature over a message, with the hash of this name (None for Ed25519), as it stands in a request.
+        public_key: A public key object of cryptography.
+        sign: Signs a message with the named hash (None for Ed25519), and returns the signature encoded as in a CSR.
     """
 
     public_key: Any = dataclasses.field(repr=False)
@@ -54,12 +53,11 @@ class Signer:
 
 @dataclasses.dataclass(frozen=True)
 class Statement:
-    """What a request without a signature of its own key is signed with.
+    """The key and certificate that sign a CSR on behalf of a key that cannot sign.
 
     Attributes:
-        signer: the key that signs.
-        certificate: of that key, in DER.
-        algorithm: of that key, one word as in the option.
+        certificate: The signer's DER certificate.
+        algorithm: The name of the signer's algorithm, as in the option.
     """
 
     signer: Signer
@@ -68,15 +66,11 @@ class Statement:
 
     @property
     def hash_name(self) -> str | None:
-        """Name of the hash of the signature, or None for Ed25519."""
+        """The name of the signature's hash, or None for Ed25519."""
         return _algorithms.choose_signature_hash(self.algorithm)
 
     def wanted(self, content: request_profiles.Content) -> request_profiles.Content:
-        """What the request says, with the signature that it will have.
-
-        Raises:
-            OptionError: its subject is another one than the certificate's.
-        """
+        """Return the CSR content with the signer's hash; raise OptionError unless it has the signer's subject."""
         subject = x509.load_der_x509_certificate(self.certificate).subject
         if content.subject != subject:
             raise OptionError(
@@ -86,11 +80,11 @@ class Statement:
         return dataclasses.replace(content, signature_hash=self.hash_name)
 
     def write(self, content: request_profiles.Content, public_key: bytes) -> bytes:
-        """The PEM of the request.
+        """Return a PEM CSR with a statement of possession (RFC 9883).
 
         Args:
-            content: of ``wanted``.
-            public_key: DER SubjectPublicKeyInfo of the key that cannot sign.
+            content: The result of ``wanted``.
+            public_key: The DER SubjectPublicKeyInfo of the key that cannot sign.
         """
         version, subject, _throwaway_key, attributes = foreign_request.make_pattern(content)
         encoded = [attribute.whole for attribute in attributes.children()]
@@ -106,10 +100,10 @@ class Statement:
         return csr_pem
 
     def read(self, data: bytes) -> request_profiles.Content | None:
-        """What a request in PEM says; None when it is not signed with this key, or does not name this certificate.
+        """Return the content of a PEM CSR, or None unless this signer signed it and it names this certificate.
 
         Raises:
-            FormatError: it is no request in PEM.
+            FormatError: The data is not a PEM CSR.
         """
         csr = request_profiles.load(data)
         try:
@@ -130,6 +124,7 @@ class Statement:
         return content
 
     def _make_attribute(self) -> bytes:
+        """Return the DER attribute statementOfPossession for the signer's certificate."""
         fields = der.read_sequence(self.certificate)[0].children()
         if fields[0].tag == 0xA0:  # the optional version (RFC 5280 section 4.1)
             fields = fields[1:]
@@ -150,7 +145,7 @@ class Statement:
 
 
 def signer_of(private_key: Any) -> Signer:
-    """A private key object of cryptography as a signer."""
+    """Wrap a private key object of cryptography as a ``Signer``."""
 
     def sign(message: bytes, hash_name: str | None) -> bytes:
         if hash_name is None:
@@ -164,10 +159,10 @@ def signer_of(private_key: Any) -> Signer:
 
 
 def read_statement(signer: Signer, certificate_pem: bytes) -> Statement:
-    """The checked statement of a key and its certificate.
+    """Validate a signing key and its certificate for use in statements of possession (RFC 9883).
 
     Raises:
-        OptionError: the certificate is another key's, or does not let it sign; or the key cannot sign here.
+        OptionError: The certificate is for another key or does not allow signing, or the key type is unsupported.
     """
     try:
         certificate = x509.load_der_x509_certificate(pem.read_contents(certificate_pem, pem.CERTIFICATE)[0])

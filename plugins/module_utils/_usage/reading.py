@@ -2,13 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Reads files that SSH's programs read, and shows other people's names; what cannot be read is reported, not fatal.
+"""Read files and format paths that other users control. An unreadable file is reported and is not an error.
 
-Other users own many of these files. So nothing is opened that is not a regular file by the look before (opening a
-device can act on it; opening a FIFO can hang), the look is repeated on the descriptor, and no content goes anywhere
-but into a parser for public keys. Files that the user names are read by safe_files.read_file instead, where every
-problem
-is an error.
+A path is opened only if stat() shows a regular file, since opening a device can have side effects and opening a FIFO
+can hang. The check is repeated on the descriptor, and the content goes only to a parser for public keys. Files that
+the user names are read by ``safe_files.read_file`` instead, where every problem is an error.
 """
 
 from __future__ import annotations
@@ -24,18 +22,17 @@ _FLAGS = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
 
 
 def show(path: str) -> str:
-    """The path as text for messages and results: names are other people's, and may hold any bytes."""
+    """Return an untrusted path, which may contain any bytes, as printable text."""
     text = os.fsencode(path).decode("utf-8", "backslashreplace")
     return text if text.isprintable() else text.encode("unicode_escape").decode("ascii")
 
 
 def read_present(paths: Iterable[str], limit: int, problems: list[str]) -> Iterator[tuple[str, bytes]]:
-    """The files that exist, with their content; links are followed, as SSH's daemon follows them.
+    """Yield the path and content of each file that exists. Links are followed, as sshd follows them.
 
     Args:
-        paths: files that need not exist.
-        limit: in bytes; a larger file is not read.
-        problems: gets one sentence for each file that exists and was not read.
+        limit: The maximum size in bytes. Larger files are skipped.
+        problems: Receives a message for each existing file that is skipped.
     """
     for path in paths:
         try:
@@ -70,7 +67,7 @@ def _read_regular_file(path: str, limit: int) -> bytes | None:
 
 
 def read_on(descriptor: int, head: bytes, limit: int, size_hint: int) -> bytes:
-    """The head and what follows it, up to so many bytes in all, whatever size was announced."""
+    """Return ``head`` and the rest of a file, up to ``limit`` bytes in all. The file may outgrow ``size_hint``."""
     chunks = [head]
     size = len(head)
     while size < limit:
@@ -83,7 +80,7 @@ def read_on(descriptor: int, head: bytes, limit: int, size_hint: int) -> bytes:
 
 
 def names(directory: str, problems: list[str]) -> list[str]:
-    """The names in a folder, sorted; none when it is missing, or when it cannot be read, which is reported."""
+    """Return the sorted names in a directory. A missing one is empty; an unreadable one is added to ``problems``."""
     try:
         return sorted(os.listdir(directory))
     except (FileNotFoundError, NotADirectoryError):

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a certificate request says: read from options, written as PKCS#10 (RFC 2986), and read back for comparison.
+"""The content of a CSR: read from options, written as PKCS#10 (RFC 2986), and read back for comparison.
 
-Key usage comes from the key's usage and from nowhere else, extended key usage only as far as that usage allows: a
-request cannot ask for more than its key is for. A request that was written with the same content is never signed anew:
-for a nonsigning key, the proof of possession in its request is the one signature that it ever makes.
+The key usage follows only from the key's usage, which also limits the extended key usage, so a CSR cannot request more
+than its key is for. An existing CSR with the same content is never signed again: the proof of possession is the only
+signature that a nonsigning key ever creates.
 """
 
 from __future__ import annotations
@@ -53,25 +53,23 @@ _SERVER_AUTH = "1.3.6.1.5.5.7.3.1"
 _TIME_STAMPING = "1.3.6.1.5.5.7.3.8"
 _SUBJECT_ALT_NAME = "2.5.29.17"
 _BASIC_CONSTRAINTS = "2.5.29.19"
-#: What has an attribute of its own in ``Content``.
+#: The extensions that have their own attribute in ``Content``.
 _NAMED = (_KEY_USAGE, _EXTENDED_KEY_USAGE, _SUBJECT_ALT_NAME, _BASIC_CONSTRAINTS)
 
 
 @dataclass(frozen=True)
 class Content:
-    """What a request says; two requests for the same are equal.
+    """The content of a CSR. Equivalent CSRs compare equal.
 
     Attributes:
-        key_id: of its public key.
-        subject: as an x509.Name.
-        alternatives: the subject alternative names, ``DNS:``, ``email:``, ``IP:``, ``URI:`` and others, sorted.
-        key_usage: names of the bits, in their order.
-        purposes: extended key usage as dotted OIDs.
-        certificate_authority: basicConstraints has CA:TRUE.
-        extensions: (OID, critical) of all extensions.
-        signature_hash: name, or None for Ed25519 and Ed448.
-        further: all other extensions with their values, sorted.
-        challenge_password: a secret, which ``facts`` leaves out; or None.
+        alternatives: The sorted subject alternative names, such as ``DNS:example.com``.
+        key_usage: The names of the bits, in bit order.
+        purposes: The extended key usages as dotted OIDs.
+        certificate_authority: Whether basicConstraints has CA:TRUE.
+        extensions: The OID and critical flag of every extension.
+        signature_hash: The name of the hash, or None for Ed25519 and Ed448.
+        further: All other extensions with their values, sorted.
+        challenge_password: A secret, which ``facts`` omits.
     """
 
     key_id: str
@@ -87,11 +85,11 @@ class Content:
 
     @property
     def is_for_time_stamps(self) -> bool:
-        """Whether it has the extended key usage of a time stamping authority (RFC 3161 section 2.3)."""
+        """Whether the CSR has the extended key usage of a time stamping authority (RFC 3161 section 2.3)."""
         return self.purposes == (_TIME_STAMPING,) and (_EXTENDED_KEY_USAGE, True) in self.extensions
 
     def facts(self) -> ContentFacts:
-        """As results and differences show it."""
+        """Return the CSR's public content for task results and diffs."""
         return {
             "key_id": self.key_id,
             "subject": self.subject.rfc4514_string(),
@@ -104,26 +102,17 @@ class Content:
 
 
 def names(item: NameOptions) -> tuple[x509.Name, tuple[str, ...]]:
-    """The subject and the other names that the options ask for, whatever the key is.
-
-    Raises:
-        OptionError: one of them cannot be written.
-    """
+    """Return the subject and the sorted alternative names from a key's options, or raise OptionError."""
     subject = subjects.read(item["subject"])
     normalized = {alternative_names.show(alternative_names.read(text)) for text in item["subject_alt_name"]}
     return subject, tuple(sorted(normalized))
 
 
 def read_wanted(item: ContentOptions | PartialContentOptions, usage: str, key_id: str, algorithm: str) -> Content:
-    """What the options ask for.
-
-    Args:
-        item: of the option ``keys``: subject, subject_alt_name, extended_key_usage, certificate_authority, and where
-            there are any, tls_feature and extensions.
-        usage, key_id, algorithm: of the key.
+    """Return the CSR content that an item of the option ``keys`` requests for a key.
 
     Raises:
-        OptionError: an option is wrong, or not allowed for the usage.
+        OptionError: An option is invalid, or not allowed for the key's usage.
     """
     subject, alt_names = names(item)
     purposes = usages.list_extended_key_usages(usage, item["extended_key_usage"])
@@ -170,14 +159,17 @@ def read_wanted(item: ContentOptions | PartialContentOptions, usage: str, key_id
 
 
 def omit_derived_emails(content: Content, item: NameOptions) -> Content:
-    """What releases up to 0a87812 made of the same options: a token may hold such a CSR, and cannot sign another."""
+    """Return the CSR content without the alternative names that were derived from email addresses in the subject.
+
+    Releases up to 0a87812 created such CSRs. A token may hold one and be unable to sign another.
+    """
     if item["subject_alt_name"] or _SERVER_AUTH in content.purposes:
         return content
     return replace(content, alternatives=(), extensions=content.extensions - {(_SUBJECT_ALT_NAME, False)})
 
 
 def _list_emails(subject: x509.Name) -> tuple[str, ...]:
-    """An address in the subject must also be an alternative name (RFC 5280 section 4.1.2.6)."""
+    """Return the subject's email addresses as alternative names, as RFC 5280 section 4.1.2.6 requires."""
     alt_names = set()
     for attribute in subject.get_attributes_for_oid(x509.NameOID.EMAIL_ADDRESS):
         address = str(attribute.value)
@@ -187,7 +179,7 @@ def _list_emails(subject: x509.Name) -> tuple[str, ...]:
 
 
 def _list_host_names(subject: x509.Name) -> tuple[str, ...]:
-    """A server's common names as alternative names: clients look for a server's name nowhere else (RFC 9525)."""
+    """Return a server's common names as alternative names, since TLS clients check only those (RFC 9525)."""
     alt_names = set()
     for attribute in subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME):
         name = _derive_host_name(str(attribute.value))
@@ -197,6 +189,7 @@ def _list_host_names(subject: x509.Name) -> tuple[str, ...]:
 
 
 def _derive_host_name(common_name: str) -> str | None:
+    """Return an alternative name for a common name that is an IP address or a fully qualified host name."""
     try:
         return f"IP:{ipaddress.ip_address(common_name.partition('%')[0])}"
     except ValueError:
@@ -206,23 +199,18 @@ def _derive_host_name(common_name: str) -> str | None:
 
 
 def write(content: Content, private_key: Any) -> bytes:
-    """The PEM of a request without a challenge password, signed by the key itself.
-
-    Args:
-        content: as ``read_wanted`` returned it for this key.
-        private_key: cryptography's object.
-    """
+    """Return a PEM CSR without a challenge password, signed with a private key object of cryptography."""
     algorithm = hash_object(content.signature_hash) if content.signature_hash else None
     return make_builder(content).sign(private_key, algorithm).public_bytes(serialization.Encoding.PEM)
 
 
 def hash_object(name: str) -> Any:
-    """cryptography's object of the hash."""
+    """Return cryptography's hash algorithm for a name such as ``sha256``."""
     return getattr(hashes, name.upper())()
 
 
 def make_builder(content: Content) -> Any:
-    """cryptography's builder of the request, without key and signature."""
+    """Return cryptography's CSR builder with the subject and extensions set."""
     builder = x509.CertificateSigningRequestBuilder().subject_name(content.subject)
     critical = dict(content.extensions)
     builder = builder.add_extension(_make_key_usage(content.key_usage), critical[_KEY_USAGE])
@@ -241,7 +229,7 @@ def make_builder(content: Content) -> Any:
 
 
 def load(data: bytes) -> x509.CertificateSigningRequest:
-    """Parse a CSR in PEM without verifying it; raises FormatError for anything else."""
+    """Parse a PEM CSR without verifying it, or raise FormatError."""
     try:
         return x509.load_der_x509_csr(pem.read_only(data, pem.REQUEST))
     except (FormatError, ValueError) as error:
@@ -249,10 +237,10 @@ def load(data: bytes) -> x509.CertificateSigningRequest:
 
 
 def read(data: bytes) -> Content | None:
-    """What a request in PEM says; None when nobody vouches for it, or it says more than can be compared.
+    """Return the content of a PEM CSR, or None if its signature is invalid or its content is unsupported.
 
     Raises:
-        FormatError: it is no request in PEM.
+        FormatError: The data is not a PEM CSR.
     """
     csr = load(data)
     try:
@@ -262,15 +250,15 @@ def read(data: bytes) -> Content | None:
 
 
 def is_sound(csr: x509.CertificateSigningRequest) -> bool:
-    """Whether its key has signed it, or is one that cannot (unsigned_request.py)."""
+    """Return whether a CSR is signed by its key, or is a valid unsigned CSR for encryption (unsigned_request.py)."""
     return unsigned_request.is_unsigned(csr) or csr.is_signature_valid
 
 
 def content_of(csr: x509.CertificateSigningRequest) -> Content:
-    """What a request says, whoever signed it.
+    """Return the content of a CSR without verifying its signature.
 
     Raises:
-        ValueError, UnsupportedAlgorithm: it says more than can be compared.
+        ValueError, UnsupportedAlgorithm: The CSR contains something that ``Content`` cannot represent.
     """
     values = {}
     critical = {}
@@ -304,7 +292,7 @@ def content_of(csr: x509.CertificateSigningRequest) -> Content:
 
 
 def _read_hash_name(csr: x509.CertificateSigningRequest) -> str | None:
-    """Of an unsigned request the one that its key would have signed with, so that both say the same."""
+    """Return a CSR's signature hash. An unsigned CSR gets its key's default, so that both forms compare equal."""
     if unsigned_request.is_unsigned(csr):
         key_format = serialization.PublicFormat.SubjectPublicKeyInfo
         public_key = csr.public_key().public_bytes(serialization.Encoding.DER, key_format)
@@ -313,7 +301,7 @@ def _read_hash_name(csr: x509.CertificateSigningRequest) -> str | None:
 
 
 def _read_further(csr: x509.CertificateSigningRequest, critical: dict[str, bool]) -> tuple[Extension, ...]:
-    """Their bytes as they stand there: the library's objects of known ones do not have them in every version."""
+    """Return the CSR's extensions other than key usages, alternative names and basic constraints."""
     oids = critical.keys() - set(_NAMED)
     if not oids:
         return ()
@@ -323,7 +311,7 @@ def _read_further(csr: x509.CertificateSigningRequest, critical: dict[str, bool]
 
 
 def alternatives_of(signed: Any) -> tuple[str, ...]:
-    """The subject alternative names of a certificate or request, as the options write them, sorted."""
+    """Return the sorted subject alternative names of a certificate or CSR, in the syntax of the option."""
     alt_names = []
     for extension in signed.extensions:
         if extension.oid.dotted_string == _SUBJECT_ALT_NAME:
@@ -331,7 +319,7 @@ def alternatives_of(signed: Any) -> tuple[str, ...]:
     return tuple(sorted(alt_names))
 
 
-#: RFC 5280's names of the bits, in cryptography's words.
+#: cryptography's attribute for each key usage bit of RFC 5280.
 _BIT_NAMES = {
     "digitalSignature": "digital_signature",
     "nonRepudiation": "content_commitment",

@@ -2,12 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Whether a key that signs has the one signing usage that is declared, where a policy lets that usage go further.
+"""Check that a signing key has only its declared usage, where a policy allows exporting keys with that usage.
 
-Nobody gets a CA's key out of its host by calling it one for logging in. Everything that was found must allow this
-usage and no other: what it says itself, the task, this host's receipt, SSH, and every certificate and request for the
-key, by key usage and extended key usage (usages.py, allow-lists). Without a word of the key's own or a certificate
-there is only the task's, which the user must vouch for.
+This prevents exporting a CA key by declaring it an authentication key. All evidence must allow this usage and no other:
+the key itself, the task, this host's receipt, SSH, and the key usage and extended key usage of every certificate and
+CSR for the key (allow-lists in usages.py). If only the task states the usage, the user must vouch for it.
 """
 
 from __future__ import annotations
@@ -26,17 +25,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 
 def check(evidence: Evidence, usage: str, name: str) -> None:
-    """Raise unless everything known of the key fits the signing usage.
-
-    Args:
-        evidence: of the key.
-        usage: one that signs.
-        name: of the key, for messages.
+    """Raise unless all evidence about a key matches the signing usage. ``name`` identifies the key in messages.
 
     Raises:
-        UsageConflictRefused: something says or allows another usage.
-        EvidenceNotReadable: something in the key's own folder may be such a certificate.
-        DeclaredUsageOnlyRefused: the declared usage is all there is.
+        UsageConflictRefused: The evidence states or allows another usage.
+        EvidenceNotReadable: An unreadable file in the key's directory may be a certificate.
+        DeclaredUsageOnlyRefused: Nothing confirms the declared usage.
     """
     conflict = next(_find_conflicts(evidence, usage), None)
     if conflict:
@@ -56,8 +50,8 @@ def check(evidence: Evidence, usage: str, name: str) -> None:
 def find_explicit_usage(evidence: Evidence) -> str | None:
     """Return the signing usage that the key, a certificate, a CSR or the task states explicitly; otherwise None.
 
-    A missing key usage, or a mark that allows everything, also refuses a key, but does not show that it signs. Neither
-    does a declared usage that the key, its receipt or a certificate contradicts: that is a mistake in the task.
+    A missing key usage, or a key marked for all uses, also causes a refusal, but does not show that the key signs.
+    Nor does a declared usage that the key, its receipt or a certificate contradicts: that is a mistake in the task.
     """
     facts = evidence.facts
     if facts.bound_usage in _algorithms.SIGNING and not facts.allows_everything:
@@ -77,6 +71,7 @@ def find_explicit_usage(evidence: Evidence) -> str | None:
 
 
 def _find_conflicts(evidence: Evidence, usage: str) -> Iterator[str]:
+    """Yield a message for each piece of evidence that contradicts the key's usage."""
     stated = {
         "the key itself": evidence.facts.bound_usage,
         "the task": evidence.declared_usage,
@@ -94,6 +89,7 @@ def _find_conflicts(evidence: Evidence, usage: str) -> Iterator[str]:
 
 
 def _find_beyond(certificate: CertificateFacts, usage: str) -> Iterator[str]:
+    """Yield a message for each way in which a certificate or CSR allows more than the usage."""
     if not certificate.key_usage:
         yield "has no readable key usage, which allows everything"
         return

@@ -2,18 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Where public keys stand for SSH on this host: such a key authenticates, whatever its usage says.
+"""Find the public keys that SSH uses on this host. Such a key authenticates, whatever its stated usage.
 
-Looked at, once per task and not per key: the AuthorizedKeysFile of sshd's configuration (and always
-``.ssh/authorized_keys`` and ``authorized_keys2``) for every account of /etc/passwd, ``/etc/ssh/authorized_keys*``
-(files, and files in folders of that name), the host keys ``/etc/ssh/ssh_host_*.pub``, files that the user names, and
-every ``*.pub`` (public keys and certificates) in the folders of the keys in question. A key that lies in a folder
-``.ssh`` or below ``/etc/ssh`` is SSH's without a look.
-Not looked at: AuthorizedKeysCommand, accounts of a directory service, other hosts.
+These files are read once per task: for every account in /etc/passwd, sshd's AuthorizedKeysFile and always
+``.ssh/authorized_keys`` and ``authorized_keys2``; ``/etc/ssh/authorized_keys*`` (files, and files in such directories);
+the host keys ``/etc/ssh/ssh_host_*.pub``; files that the user names; and every ``*.pub`` (public keys and certificates)
+in the keys' directories. A key in a ``.ssh`` directory or under ``/etc/ssh`` always counts as an SSH key.
+AuthorizedKeysCommand, accounts of a directory service and other hosts are not examined.
 
-A file that exists and cannot be read is reported, never silently passed over. Bad lines are passed over, as sshd does:
-a line that sshd cannot read lets nobody in. Every read is bounded and of regular files only, so that no account can
-hang or exhaust a run by what it puts into its home.
+An existing file that cannot be read is always reported. Invalid lines are skipped, as sshd skips them, since they grant
+no access. Only regular files are read, up to a size limit, so that no account can hang or exhaust a run with a file in
+its home directory.
 """
 
 from __future__ import annotations
@@ -41,23 +40,23 @@ _PATTERN_LINE = re.compile(rb"^[ \t]*AuthorizedKeysFile[ \t=]+([^\r\n]+)", re.I 
 #: A public key blob begins with the length of its type's name, which is below 2**16: base64 ``AAA``.
 _BLOB = re.compile(rb"(?<![A-Za-z0-9+/])AAAA[A-Za-z0-9+/]{16,32768}={0,2}")
 
-#: Types of keys that can also encrypt; a line that names one and holds none is damaged.
+#: Key types that can also encrypt. A line that names one but contains no key is damaged.
 _NAMED = re.compile(rb"ssh-rsa|ecdsa-sha2-|BEGIN SSH2 PUBLIC KEY")
 #: RFC 4716, which ``ssh-keygen -e`` and PuTTY write, breaks the lines of a key.
 _BROKEN_LINE = re.compile(rb"(?<=[A-Za-z0-9+/]{60})[\s>]+(?=[A-Za-z0-9+/=])")
 
-#: A blob of DSA in base64. Such keys have no ID here, and nobody encrypts with them.
+#: The start of a DSA blob in base64. Such keys have no key ID here, and cannot encrypt.
 _DSA = b"AAAAB3NzaC1kc3"
 
 
 @dataclass(frozen=True)
 class SshPlaces:
-    """Where to look.
+    """The paths to search for SSH keys.
 
     Attributes:
-        accounts: the accounts of this host, as passwd(5).
-        folder: sshd's configuration and host keys.
-        extra: further files in the form of authorized_keys (the option ``authorized_keys``).
+        accounts: This host's accounts, in passwd(5) format.
+        folder: The directory of sshd's configuration and host keys.
+        extra: Additional files in authorized_keys format (the option ``authorized_keys``).
     """
 
     accounts: str = "/etc/passwd"
@@ -67,12 +66,12 @@ class SshPlaces:
 
 @dataclass(frozen=True)
 class SshKeys:
-    """What stands where.
+    """The SSH public keys that were found.
 
     Attributes:
-        places: paths by ``identity.secret_id``.
-        not_looked_at: one sentence per file or folder that exists and could not be read.
-        obstacles: of these, what may be a key's own, in its own folder.
+        places: The paths that list each key, by ``identity.secret_id``.
+        not_looked_at: A message for each existing file or directory that could not be read.
+        obstacles: The damaged public key files in the keys' directories.
     """
 
     places: dict[str, tuple[str, ...]] = field(default_factory=dict)
@@ -81,7 +80,7 @@ class SshKeys:
 
 
 def is_own_folder(directory: str, ssh_paths: SshPlaces) -> bool:
-    """Whether a folder is one in which SSH's programs keep their keys."""
+    """Return whether a directory is, or is under, a ``.ssh`` directory or sshd's configuration directory."""
     if ".ssh" in os.path.normpath(directory).split(os.sep):
         return True
     roots = (os.path.normpath(ssh_paths.folder) + os.sep, os.path.realpath(ssh_paths.folder) + os.sep)
@@ -89,14 +88,10 @@ def is_own_folder(directory: str, ssh_paths: SshPlaces) -> bool:
 
 
 def collect(ssh_paths: SshPlaces, key_directories: Iterable[str] = ()) -> SshKeys:
-    """Read all places.
-
-    Args:
-        where: this host's places.
-        folders: those of the keys in question; every ``.pub`` and ``authorized_keys`` file in them is read.
+    """Read this host's SSH public keys, and the ``.pub`` and ``authorized_keys`` files in the key directories.
 
     Raises:
-        FileError: when a file of ``where.extra`` cannot be read: the user named it.
+        FileError: A file that the user named in ``ssh_paths.extra`` cannot be read.
     """
     problems: list[str] = []
     files = [(path, safe_files.read_file(path, MAX_SIZE, follow_links=True)) for path in ssh_paths.extra]
@@ -122,28 +117,23 @@ def collect(ssh_paths: SshPlaces, key_directories: Iterable[str] = ()) -> SshKey
 
 
 def list_authorized_files(ssh_paths: SshPlaces, problems: list[str]) -> list[str]:
-    """Where this host's SSH server looks for the keys of its accounts; files that need not be there.
-
-    Args:
-        where: this host's places.
-        problems: gets one sentence per folder or file that cannot be read.
-    """
+    """Return the paths, existing or not, where sshd reads authorized keys. Add read errors to ``problems``."""
     paths = [path for path in _list_server_files(ssh_paths.folder, problems) if not path.endswith(".pub")]
     paths += _list_account_files(ssh_paths, problems)
     return list(dict.fromkeys(paths))
 
 
 def read_key_ids(data: bytes) -> list[str]:
-    """The key IDs of all public keys in the bytes of an authorized_keys or ``.pub`` file, each once.
+    """Return the distinct key IDs in an authorized_keys or ``.pub`` file.
 
-    Types without an ID here (DSA, FIDO keys, unknown ones) and broken lines are passed over.
+    Invalid lines and key types without an ID (DSA, FIDO, unknown types) are skipped.
     """
     key_ids = (identity.key_id(public_key) for public_key in _read_public_keys(data) if public_key)
     return list(dict.fromkeys(key_ids))
 
 
 def _read_public_keys(data: bytes) -> Iterator[bytes | None]:
-    """The canonical DER SubjectPublicKeyInfo of each; None for a line that names an RSA or EC key and holds none."""
+    """Yield each SSH public key as a canonical DER SubjectPublicKeyInfo, and None for a damaged RSA or EC key."""
     text = data.replace(b"\0", b"")  # converts UTF-16
     if b"BEGIN SSH2 PUBLIC KEY" in text:
         text = _BROKEN_LINE.sub(b"", text)
@@ -162,6 +152,7 @@ def _read_public_keys(data: bytes) -> Iterator[bytes | None]:
 
 
 def _read_blob(text: bytes) -> bytes | None:
+    """Convert a base64 SSH public key to a DER SubjectPublicKeyInfo, or None if it is invalid or unsupported."""
     if text.startswith(_DSA):
         return None
     try:
@@ -181,6 +172,7 @@ def _list_nearby_files(directories: Iterable[str], problems: list[str]) -> list[
 
 
 def _list_server_files(directory: str, problems: list[str]) -> list[str]:
+    """Return the public host keys and ``authorized_keys`` files in sshd's configuration directory."""
     paths = []
     for name in reading.names(directory, problems):
         path = os.path.join(directory, name)
@@ -195,6 +187,7 @@ def _list_server_files(directory: str, problems: list[str]) -> list[str]:
 
 
 def _list_account_files(ssh_paths: SshPlaces, problems: list[str]) -> list[str]:
+    """Return the possible ``authorized_keys`` paths of every account with a home directory."""
     patterns = _read_patterns(ssh_paths.folder, problems)
     accounts = []
     for _path, data in reading.read_present([ssh_paths.accounts], 1 << 24, problems):
@@ -214,7 +207,7 @@ def _list_account_files(ssh_paths: SshPlaces, problems: list[str]) -> list[str]:
 
 
 def _read_patterns(directory: str, problems: list[str]) -> list[str]:
-    """The defaults, and every AuthorizedKeysFile of sshd_config and sshd_config.d (in Match blocks too)."""
+    """Return the default AuthorizedKeysFile patterns and all in sshd_config and sshd_config.d, in Match blocks too."""
     paths = [os.path.join(directory, "sshd_config")]
     drop_in_directory = os.path.join(directory, "sshd_config.d")
     for name in reading.names(drop_in_directory, problems):
@@ -230,7 +223,7 @@ def _read_patterns(directory: str, problems: list[str]) -> list[str]:
 
 
 def _expand(pattern: str, account: list[bytes]) -> str:
-    """An AuthorizedKeysFile pattern for one account (sshd_config(5), TOKENS); relative ones begin at the home."""
+    """Expand an AuthorizedKeysFile pattern (sshd_config(5), TOKENS) for a passwd entry, relative to its home."""
     name = os.fsdecode(account[0])
     uid = os.fsdecode(account[2])
     home = os.fsdecode(account[5])

@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The option ``subject``: a distinguished name, as a dictionary or as a text, in RFC 4514's form or openssl's.
+"""Parse the option ``subject``: a distinguished name as a dictionary, or as a string in RFC 4514 or OpenSSL form.
 
-The text is parsed here, because cryptography reads none before version 37, and later versions differ in which names of
-attributes they know.
+The string is parsed here because cryptography cannot do so before version 37, and later versions differ in the
+attribute names that they know.
 
-RFC 4514 writes the last part of the name first, and openssl's form the first. Blanks around a separator or an equals
-sign, semicolons and quoted values are those of RFC 4514's predecessors (RFC 2253 section 4).
+RFC 4514 writes the last RDN first, and OpenSSL the first. Spaces around a separator or an equals sign, semicolons and
+quoted values come from RFC 4514's predecessors (RFC 2253 section 4).
 
-A separator that nobody escaped is not guessed at: what follows it without an attribute is handed on as a ``stray``,
-joined to the value that it probably belongs to, so that the error can show how to write it.
+An unescaped separator is an error. The text after it that has no attribute type (``stray``) is joined to the preceding
+value, so that the message can show how to write the subject.
 """
 
 from __future__ import annotations
@@ -65,17 +65,13 @@ _COMMON_NAME = "2.5.4.3"
 _UTF8_STRING = 0x0C
 _ATTRIBUTES_OF_REQUEST = 0xA0
 _ED25519 = "1.3.101.112"
-#: Of a common name that every version of cryptography makes.
+#: The longest common name that every version of cryptography accepts.
 _MOST_BYTES = 64
 _OID = re.compile(r"[012](\.(0|[1-9][0-9]*))+")
 
 
 def read(value: object) -> x509.Name:
-    """The name that the option says; empty for None.
-
-    Raises:
-        OptionError: it is none.
-    """
+    """Parse the option ``subject``, or raise OptionError. None gives the empty name."""
     if value is None:
         return x509.Name([])
     if isinstance(value, dict):
@@ -92,6 +88,7 @@ def read(value: object) -> x509.Name:
 
 
 def _from_text(text: str) -> x509.Name:
+    """Parse a distinguished name in RFC 4514 or OpenSSL form."""
     parts, stray = _split_text(text)
     problem = f"subject: {stray[:80]!r} has no attribute type, such as CN= or O=" if stray else ""
     rdns = []
@@ -111,7 +108,7 @@ def _from_text(text: str) -> x509.Name:
 
 
 def _write_dictionary(attributes: Sequence[_Part]) -> str:
-    """The attributes as YAML; in quotes, for the country NO is no boolean."""
+    """Format subject attributes as a YAML dictionary, quoted so that the country NO is not a boolean."""
     values: dict[str, list[str]] = {}
     for attribute in attributes:
         quoted = "'" + attribute.value.replace("'", "''") + "'"
@@ -134,7 +131,7 @@ def _make_part(attributes: list[x509.NameAttribute[Any]]) -> x509.RelativeDistin
 
 
 def _find_known_name(name: str) -> str:
-    """The name as the table has it: its case says nothing (RFC 4512 section 2.5)."""
+    """Return the standard spelling of a case-insensitive attribute type (RFC 4512 section 2.5), if it is known."""
     for known in _ATTRIBUTES:
         if known.lower() == str(name).lower():
             return known
@@ -146,6 +143,7 @@ def _make_list(value: object) -> list[object]:
 
 
 def _make_attribute(name: str, value: object) -> x509.NameAttribute[Any]:
+    """Return the subject attribute for a type (a name or dotted OID) and value, or raise OptionError."""
     oid = _ATTRIBUTES.get(_find_known_name(name), name)
     if not isinstance(oid, str) or not _OID.fullmatch(oid):
         raise OptionError(f"subject: {name!r} is unknown; use one of {', '.join(_ATTRIBUTES)}, or a dotted OID")
@@ -163,10 +161,10 @@ def _make_attribute(name: str, value: object) -> x509.NameAttribute[Any]:
 
 
 def _make_long_common_name(value: str) -> x509.NameAttribute[Any]:
-    """One of up to 64 characters that has more bytes in UTF-8, as Cyrillic ones have.
+    """Return a common name of up to 64 characters that has more than 64 bytes in UTF-8, as Cyrillic names may.
 
-    X.520 counts characters. New versions of cryptography count bytes where they make a name, and only warn where they
-    read one; so it is read here, out of a request that is nothing else.
+    X.520 counts characters. New versions of cryptography count bytes when they build a name, but only warn when they
+    parse one, so the name is parsed from a dummy CSR.
     """
     text = der.write(_UTF8_STRING, value.encode("utf-8"))
     attribute = der.write(der.SEQUENCE, der.oid(_COMMON_NAME), text)
@@ -190,7 +188,7 @@ _HEXADECIMAL = re.compile("#((?:[0-9A-Fa-f]{2})+)")
 
 @dataclass(frozen=True)
 class _Part:
-    """An attribute as it was typed; ``joined`` to the one before it by a plus sign."""
+    """An attribute as the user wrote it. ``joined`` means that a plus sign joins it to the previous one."""
 
     name: str
     value: str
@@ -198,7 +196,7 @@ class _Part:
 
 
 def _make_piece_pattern(separators: str) -> re.Pattern[str]:
-    """What stands between two separators."""
+    """Return a regular expression for one attribute of a distinguished name and the separator after it."""
     plain = rf"[^\\\0{separators}]"
     value = rf"(?:(?:{_PAIR}|{plain})*(?:{_PAIR}|(?!\s){plain}))?"
     quoted = rf'"(?P<quoted>(?:[^\\"\0]|\\.)*)"(?=\s*(?:[{separators}]|\Z))'
@@ -211,10 +209,10 @@ _OPENSSL = _make_piece_pattern("/+")
 
 
 def _split_text(text: str) -> tuple[list[list[_Part]], str | None]:
-    """The parts of the name in the order of the certificate, and the first piece that names no attribute, or None.
+    """Return the RDNs of a distinguished name in certificate order, and the first value that lacks a type, if any.
 
     Raises:
-        OptionError: a backslash escapes nothing, or nothing stands beside a separator.
+        OptionError: An escape sequence is invalid, or a component is empty.
     """
     is_openssl = text.startswith("/")
     if is_openssl:
@@ -234,6 +232,7 @@ def _split_text(text: str) -> tuple[list[list[_Part]], str | None]:
 
 
 def _split_attributes(text: str, pattern: re.Pattern[str]) -> tuple[list[_Part], str | None]:
+    """Return the attributes of a distinguished name as written, and the first value that lacks a type, if any."""
     attributes: list[_Part] = []
     stray = None
     offset = 0
@@ -265,6 +264,7 @@ def _split_attributes(text: str, pattern: re.Pattern[str]) -> tuple[list[_Part],
 
 
 def _unescape(match: re.Match[str]) -> str:
+    """Decode the quoted, escaped or hexadecimal value of a matched subject attribute."""
     is_quoted = match["quoted"] is not None
     value = match["quoted"] if is_quoted else match["value"]
     hexadecimal = _HEXADECIMAL.fullmatch(value)
@@ -285,7 +285,7 @@ def _read_byte(pair: re.Match[bytes]) -> bytes:
 
 @dataclass(frozen=True)
 class _Limit:
-    """How many characters, and which (a pattern for one); both in words, and the form that works."""
+    """The allowed length of an attribute value, a pattern for one character, and the texts for the error message."""
 
     least: int
     most: int
@@ -334,11 +334,7 @@ _LIMITS = {
 
 
 def _check_limit(name: str, oid: str, value: str) -> None:
-    """Refuse a value that the attribute cannot have.
-
-    Raises:
-        OptionError: it names the attribute, its limit and the form that works.
-    """
+    """Raise OptionError if a subject attribute's value has an invalid length or character."""
     limit = _LIMITS.get(oid)
     if limit and not re.fullmatch(f"{limit.character}{{{limit.least},{limit.most}}}", value):
         raise OptionError(f"subject: {name} cannot be {value[:80]!r}; it must have {limit.description}: {limit.remedy}")

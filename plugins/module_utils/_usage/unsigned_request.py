@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Certificate requests of keys on cards that only decrypt: id-alg-noSignature (RFC 5272, appendix C.1).
+"""Unsigned CSRs for smart card keys that can only decrypt: id-alg-noSignature (RFC 5272, appendix C.1).
 
-Such a key cannot sign its own request. In the place of the signature stands the hash of the request, which proves
-nothing. So only a request for encryption may look like this: a certificate for somebody else's key opens nothing.
+A hash of the CSR replaces the signature, and proves nothing. Only a CSR for encryption may have this form, because a
+certificate for another person's key does not let an attacker decrypt anything.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ _SIGNING_BITS = ("digital_signature", "content_commitment", "key_cert_sign", "cr
 
 
 def make_value(info: bytes) -> bytes:
-    """The content of the BIT STRING, for a CertificationRequestInfo."""
-    # The RFC says SHA-1, and nothing depends on it.
+    """Return the hash that replaces the signature of a CertificationRequestInfo, as a DER OCTET STRING."""
+    # The RFC specifies SHA-1, and nothing depends on it.
     return der.write(der.OCTET_STRING, hashlib.sha1(info, usedforsecurity=False).digest())
 
 
 def is_unsigned(csr: Any) -> bool:
-    """Whether a request of cryptography is of this form, and for encryption only."""
+    """Return whether a CSR uses id-alg-noSignature with the correct hash, and requests no signing key usage."""
     try:
         info, identifier, signature = der.read_sequence(csr.public_bytes(Encoding.DER))
         if identifier.whole != IDENTIFIER or signature.bits() != make_value(info.whole):

@@ -16,7 +16,7 @@ Sources:
 - 1.3.6.1.4.1.311.*: Microsoft [MS-GPEF] and [MS-WCCE]: EFS 10.3.4 and 10.3.4.1 ([MS-GPEF] section 2.2.1), smart card
   logon 20.2.2, document signing 10.3.12, BitLocker 67.1.1, document encryption 80.1 (PowerShell's Protect-CmsMessage).
 - certificate_signing: in a CA certificate an EKU limits what it may issue (CA/Browser Forum Baseline Requirements,
-  section 7.1.2.10.6), so all of the named ones may stand there.
+  section 7.1.2.10.6), so all named ones are allowed.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ ALLOWED_EXTENDED_KEY_USAGES = {
     "key_agreement": _ENCRYPTION,
 }
 
-#: What may stand in a certificate for an archivable key, as dotted OIDs.
+#: The extended key usages allowed for an archivable key, as dotted OIDs.
 NONSIGNING_EXTENDED_KEY_USAGES = frozenset(EXTENDED_KEY_USAGES[name] for name in _ENCRYPTION)
 
 _EFS = frozenset({EXTENDED_KEY_USAGES["msEFS"], EXTENDED_KEY_USAGES["msEFSRecovery"]})
@@ -94,21 +94,17 @@ NONSIGNING_BITS = frozenset({"keyEncipherment", "dataEncipherment", "keyAgreemen
 
 
 def list_key_usage_bits(usage: str) -> tuple[str, ...]:
-    """The names of the keyUsage bits that a request for a key of this usage asks for, in the order of the bits."""
+    """Return the names of the keyUsage bits that a CSR requests for this usage, in bit order."""
     return tuple(bit for bit in KEY_USAGE_BITS if bit in USAGE_BITS[usage])
 
 
 def list_extended_key_usages(usage: str, requested: list[str]) -> tuple[str, ...]:
-    """The dotted OIDs of the option ``extended_key_usage``, in its order, if the usage allows each of them.
+    """Convert the names or OIDs in the option ``extended_key_usage`` to dotted OIDs, in order.
 
-    One that is not known here may be for anything, so it is nothing for a key that may be archived.
-
-    Args:
-        usage: one of the five.
-        wanted: names of EXTENDED_KEY_USAGES, or dotted OIDs.
+    An unknown OID could mean anything, so it is not allowed for an archivable key.
 
     Raises:
-        OptionError: for one that the usage does not allow, or that is named twice.
+        OptionError: The key's usage does not allow an item, or an item is listed twice.
     """
     allowed = {name: EXTENDED_KEY_USAGES[name] for name in ALLOWED_EXTENDED_KEY_USAGES[usage]}
     oids = []
@@ -129,13 +125,13 @@ def list_extended_key_usages(usage: str, requested: list[str]) -> tuple[str, ...
 
 
 def is_own(oid: str) -> bool:
-    """Whether it is an OID of somebody's own: one that is not known here, and not the one for any purpose."""
+    """Return whether a string is a valid OID other than a known extended key usage or anyExtendedKeyUsage."""
     known = (*EXTENDED_KEY_USAGES.values(), ANY_EXTENDED_KEY_USAGE)
     return re.fullmatch(r"[0-2](\.(0|[1-9][0-9]*))+", oid) is not None and oid not in known
 
 
 def name_extended_key_usage(oid: str) -> str:
-    """The name of an extended key usage where there is one here, otherwise the OID itself."""
+    """Return the name of an extended key usage, or its OID if it is unknown."""
     if oid == ANY_EXTENDED_KEY_USAGE:
         return "anyExtendedKeyUsage"
     for name, known_oid in EXTENDED_KEY_USAGES.items():
@@ -145,21 +141,20 @@ def name_extended_key_usage(oid: str) -> str:
 
 
 def is_for_efs(key_usage: Collection[str] | None, purposes: Collection[str] | None, is_ca: bool) -> bool:
-    """Whether a certificate has no key usage, and lets its key do nothing but EFS, as Windows makes them.
+    """Return whether a certificate has no key usage and limits its key to EFS, as those that Windows creates do.
 
-    Such a key may only be used for what is named there (RFC 5280 section 4.2.1.12), and the key of no authority
-    verifies no certificates (section 4.2.1.9). Never true of a request: what an authority makes of it is not known.
+    The key may be used only for the listed purposes (RFC 5280 section 4.2.1.12), and only a CA's key may verify
+    certificates (section 4.2.1.9). Never apply this to a CSR, since the CA may issue something else.
 
     Args:
-        key_usage: names of the bits, or None without the extension.
-        purposes: extended key usages, as names or dotted OIDs, or None without the extension.
-        is_authority: of the certificate.
+        key_usage: The names of the bits, or None without the extension.
+        purposes: The extended key usages as names or dotted OIDs, or None without the extension.
     """
     return key_usage is None and not is_ca and bool(purposes) and _list_dotted(purposes) <= _EFS
 
 
 def is_for_tls(key_usage: Collection[str] | None, purposes: Collection[str] | None) -> bool:
-    """Whether a certificate limits its key to TLS, and lets it sign there: the usage ``authentication``.
+    """Return whether a certificate limits its key to TLS, and lets it sign there: the usage ``authentication``.
 
     Its only extended key usages are serverAuth and clientAuth. Its key usage is absent, or is digitalSignature, perhaps
     with keyEncipherment or keyAgreement. Arguments as in ``is_for_efs``.
@@ -169,7 +164,7 @@ def is_for_tls(key_usage: Collection[str] | None, purposes: Collection[str] | No
 
 
 def agrees(usage: str, key_usage: Collection[str] | None, purposes: Collection[str] | None, is_ca: bool) -> bool:
-    """Whether a certificate that exists already agrees with the declared usage of its key.
+    """Return whether an existing certificate's key usages agree with the declared usage of its key.
 
     One without a key usage, as ``openssl req -x509`` and keytool write them, agrees with ``authentication`` unless it
     names a purpose of another usage. This never makes a key archivable; eligibility.py decides that.
@@ -190,11 +185,11 @@ def agrees(usage: str, key_usage: Collection[str] | None, purposes: Collection[s
 
 
 def list_beyond_encryption(key_usage: Collection[str] | None, purposes: Collection[str] | None) -> tuple[str, ...]:
-    """The extended key usages of a certificate that let its key do more than encrypt, as they came.
+    """Return a certificate's extended key usages that allow more than encryption, in the form given.
 
-    ``clientAuth`` beside ``emailProtection`` is none where the key usage is keyEncipherment, perhaps with
-    dataEncipherment: both extensions must allow a purpose, and clients authenticate with digitalSignature or
-    keyAgreement, so this key cannot.
+    ``clientAuth`` is harmless together with ``emailProtection`` if the key usage is keyEncipherment, perhaps with
+    dataEncipherment. Both extensions must allow a purpose, and client authentication needs digitalSignature or
+    keyAgreement.
     """
     allowed = NONSIGNING_EXTENDED_KEY_USAGES
     bits = set(key_usage or ())

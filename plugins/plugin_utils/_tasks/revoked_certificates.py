@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of revoked_certificates: each certificate gets its row, also if the CA cannot be used."""
+"""The controller side of revoked_certificates: every certificate gets a result, even if the CA cannot be used."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The task's result; raises HostFailed, with ``results``, if a row has failed."""
+    """Revoke certificates on the CA's host. Raise HostFailed, with ``results``, if any revocation failed."""
     certificates = read_certificates(task.params["certificates"])
     try:
         reply = task.call(protocol.REVOKE, None)
