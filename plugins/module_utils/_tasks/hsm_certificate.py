@@ -71,20 +71,20 @@ class _Pair:
         """The certificates that the token has for the key or for one that it replaced, and whether each is this one."""
         if self.token is None or self.key is None:
             return
-        with_keys = {private.object_id for private in self.token.private(None)}
+        private_ids = {private.object_id for private in self.token.private(None)}
         for item in self.token.objects:
             if item.kind != "certificate":
                 continue
-            value = bytes(objects.read_attributes(item.handle, ("VALUE",)).get("VALUE") or b"")
-            replaced = item.label == self.key.label and item.object_id not in with_keys and _is_own(item, value)
-            if item.object_id == self.key.object_id or replaced:
-                yield item, value == self.content
+            der = bytes(objects.read_attributes(item.handle, ("VALUE",)).get("VALUE") or b"")
+            key_was_replaced = item.label == self.key.label and item.object_id not in private_ids and _is_own(item, der)
+            if item.object_id == self.key.object_id or key_was_replaced:
+                yield item, der == self.content
 
 
-def _is_own(item: TokenObject, value: bytes) -> bool:
+def _is_own(item: TokenObject, der: bytes) -> bool:
     """Whether the certificate has the ID that keys from here have. Somebody else's, such as an authority's, has not."""
     try:
-        key_id = identity.key_id_of_public_key(x509.load_der_x509_certificate(value).public_key())
+        key_id = identity.key_id_of_public_key(x509.load_der_x509_certificate(der).public_key())
     except ValueError:
         return False
     return item.object_id == key_id[:40]
@@ -97,16 +97,22 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
         KeyopsError: naming the key; nothing was changed before step 2.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    asked = [_read_item(item) for item in task.params["keys"]]
-    with OpenTokens(asked, lock_folder(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
+    requested = [_read_item(item) for item in task.params["keys"]]
+    with OpenTokens(requested, lock_folder(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
         for token in tokens.all:
             token.survey(in_full=True)
         pairs = [_look(item, tokens.of(item["key"]), task.check_mode) for item in task.params["keys"]]  # 1
-        warnings = [] if task.check_mode else [text for token in tokens.all for text in token.remove_leftovers()]
+
+        warnings: list[str] = []
+        if not task.check_mode:
+            for token in tokens.all:
+                warnings += token.remove_leftovers()
+
         rows = []
         for pair in pairs:
             with named(pair.item["key"]):
-                rows.append(_make_row(pair, _write(pair, task.check_mode), state_dir))  # 2
+                changed = _write(pair, task.check_mode)  # 2
+                rows.append(_make_row(pair, changed, state_dir))
     return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
 
 
@@ -121,14 +127,18 @@ def _read_item(item: protocol.KeyItem) -> Asked:
 def _look(item: protocol.KeyItem, token: OpenToken | None, check_mode: bool) -> _Pair:
     with named(item["key"]):
         certificate = _read_certificate(item["certificate"])
-        pair = token.key(reference.parse(item["key"]).uri) if token else None
-        if pair is None:
+        key_pair = None
+        if token:
+            key_pair = token.key(reference.parse(item["key"]).uri)
+        if key_pair is None:
             if check_mode:
                 return _Pair(item, certificate)
             raise KeyNotFound("there is no such private key on the token; generate it with private_key first")
-        if token_facts.facts_of(pair.private).key_id != identity.key_id_of_public_key(certificate.public_key()):
+
+        key_id = token_facts.facts_of(key_pair.private).key_id
+        if key_id != identity.key_id_of_public_key(certificate.public_key()):
             raise OptionError(f"certificate: {item['certificate']} belongs to another key")
-        return _Pair(item, certificate, token, pair.private)
+        return _Pair(item, certificate, token, key_pair.private)
 
 
 def _read_certificate(path: str) -> Any:
@@ -143,14 +153,20 @@ def _read_certificate(path: str) -> Any:
 
 def _write(pair: _Pair, check_mode: bool) -> bool:
     """Whether anything changes."""
-    beside = list(pair.list_beside())
-    present = next((item for item, same in beside if same), None)
-    others = [item for item, dummy in beside if item is not present]
+    is_stored = False
+    obsolete = []
+    for item, is_desired in pair.list_beside():
+        if is_desired and not is_stored:
+            is_stored = True
+        else:
+            obsolete.append(item)
+    changed = not is_stored or bool(obsolete)
     if check_mode or pair.token is None or pair.key is None:
-        return present is None or bool(others)
-    if not pair.token.copies:
-        _remove(others)
-    if present is None:
+        return changed
+
+    if not pair.token.copies:  # A card refuses a second certificate with the same ID.
+        _remove(obsolete)
+    if not is_stored:
         key = pair.key
         template = importing.make_certificate_template(pair.content, key.label, bytes.fromhex(key.object_id))
         try:
@@ -158,8 +174,8 @@ def _write(pair: _Pair, check_mode: bool) -> bool:
         except PKCS11Error as error:
             raise TokenError(f"writing the certificate: the token returned {explain_unwritten(error)}") from error
     if pair.token.copies:
-        _remove(others)
-    return present is None or bool(others)
+        _remove(obsolete)
+    return changed
 
 
 def _remove(certificates: list[TokenObject]) -> None:

@@ -36,18 +36,22 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     Raises:
         KeyopsError: an item is wrong, or its token cannot be looked at; the message names the item.
     """
-    wanted = []
+    requested = []
     for number, item in enumerate(task.params["tokens"]):
         try:
-            wanted.append((item, *read_token(item)))
+            token_uri, pin = read_token(item)
         except KeyopsError as error:
             raise type(error)(f"tokens[{number}]: {error}") from error
-    with locked_for_logins([(item["uri"], item["pin"]) for item in task.params["tokens"]], task):
-        return FlowResult(False, [_look_at(item, named, pin) for item, named, pin in wanted])
+        requested.append((item, token_uri, pin))
+
+    logins = [(item["uri"], item["pin"]) for item in task.params["tokens"]]
+    with locked_for_logins(logins, task):
+        rows = [_look_at(item, token_uri, pin) for item, token_uri, pin in requested]
+    return FlowResult(False, rows)
 
 
 @contextlib.contextmanager
-def locked_for_logins(wanted: Sequence[tuple[str, str | None]], task: HostTask[StateDirOptions]) -> Iterator[None]:
+def locked_for_logins(logins: Sequence[tuple[str, str | None]], task: HostTask[StateDirOptions]) -> Iterator[None]:
     """The libraries of tokens that are logged in to, locked for every other process with this state folder.
 
     Check mode makes no folder, so it locks only where an earlier run made it.
@@ -61,21 +65,23 @@ def locked_for_logins(wanted: Sequence[tuple[str, str | None]], task: HostTask[S
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     paths: set[str] = set()
-    for text, pin in wanted:
+    for text, pin in logins:
         with contextlib.suppress(KeyopsError):
-            named = uri.parse(text)
-            paths |= {named.module_path} if named.module_path and (pin or named.pin_file) else set()
+            token_uri = uri.parse(text)
+            if token_uri.module_path and (pin or token_uri.pin_file):
+                paths.add(token_uri.module_path)
+
     with libraries.locked(lock_folder(state_dir, task.check_mode), paths):
         yield
 
 
-def _look_at(item: protocol.TokenItem, named: TokenUri, pin: str | None) -> protocol.Row:
-    library = libraries.load(str(named.module_path))
-    parts = {part: getattr(named, part) for part in TOKEN_PARTS}
+def _look_at(item: protocol.TokenItem, token_uri: TokenUri, pin: str | None) -> protocol.Row:
+    library = libraries.load(str(token_uri.module_path))
+    parts = {part: getattr(token_uri, part) for part in TOKEN_PARTS}
     tokens = [libraries.find(library, parts)] if any(parts.values()) else libraries.list_tokens(library)
     return {
         "uri": item["uri"],
-        "library": str(named.module_path),
+        "library": str(token_uri.module_path),
         "tokens": [_make_row(facts, token, item, pin) for facts, token in tokens],
     }
 
@@ -89,14 +95,13 @@ def _make_row(facts: TokenFacts, token: Any, item: protocol.TokenItem, pin: str 
     }
     if not facts.initialized:
         return row
+
     # Writable: that shows which claims of a card are true (claims.py).
     with session.opened(token, pin, writable=pin is not None) as opened:
-        row["objects"] = [_describe_object(finding) for finding in objects.survey(opened)]
+        row["objects"] = [_describe_object(token_object) for token_object in objects.survey(opened)]
         if item["probe"]:
-            row["probe"] = [
-                {"name": finding.name, "outcome": finding.outcome, "detail": finding.detail}
-                for finding in probe.probe(opened)
-            ]
+            for finding in probe.probe(opened):
+                row["probe"].append({"name": finding.name, "outcome": finding.outcome, "detail": finding.detail})
     return row
 
 

@@ -42,6 +42,8 @@ _PinName = Literal["pin", "so_pin", "old_pin", "old_so_pin"]
 _NEW_PINS: dict[str, tuple[_PinName, ...]] = {"initialize": ("so_pin", "pin"), "set_pin": ("pin",)}
 _CHANGE_OFFICERS = "SO_PIN_TO_BE_CHANGED"
 _CHANGE_USERS = "USER_PIN_TO_BE_CHANGED"
+#: The name of each action in the result.
+_DONE = {"initialize": "initialized", "set_pin": "pin_set", "change_pin": "pin_changed", "keep": "kept"}
 
 
 @dataclass(frozen=True)
@@ -73,76 +75,98 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     Raises:
         KeyopsError: the message names the item; nothing was changed before step 3.
     """
-    wishes = []
-    for number, item in enumerate(task.params["tokens"]):
+    specs = []
+    for number, item in enumerate(task.params["tokens"]):  # 1
         try:
-            wishes.append(_read(item))
+            specs.append(_read(item))
         except KeyopsError as error:
             raise type(error)(f"tokens[{number}]: {error}") from error
-    if len({(wish.library, wish.label) for wish in wishes}) < len(wishes):
+    distinct_tokens = {(spec.library, spec.label) for spec in specs}
+    if len(distinct_tokens) < len(specs):
         raise OptionError("tokens: two items have the same library and label; name each token once")
+
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    with libraries.locked(lock_folder(state_dir, task.check_mode), [wish.library for wish in wishes]):
-        decisions = [_decide(wish) for wish in wishes]
+    rows = []
+    diffs = []
+    with libraries.locked(lock_folder(state_dir, task.check_mode), [spec.library for spec in specs]):
+        decisions = [_decide(spec) for spec in specs]  # 2
         for decision in decisions:
             _refuse_mistaken_secrets(decision)
-        outcomes = [
-            _predict(decision) if task.check_mode else _carry_out(_find_new_again(decision)) for decision in decisions
-        ]
-    rows = [row for row, dummy in outcomes]
-    return FlowResult(any(row["changed"] for row in rows), rows, diff=[diff for dummy, diff in outcomes if diff])
+
+        for decision in decisions:  # 3
+            if task.check_mode:
+                row, diff = _predict(decision)
+            else:
+                row, diff = _carry_out(_find_new_again(decision))
+            rows.append(row)
+            if diff:
+                diffs.append(diff)
+    return FlowResult(any(row["changed"] for row in rows), rows, diff=diffs)
 
 
 def _read(item: protocol.TokenItem) -> _Wish:
-    named = uri.parse(item["uri"])
-    if named.module_path is None or named.token is None:
+    token_uri = uri.parse(item["uri"])
+    if token_uri.module_path is None or token_uri.token is None:
         raise OptionError(
             "uri: name the token and its PKCS#11 library: pkcs11:token=NAME?module-path=/path/of/library.so"
         )
-    if named.label is not None or named.object_id is not None or named.manufacturer or named.model:
+    if token_uri.label is not None or token_uri.object_id is not None or token_uri.manufacturer or token_uri.model:
         raise OptionError(
             "uri: give token=, and serial= if several tokens are uninitialised; no other attribute selects a token "
             "to initialise"
         )
-    if named.pin_file is not None and item["pin"] is not None:
+    if token_uri.pin_file is not None and item["pin"] is not None:
         raise OptionError("pin: is given although the URI has a pin-source; give one of them")
-    if len(named.token.encode()) > 32:
+    if len(token_uri.token.encode()) > 32:
         raise OptionError("uri: a token's label can have at most 32 bytes (PKCS#11)")
+
     pins = protocol.Pins(pin=item["pin"], so_pin=item["so_pin"], old_pin=item["old_pin"], old_so_pin=item["old_so_pin"])
-    if named.pin_file:
-        pins["pin"] = session.read_pin_file(named.pin_file)
+    if token_uri.pin_file:
+        pins["pin"] = session.read_pin_file(token_uri.pin_file)
     if pins["pin"] is not None and pins["pin"] == pins["so_pin"]:
         raise OptionError("pin: it is the same as so_pin; the security officer's PIN must differ from the user PIN")
     if item["destroy_objects"] is not None and not item["reinitialize"]:
         raise OptionError("destroy_objects: it has no effect without reinitialize: true")
+
     return _Wish(
-        item["uri"], named.module_path, named.token, named.serial, pins, item["reinitialize"], item["destroy_objects"]
+        text=item["uri"],
+        library=token_uri.module_path,
+        label=token_uri.token,
+        serial=token_uri.serial,
+        pins=pins,
+        reinitialize=item["reinitialize"],
+        destroy_objects=item["destroy_objects"],
     )
 
 
-def _decide(wish: _Wish) -> _Decision:
-    tokens = libraries.list_tokens(libraries.load(wish.library))
-    named = [pair for pair in tokens if pair[0].initialized and pair[0].label == wish.label]
-    named = [pair for pair in named if wish.serial in (None, pair[0].serial)]
-    if len(named) > 1:
+def _decide(spec: _Wish) -> _Decision:
+    tokens = libraries.list_tokens(libraries.load(spec.library))
+    matches = []
+    for facts, token in tokens:
+        if facts.initialized and facts.label == spec.label and spec.serial in (None, facts.serial):
+            matches.append((facts, token))
+    if len(matches) > 1:
+        serials = ", ".join(facts.serial for facts, _token in matches)
         raise TokenAmbiguous(
-            f"uri: {len(named)} tokens have the label {wish.label!r}; name one by serial=: "
-            f"{', '.join(facts.serial for facts, dummy in named)}"
+            f"uri: {len(matches)} tokens have the label {spec.label!r}; name one by serial=: {serials}"
         )
-    if not named:
-        return _decide_new(wish, tokens)
-    facts, token = named[0]
-    if wish.reinitialize:
-        _require(wish, "so_pin", "to initialise the token again")
+    if not matches:
+        return _decide_new(spec, tokens)
+
+    facts, token = matches[0]
+    if spec.reinitialize:
+        _require(spec, "so_pin", "to initialise the token again")
         session.refuse_last_try(facts, session.SECURITY_OFFICER)
-        _check_may_go(wish, facts, token)
-        return _Decision(wish, "initialize", facts, token)
-    # A locked user PIN is the security officer's to set anew, who must be asked for it by giving so_pin.
-    locked = "USER_PIN_LOCKED" in facts.flags and wish.pins["so_pin"] is not None
-    if ("USER_PIN_INITIALIZED" not in facts.flags or locked) and wish.pins["pin"] is not None:
-        _require(wish, "so_pin", "to set the user PIN")
-        return _Decision(wish, "set_pin", facts, token)
-    return _Decision(wish, "keep", facts, token)
+        _check_may_go(spec, facts, token)
+        return _Decision(spec, "initialize", facts, token)
+
+    lacks_pin = "USER_PIN_INITIALIZED" not in facts.flags
+    # Only the security officer can reset a locked user PIN, and giving so_pin requests that.
+    resets_pin = "USER_PIN_LOCKED" in facts.flags and spec.pins["so_pin"] is not None
+    if (lacks_pin or resets_pin) and spec.pins["pin"] is not None:
+        _require(spec, "so_pin", "to set the user PIN")
+        return _Decision(spec, "set_pin", facts, token)
+    return _Decision(spec, "keep", facts, token)
 
 
 def _refuse_mistaken_secrets(decision: _Decision) -> None:
@@ -151,40 +175,46 @@ def _refuse_mistaken_secrets(decision: _Decision) -> None:
         _mistaken_secrets.refuse_new(name, decision.wish.pins[name])
 
 
-def _decide_new(wish: _Wish, tokens: list[tuple[TokenFacts, Any]]) -> _Decision:
-    new = [pair for pair in tokens if not pair[0].initialized and wish.serial in (None, pair[0].serial)]
-    if not new:
-        seen = ", ".join(repr(facts.label) for facts, dummy in tokens if facts.initialized) or "none"
-        raise TokenMissing(f"uri: there is no token {wish.label!r} and none to initialise; the library has {seen}")
-    if len(new) > 1:
+def _decide_new(spec: _Wish, tokens: list[tuple[TokenFacts, Any]]) -> _Decision:
+    candidates = []
+    for facts, token in tokens:
+        if not facts.initialized and spec.serial in (None, facts.serial):
+            candidates.append((facts, token))
+    if not candidates:
+        labels = ", ".join(repr(facts.label) for facts, _token in tokens if facts.initialized) or "none"
+        raise TokenMissing(f"uri: there is no token {spec.label!r} and none to initialise; the library has {labels}")
+    if len(candidates) > 1:
+        serials = ", ".join(facts.serial for facts, _token in candidates)
         raise TokenAmbiguous(
-            f"uri: {len(new)} tokens are uninitialised; name the one to initialise by serial=: "
-            f"{', '.join((facts.serial for facts, dummy in new))}"
+            f"uri: {len(candidates)} tokens are uninitialised; name the one to initialise by serial=: {serials}"
         )
+
     for name in _NEW_PINS["initialize"]:
-        _require(wish, name, "to initialise the token")
-    return _Decision(wish, "initialize", *new[0])
+        _require(spec, name, "to initialise the token")
+    facts, token = candidates[0]
+    return _Decision(spec, "initialize", facts, token)
 
 
-def _require(wish: _Wish, name: _PinName, why: str) -> None:
-    if wish.pins[name] is None:
-        raise OptionError(f"{name}: is needed {why} {wish.label!r}")
+def _require(spec: _Wish, name: _PinName, purpose: str) -> None:
+    if spec.pins[name] is None:
+        raise OptionError(f"{name}: is needed {purpose} {spec.label!r}")
 
 
-def _check_may_go(wish: _Wish, facts: TokenFacts, token: Any) -> None:
+def _check_may_go(spec: _Wish, facts: TokenFacts, token: Any) -> None:
     """A token that holds objects, or whose objects cannot be seen, goes only when its serial number is given."""
-    if wish.destroy_objects == facts.serial:
+    if spec.destroy_objects == facts.serial:
         return
-    if wish.destroy_objects is not None:
+    if spec.destroy_objects is not None:
         raise OptionError(
             f"destroy_objects: the token {facts.label!r} has another serial number; check it with hsm_info"
         )
-    if wish.pins["pin"] is None:
+    if spec.pins["pin"] is None:
         raise TokenNotEmpty(
             f"reinitialize: without pin it is not known whether the token {facts.label!r} is empty; give pin, or "
             f"destroy_objects: {facts.serial} to destroy its contents permanently"
         )
-    with session.opened(token, wish.pins["pin"]) as opened:
+
+    with session.opened(token, spec.pins["pin"]) as opened:
         count = len(objects.survey(opened))
     if count:
         raise TokenNotEmpty(
@@ -205,24 +235,28 @@ def _find_new_again(decision: _Decision) -> _Decision:
     """
     if decision.action != "initialize" or decision.facts.initialized:
         return decision
-    return _decide_new(decision.wish, libraries.list_tokens(libraries.load(decision.wish.library)))
+    tokens = libraries.list_tokens(libraries.load(decision.wish.library))
+    return _decide_new(decision.wish, tokens)
 
 
 def _carry_out(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
     action = decision.action
-    wish = decision.wish
+    spec = decision.wish
     token = decision.token
     if action == "initialize":
-        answer = calls.init_token(wish.library, decision.facts.slot_id, _choose_first_officer_pin(decision), wish.label)
-        if answer:
-            raise _init_failed(decision, answer)
+        so_pin = _choose_first_officer_pin(decision)
+        return_value = calls.init_token(spec.library, decision.facts.slot_id, so_pin, spec.label)
+        if return_value:
+            raise _init_failed(decision, return_value)
+
         # The token may have moved to another slot.
-        wanted = {"token": wish.label, "serial": None if not wish.serial or wish.reinitialize else wish.serial}
-        dummy, token = libraries.find(libraries.load(wish.library), wanted)
-    if action in ("initialize", "set_pin") and wish.pins["pin"] is not None:
-        _set_user_pin(wish, token)
+        serial = spec.serial if spec.serial and not spec.reinitialize else None
+        _facts, token = libraries.find(libraries.load(spec.library), {"token": spec.label, "serial": serial})
+
+    if action in ("initialize", "set_pin") and spec.pins["pin"] is not None:
+        _set_user_pin(spec, token)
     elif action == "keep":
-        action = _change_pins(wish, token)
+        action = _change_pins(spec, token)
     return _make_row(decision, action, libraries.facts_of(token.slot.get_token()))
 
 
@@ -231,85 +265,89 @@ def _choose_first_officer_pin(decision: _Decision) -> str:
     pins = decision.wish.pins
     facts = decision.facts
     has_factory_pin = not facts.initialized and _CHANGE_OFFICERS in facts.flags
-    return str(pins["old_so_pin"] if has_factory_pin and pins["old_so_pin"] is not None else pins["so_pin"])
+    if has_factory_pin and pins["old_so_pin"] is not None:
+        return str(pins["old_so_pin"])
+    return str(pins["so_pin"])
 
 
-def _init_failed(decision: _Decision, answer: int) -> TokenError:
+def _init_failed(decision: _Decision, return_value: int) -> TokenError:
     label = decision.wish.label
-    if answer in (0xA0, 0xA1, 0xA2):  # CKR_PIN_INCORRECT, CKR_PIN_INVALID, CKR_PIN_LEN_RANGE
-        own = _CHANGE_OFFICERS in decision.facts.flags
-        hint = (
-            "and this one has a factory PIN: give that as old_so_pin"
-            if own
-            else "and a new one a PIN of a length that it supports"
-        )
+    if return_value in (0xA0, 0xA1, 0xA2):  # CKR_PIN_INCORRECT, CKR_PIN_INVALID, CKR_PIN_LEN_RANGE
+        if _CHANGE_OFFICERS in decision.facts.flags:
+            hint = "and this one has a factory PIN: give that as old_so_pin"
+        else:
+            hint = "and a new one a PIN of a length that it supports"
         return WrongPin(
             f"so_pin: the token {label!r} rejected this PIN of the security officer, which was tried once; an "
             f"initialised token requires its current PIN, {hint}"
         )
-    return TokenError(f"initialising the token {label!r}: it returned {answer:#x} (PKCS#11 section 3.6)")
+    return TokenError(f"initialising the token {label!r}: it returned {return_value:#x} (PKCS#11 section 3.6)")
 
 
-def _set_user_pin(wish: _Wish, token: Any) -> None:
+def _set_user_pin(spec: _Wish, token: Any) -> None:
     if _CHANGE_OFFICERS in libraries.facts_of(token.slot.get_token()).flags:
-        _require(wish, "old_so_pin", "to change the security officer's PIN that came with the token")
-        with session.opened(token, wish.pins["old_so_pin"], session.SECURITY_OFFICER) as opened:
-            opened.set_pin(wish.pins["old_so_pin"], wish.pins["so_pin"])
-    with session.opened(token, wish.pins["so_pin"], session.SECURITY_OFFICER) as opened:
-        opened.init_pin(wish.pins["pin"])
-    # Writable, since some tokens take a PIN from its user only.
-    with session.opened(token, wish.pins["pin"], writable=True) as opened:
+        _require(spec, "old_so_pin", "to change the security officer's PIN that came with the token")
+        with session.opened(token, spec.pins["old_so_pin"], session.SECURITY_OFFICER) as opened:
+            opened.set_pin(spec.pins["old_so_pin"], spec.pins["so_pin"])
+
+    with session.opened(token, spec.pins["so_pin"], session.SECURITY_OFFICER) as opened:
+        opened.init_pin(spec.pins["pin"])
+
+    # The session is writable, because some tokens accept a user PIN only after the user has set it.
+    with session.opened(token, spec.pins["pin"], writable=True) as opened:
         if _CHANGE_USERS in libraries.facts_of(token.slot.get_token()).flags:
-            opened.set_pin(wish.pins["pin"], wish.pins["pin"])
+            opened.set_pin(spec.pins["pin"], spec.pins["pin"])
 
 
-def _change_pins(wish: _Wish, token: Any) -> str:
+def _change_pins(spec: _Wish, token: Any) -> str:
     changed = False
     changes = (
-        ("pin", session.USER, wish.pins["pin"], wish.pins["old_pin"]),
-        ("so_pin", session.SECURITY_OFFICER, wish.pins["so_pin"], wish.pins["old_so_pin"]),
+        ("pin", session.USER, spec.pins["pin"], spec.pins["old_pin"]),
+        ("so_pin", session.SECURITY_OFFICER, spec.pins["so_pin"], spec.pins["old_so_pin"]),
     )
-    for name, who, new, old in changes:
-        if new is None or (old is None and who == session.SECURITY_OFFICER):
-            continue  # the security officer logs in for a change only
-        first = None
+    for option, user_type, new_pin, old_pin in changes:
+        if new_pin is None:
+            continue
+        if old_pin is None and user_type == session.SECURITY_OFFICER:
+            continue  # The security officer logs in only to change the PIN.
+
+        first_error = None
         try:
-            # Writable: a failed login leaves its session open, and beside one that only reads no officer logs in.
-            with session.opened(token, new, who, writable=True):
-                continue
+            # A failed login leaves its session open, and a read-only session would block the security officer's login.
+            with session.opened(token, new_pin, user_type, writable=True):
+                continue  # The token already has the new PIN.
         except WrongPin as error:
-            if old is None:
+            if old_pin is None:
                 raise
-            first = error
-        _mistaken_secrets.refuse_new(name, new)
+            first_error = error
+
+        _mistaken_secrets.refuse_new(option, new_pin)
         try:
-            # Not tried when the first has left one try: two wrong PINs of one task must not lock the token.
-            with session.opened(token, old, who, writable=True) as opened:
-                opened.set_pin(old, new)
+            # This login is not tried if only one try is left: two wrong PINs of one task must not lock the token.
+            with session.opened(token, old_pin, user_type, writable=True) as opened:
+                opened.set_pin(old_pin, new_pin)
         except WrongPin as error:
-            raise WrongPin(f"{name}: {first}. Then, with old_{name}: {error}") from error
+            raise WrongPin(f"{option}: {first_error}. Then, with old_{option}: {error}") from error
         changed = True
     return "change_pin" if changed else "keep"
 
 
-_DONE = {"initialize": "initialized", "set_pin": "pin_set", "change_pin": "pin_changed", "keep": "kept"}
-
-
 def _make_row(decision: _Decision, action: str, after: TokenFacts) -> tuple[protocol.Row, Diff | None]:
-    wish = decision.wish
+    spec = decision.wish
     row: protocol.Row = {
-        "uri": wish.text,
+        "uri": spec.text,
         "action": _DONE[action],
         "changed": action != "keep",
         **make_row_of_facts(after),
     }
     if action == "keep":
         return row, None
-    title = f"the token {wish.label}"
-    before = {"initialized": decision.facts.initialized, "label": decision.facts.label}
-    return row, {
+
+    title = f"the token {spec.label}"
+    diff: Diff = {
         "before_header": title,
         "after_header": title,
-        "before": before,
-        "after": {"initialized": True, "label": wish.label, "action": _DONE[action]},
+        "before": {"initialized": decision.facts.initialized, "label": decision.facts.label},
+        "after": {"initialized": True, "label": spec.label, "action": _DONE[action]},
     }
+    return row, diff

@@ -14,8 +14,12 @@ from __future__ import annotations
 import ctypes
 from typing import Any
 
-#: Their places in CK_FUNCTION_LIST (PKCS#11 section 5.2, pkcs11f.h).
-_INITIALIZE, _INIT_TOKEN, _COPY_OBJECT, _SET_ATTRIBUTE = 0, 9, 21, 25
+# Indexes in CK_FUNCTION_LIST (PKCS#11 section 5.2, pkcs11f.h).
+_INITIALIZE = 0
+_INIT_TOKEN = 9
+_COPY_OBJECT = 21
+_SET_ATTRIBUTE = 25
+
 _NOT_SUPPORTED = 0x54  # CKR_FUNCTION_NOT_SUPPORTED
 _OS_LOCKING = 2  # CKF_OS_LOCKING_OK
 
@@ -56,22 +60,24 @@ def copies_objects(path: str) -> bool:
 
     The library must have been started before by this process.
     """
-    nothing = ctypes.c_ulong(0)
-    copied = ctypes.c_ulong()
-    return _call(path, _COPY_OBJECT, nothing, nothing, None, nothing, ctypes.byref(copied)) != _NOT_SUPPORTED
+    zero = ctypes.c_ulong(0)
+    new_handle = ctypes.c_ulong()
+    return _call(path, _COPY_OBJECT, zero, zero, None, zero, ctypes.byref(new_handle)) != _NOT_SUPPORTED
 
 
 def sets_attributes(path: str) -> bool:
     """Whether the library changes attributes; asked like ``copies_objects``."""
-    nothing = ctypes.c_ulong(0)
-    return _call(path, _SET_ATTRIBUTE, nothing, nothing, None, nothing) != _NOT_SUPPORTED
+    zero = ctypes.c_ulong(0)
+    return _call(path, _SET_ATTRIBUTE, zero, zero, None, zero) != _NOT_SUPPORTED
 
 
-def _call(path: str, number: int, *arguments: Any) -> int:
-    listed = ctypes.POINTER(_FunctionList)()
-    get = ctypes.CDLL(path).C_GetFunctionList
-    get.restype = ctypes.c_ulong
-    answer = int(get(ctypes.byref(listed)))
-    if answer:
-        return answer
-    return int(ctypes.CFUNCTYPE(ctypes.c_ulong)(listed.contents.functions[number])(*arguments))
+def _call(path: str, index: int, *arguments: Any) -> int:
+    function_list = ctypes.POINTER(_FunctionList)()
+    get_function_list = ctypes.CDLL(path).C_GetFunctionList
+    get_function_list.restype = ctypes.c_ulong
+    return_value = int(get_function_list(ctypes.byref(function_list)))
+    if return_value:
+        return return_value
+
+    function = ctypes.CFUNCTYPE(ctypes.c_ulong)(function_list.contents.functions[index])
+    return int(function(*arguments))

@@ -19,7 +19,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import hmac
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -44,14 +44,18 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-with contextlib.suppress(ImportError):  # whoever opens a token has loaded its library, and that says what is missing
+with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, KeyType, PKCS11Error
     from pkcs11.mechanisms import KDF, MGF, Mechanism
 
 #: Answers of tokens that depend on what they were given to decrypt.
 _OF_THE_DATA = (
-    *("EncryptedDataInvalid", "EncryptedDataLenRange", "DataInvalid", "DataLenRange"),
-    *("FunctionFailed", "GeneralError"),
+    "EncryptedDataInvalid",
+    "EncryptedDataLenRange",
+    "DataInvalid",
+    "DataLenRange",
+    "FunctionFailed",
+    "GeneralError",
 )
 _TOKEN_PARTS = ("token", "manufacturer", "model", "serial")
 
@@ -75,7 +79,7 @@ class Asked:
 
 
 @contextlib.contextmanager
-def opened(asked: Sequence[Asked], lock_in: str | None = None) -> Iterator[list[Any]]:
+def opened(requested: Sequence[Asked], lock_in: str | None = None) -> Iterator[list[Any]]:
     """Keys on tokens, in the order in which they are asked for; each can be used until the end of the block.
 
     Args:
@@ -88,25 +92,26 @@ def opened(asked: Sequence[Asked], lock_in: str | None = None) -> Iterator[list[
         TokenError, WrongPin, KeyNotFound, KeyUnreadable (HalvesDiffer): with the option's name in front.
     """
     with contextlib.ExitStack() as stack:
-        known: _Logins = {}
-        with libraries.locked(lock_in, [str(key.uri.module_path) for key in asked]):
-            keys = [_open(key, known, stack) for key in asked]
+        logins: _Logins = {}
+        with libraries.locked(lock_in, [str(key.uri.module_path) for key in requested]):
+            keys = [_open(key, logins, stack) for key in requested]
         yield keys
 
 
-def _open(key: Asked, known: _Logins, stack: contextlib.ExitStack) -> Any:
+def _open(key: Asked, logins: _Logins, stack: contextlib.ExitStack) -> Any:
     try:
         pin = _read_pin(key)
         library = libraries.load(str(key.uri.module_path))
         facts, token = libraries.find(library, {part: getattr(key.uri, part) for part in _TOKEN_PARTS})
-        place = (str(key.uri.module_path), facts.slot_id)
-        if place not in known:
+        slot = (str(key.uri.module_path), facts.slot_id)
+        if slot not in logins:
             logged_in = stack.enter_context(session.opened(token, pin))
-            known[place] = (pin, objects.survey(logged_in))
-        first_pin, surveyed = known[place]
+            logins[slot] = (pin, objects.survey(logged_in))
+
+        first_pin, token_objects = logins[slot]
         if not hmac.compare_digest(first_pin.encode(), pin.encode()):
             raise OptionError("two different PINs are given for the same token; one of them is wrong")
-        return make_usable(_choose(surveyed, key.uri), pin)
+        return make_usable(_choose(token_objects, key.uri), pin)
     except (OptionError, TokenError, KeyNotFound, KeyUnreadable) as error:
         raise type(error)(f"{key.option}: {error}") from error
 
@@ -114,28 +119,27 @@ def _open(key: Asked, known: _Logins, stack: contextlib.ExitStack) -> Any:
 def _read_pin(key: Asked) -> str:
     if key.pin is not None and key.uri.pin_file is not None:
         raise OptionError(f"{key.option}_pin is given although the URI has a pin-source; give one of them")
-    pin = session.read_pin_file(key.uri.pin_file) if key.uri.pin_file else key.pin
-    if pin is None:
+    if key.uri.pin_file:
+        return session.read_pin_file(key.uri.pin_file)
+    if key.pin is None:
         raise OptionError(
             f"the key is on a token, which requires a PIN: give {key.option}_pin, or a pin-source in the URI"
         )
-    return pin
+    return key.pin
 
 
-def _choose(surveyed: list[objects.TokenObject], uri: TokenUri) -> objects.TokenObject:
-    wanted_id = None if uri.object_id is None else uri.object_id.hex()
-    fitting = [
-        candidate
-        for candidate in surveyed
-        if candidate.kind == "private_key"
-        and uri.label in (None, candidate.label)
-        and wanted_id in (None, candidate.object_id)
-    ]
-    if not fitting:
-        raise KeyNotFound(f"there is no such key; {objects.tell_private_keys(surveyed)}")
-    if len(fitting) > 1:
-        raise TokenAmbiguous(f"the URI matches several keys; name one by its id=: {objects.tell_private_keys(fitting)}")
-    return fitting[0]
+def _choose(token_objects: list[objects.TokenObject], uri: TokenUri) -> objects.TokenObject:
+    object_id = None if uri.object_id is None else uri.object_id.hex()
+    matches = []
+    for item in token_objects:
+        if item.kind == "private_key" and uri.label in (None, item.label) and object_id in (None, item.object_id):
+            matches.append(item)
+
+    if not matches:
+        raise KeyNotFound(f"there is no such key; {objects.tell_private_keys(token_objects)}")
+    if len(matches) > 1:
+        raise TokenAmbiguous(f"the URI matches several keys; name one by its id=: {objects.tell_private_keys(matches)}")
+    return matches[0]
 
 
 def make_usable(key: objects.TokenObject, pin: str | None = None) -> Any:
@@ -151,15 +155,16 @@ def make_usable(key: objects.TokenObject, pin: str | None = None) -> Any:
     objects.require_fitting(key)
     if key.public_key is None:
         raise TokenError(f"the token does not expose the public key of the key {key.label!r}")
+
     public_key = load_der_public_key(key.public_key)
-    for kind, registered, made in (
+    for public_type, private_type, adapter in (
         (rsa.RSAPublicKey, rsa.RSAPrivateKey, _RsaKey),
         (ec.EllipticCurvePublicKey, ec.EllipticCurvePrivateKey, _EcKey),
         (ed25519.Ed25519PublicKey, ed25519.Ed25519PrivateKey, _EdKey),
     ):
-        if isinstance(public_key, kind):
-            registered.register(made)  # so that what asks for a key's type is answered
-            return made(key.label, public_key, remove_guards(key.handle), signing.give_pin(key.attributes, pin))
+        if isinstance(public_key, public_type):
+            private_type.register(adapter)  # for isinstance checks
+            return adapter(key.label, public_key, remove_guards(key.handle), signing.give_pin(key.attributes, pin))
     raise TokenError(f"the key {key.label!r} has a type that is unsupported on tokens")
 
 
@@ -179,18 +184,18 @@ class _Key:
         """The public half, a key object of cryptography."""
         return self._public_key
 
-    def _explain_token_error(self, doing: str, error: Exception) -> TokenError:
-        return TokenError(f"{doing} with the key {self._label!r}: the token returned {answer_of(error)}")
+    def _explain_token_error(self, operation: str, error: Exception) -> TokenError:
+        return TokenError(f"{operation} with the key {self._label!r}: the token returned {answer_of(error)}")
 
-    def _try_ways(self, doing: str, *ways: Any) -> bytes:
+    def _try_ways(self, operation: str, *attempts: Callable[[], Any]) -> bytes:
         """What the first way gives that the token knows; a token answers an unknown one with all kinds of errors."""
-        for way in ways[:-1]:
+        for attempt in attempts[:-1]:
             with contextlib.suppress(PKCS11Error):
-                return bytes(way())
+                return bytes(attempt())
         try:
-            return bytes(ways[-1]())
+            return bytes(attempts[-1]())
         except PKCS11Error as error:
-            raise self._explain_token_error(doing, error) from error
+            raise self._explain_token_error(operation, error) from error
 
 
 class _RsaKey(_Key):
@@ -221,26 +226,26 @@ class _RsaKey(_Key):
             raise
 
     def _decrypt_oaep(self, ciphertext: bytes, padding: Any) -> bytes:
-        # Public names came with cryptography 42.
-        name = padding._algorithm.name
+        # These attributes have public names only from cryptography 42 on.
+        hash_name = padding._algorithm.name
         mask_name = padding._mgf._algorithm.name
-        mechanism = Mechanism[name.upper().replace("SHA1", "SHA_1")]
+        hash_mechanism = Mechanism[hash_name.upper().replace("SHA1", "SHA_1")]
         mask = MGF[mask_name.upper()]
         label = padding._label or b""
 
-        def whole() -> Any:
+        def unpad_on_token() -> Any:
             return self._handle.decrypt(
                 ciphertext,
                 mechanism=Mechanism.RSA_PKCS_OAEP,
-                mechanism_param=(mechanism, mask, label or None),
+                mechanism_param=(hash_mechanism, mask, label or None),
                 **self._login,
             )
 
-        def bare() -> Any:
+        def unpad_in_process() -> Any:
             block = self._handle.decrypt(ciphertext, mechanism=Mechanism.RSA_X_509, **self._login)
-            return _remove_oaep(block.rjust(len(ciphertext), b"\0"), name, label, mask_name)
+            return _remove_oaep(block.rjust(len(ciphertext), b"\0"), hash_name, label, mask_name)
 
-        return self._try_ways("decrypting", whole, bare)
+        return self._try_ways("decrypting", unpad_on_token, unpad_in_process)
 
     def sign(self, data: bytes, padding: Any, algorithm: Any) -> bytes:
         """RSASSA-PSS with SHA-256 and a salt of 32 bytes, as in statements, or PKCS#1 v1.5, as in certificates."""
@@ -248,18 +253,18 @@ class _RsaKey(_Key):
             return signing.sign(self._handle, "rsa-", algorithm.name, data, self._login)
         parameters = (Mechanism.SHA256, MGF.SHA256, 32)
 
-        def whole() -> Any:
+        def sign_data() -> Any:
             return self._handle.sign(
                 data, mechanism=Mechanism.SHA256_RSA_PKCS_PSS, mechanism_param=parameters, **self._login
             )
 
-        def bare() -> Any:
+        def sign_digest() -> Any:
             digest = hashlib.sha256(data).digest()
             return self._handle.sign(
                 digest, mechanism=Mechanism.RSA_PKCS_PSS, mechanism_param=parameters, **self._login
             )
 
-        return self._try_ways("signing", whole, bare)
+        return self._try_ways("signing", sign_data, sign_digest)
 
 
 class _EcKey(_Key):
@@ -290,8 +295,8 @@ class _EcKey(_Key):
         digest = hashlib.new(signature_algorithm.algorithm.name, data).digest()
         # CKM_ECDSA takes the hash and gives r and s, each as long as the curve's order (PKCS#11 section 6.3.12).
         raw = self._try_ways("signing", lambda: self._handle.sign(digest, mechanism=Mechanism.ECDSA, **self._login))
-        half = len(raw) // 2
-        return encode_dss_signature(int.from_bytes(raw[:half], "big"), int.from_bytes(raw[half:], "big"))
+        size = len(raw) // 2
+        return encode_dss_signature(int.from_bytes(raw[:size], "big"), int.from_bytes(raw[size:], "big"))
 
 
 class _EdKey(_Key):
@@ -312,25 +317,25 @@ def _remove_oaep(block: bytes, hash_name: str, label: bytes = b"", mask_name: st
     """
     size = hashlib.new(hash_name).digest_size
     masked_seed = block[1 : 1 + size]
-    masked = block[1 + size :]
+    masked_data = block[1 + size :]
     mask_name = mask_name or hash_name
-    seed = _xor(masked_seed, _mask(masked, size, mask_name))
-    data = _xor(masked, _mask(seed, len(masked), mask_name))
-    expected = hashlib.new(hash_name, label).digest()
-    sound = hmac.compare_digest(data[:size], expected) & (block[0] == 0)
+    seed = _xor(masked_seed, _mask(masked_data, size, mask_name))
+    data = _xor(masked_data, _mask(seed, len(masked_data), mask_name))
+
+    label_hash = hashlib.new(hash_name, label).digest()
+    is_valid = hmac.compare_digest(data[:size], label_hash) & (block[0] == 0)
     rest = data[size:].lstrip(b"\0")
-    if not sound or rest[:1] != b"\x01":
+    if not is_valid or rest[:1] != b"\x01":
         raise ValueError("decryption failed")
     return rest[1:]
 
 
 def _mask(seed: bytes, size: int, hash_name: str) -> bytes:
     """MGF1 (RFC 8017 appendix B.2.1)."""
-    length = hashlib.new(hash_name).digest_size
-    blocks = [
-        hashlib.new(hash_name, seed + count.to_bytes(4, "big")).digest()
-        for count in range((size + length - 1) // length)
-    ]
+    digest_size = hashlib.new(hash_name).digest_size
+    blocks = []
+    for counter in range((size + digest_size - 1) // digest_size):
+        blocks.append(hashlib.new(hash_name, seed + counter.to_bytes(4, "big")).digest())
     return b"".join(blocks)[:size]
 
 

@@ -18,8 +18,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import name_of
 
-# Whoever works on a token has loaded its library, and that says what is missing.
-with contextlib.suppress(ImportError):
+with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, PKCS11Error
     from pkcs11.exceptions import FunctionNotSupported
 
@@ -36,14 +35,20 @@ def correct(handle: Any, attributes: Mapping[str, bool]) -> dict[str, bool]:
     """
     if not attributes.get("modifiable") or _copies(handle):
         return dict(attributes)
-    use = "sign" if "sign" in attributes else "verify"
-    # Without the function, the maker's own tool may still change a use: not enough for a key that could be archived.
-    absent = () if attributes.get("extractable", True) else ("FunctionNotSupported",)
-    sealed = use in attributes and _refuses(lambda: _set(handle, use, attributes[use]), *absent)
-    private = "sign" in attributes
-    numbers = (Attribute.PRIVATE_EXPONENT, Attribute.VALUE)
-    hidden = private and all(_refuses(partial(handle.__getitem__, number)) for number in numbers)
-    return {**attributes, "modifiable": not sealed, "sensitive": attributes.get("sensitive", False) or hidden}
+
+    is_private = "sign" in attributes
+    use = "sign" if is_private else "verify"
+    # Without the function, the vendor's tool may still change a usage: not enough for a key that could be archived.
+    other_refusals = () if attributes.get("extractable", True) else ("FunctionNotSupported",)
+    is_fixed = False
+    if use in attributes:
+        is_fixed = _refuses(lambda: _set(handle, use, attributes[use]), *other_refusals)
+
+    is_hidden = False
+    if is_private:
+        secrets = (Attribute.PRIVATE_EXPONENT, Attribute.VALUE)
+        is_hidden = all(_refuses(partial(handle.__getitem__, secret)) for secret in secrets)
+    return {**attributes, "modifiable": not is_fixed, "sensitive": attributes.get("sensitive", False) or is_hidden}
 
 
 def _copies(handle: Any) -> bool:
@@ -52,17 +57,17 @@ def _copies(handle: Any) -> bool:
     except FunctionNotSupported:
         return False
     except PKCS11Error:
-        pass  # it has the function, and does not copy this object
+        pass  # The token has the function, but does not copy this object.
     return True
 
 
-def _set(handle: Any, use: str, value: bool) -> None:
-    handle[getattr(Attribute, use.upper())] = value
+def _set(handle: Any, name: str, value: bool) -> None:
+    handle[getattr(Attribute, name.upper())] = value
 
 
-def _refuses(work: Callable[[], Any], *answers: str) -> bool:
+def _refuses(operation: Callable[[], Any], *other_refusals: str) -> bool:
     try:
-        work()
+        operation()
     except PKCS11Error as error:
-        return name_of(error) in (*_REFUSALS, *answers)
+        return name_of(error) in (*_REFUSALS, *other_refusals)
     return False

@@ -22,15 +22,16 @@ class FinalDraft(CardDraft):
     """A key pair that is never renamed."""
 
     def __init__(self, session: Any, new: NewKey) -> None:
-        super().__init__(session, replace(new, object_id=new.object_id or os.urandom(20)))
+        object_id = new.object_id or os.urandom(20)
+        super().__init__(session, replace(new, object_id=object_id))
 
-    def _make_pair(self, changed: dict[str, Any]) -> tuple[Any, Any]:
-        named = {**changed, "LABEL": self.new.label, "ID": self.new.object_id}
+    def _make_pair(self, overrides: dict[str, Any]) -> tuple[Any, Any]:
+        overrides = {**overrides, "LABEL": self.new.label, "ID": self.new.object_id}
         try:
-            return super()._make_pair(named)
+            return super()._make_pair(overrides)
         except AlgorithmError:
             # CloudHSM accepts some attributes only with their defaults. claims.py tests what can really be modified.
-            return super()._make_pair({**named, "MODIFIABLE": True, "PRIVATE": True})
+            return super()._make_pair({**overrides, "MODIFIABLE": True, "PRIVATE": True})
 
     def _name(self) -> None:
         """It has its label and ID already."""

@@ -34,7 +34,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-with suppress(ImportError):  # whoever opens a token has loaded its library, and that says what is missing
+with suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, CertificateType, KeyType, ObjectClass, PKCS11Error
 
 
@@ -68,33 +68,36 @@ def write(session: Any, imported: Imported) -> TokenObject:
         TokenMisbehaved: the token made it otherwise; nothing is left of it.
         TokenError: the token refuses, or is full; nothing is left.
     """
-    kept: list[Any] = []
+    new = imported.new
+    created: list[Any] = []
     try:
-        kept.append(unwrapping._make_public(session, imported.new))
+        public_handle = unwrapping._make_public(session, new)
+        created.append(public_handle)
         if imported.certificate is not None:
-            new = imported.new
-            kept.append(
-                session.create_object(make_certificate_template(imported.certificate, new.label, new.object_id))
-            )
-        kept.append(_make_private_template(session, imported))
-        private = objects.read(kept[-1], imported.new.public_key)
-        templates.check(private, imported.new.usage, imported.new.extractable)
+            template = make_certificate_template(imported.certificate, new.label, new.object_id)
+            certificate_handle = session.create_object(template)
+            created.append(certificate_handle)
+        private_handle = _make_private_template(session, imported)
+        created.append(private_handle)
+
+        private = objects.read(private_handle, new.public_key)
+        templates.check(private, new.usage, new.extractable)
         return private
     except (PKCS11Error, TokenError, KeyUnreadable) as error:
-        for half in reversed(kept):
-            half.destroy()
+        for handle in reversed(created):
+            handle.destroy()
         if isinstance(error, PKCS11Error):
             raise TokenError(
-                f"importing the key {imported.new.label!r} into the token: it returned {explain_refused(error)}"
+                f"importing the key {new.label!r} into the token: it returned {explain_refused(error)}"
             ) from error
         raise
 
 
 def remove(session: Any, key: TokenObject) -> None:
     """Take back a key that was written: its private half first, and all else that has its ID."""
-    wanted = {Attribute.TOKEN: True, Attribute.ID: bytes.fromhex(key.object_id)}
+    same_id = {Attribute.TOKEN: True, Attribute.ID: bytes.fromhex(key.object_id)}
     key.handle.destroy()
-    for other in list(session.get_objects(wanted)):
+    for other in list(session.get_objects(same_id)):
         other.destroy()
 
 
@@ -106,7 +109,7 @@ def _make_private_template(session: Any, imported: Imported) -> Any:
         **_make_numbers(imported),
         **templates.make_private_template(imported.new.usage, imported.new.extractable),
     }
-    return templates.ask_twice(lambda left_out: session.create_object(templates.leave_out(template, left_out)))
+    return templates.ask_twice(lambda omitted: session.create_object(templates.leave_out(template, omitted)))
 
 
 def _make_numbers(imported: Imported) -> dict[Any, Any]:
@@ -125,8 +128,11 @@ def _make_numbers(imported: Imported) -> dict[Any, Any]:
             Attribute.EXPONENT_2: numbers.dmq1,
             Attribute.COEFFICIENT: numbers.iqmp,
         }
-        encoded = {name: part.to_bytes((part.bit_length() + 7) // 8, "big") for name, part in parts.items()}
-        return {Attribute.KEY_TYPE: KeyType.RSA, **encoded}
+        attributes = {Attribute.KEY_TYPE: KeyType.RSA}
+        for name, part in parts.items():
+            attributes[name] = part.to_bytes((part.bit_length() + 7) // 8, "big")
+        return attributes
+
     size = (key.curve.key_size + 7) // 8
     return {
         Attribute.KEY_TYPE: KeyType.EC,
@@ -135,11 +141,11 @@ def _make_numbers(imported: Imported) -> dict[Any, Any]:
     }
 
 
-def make_certificate_template(data: bytes, label: str, object_id: bytes) -> dict[Any, Any]:
+def make_certificate_template(der: bytes, label: str, object_id: bytes) -> dict[Any, Any]:
     """PKCS#11 section 4.6.3, of a certificate in DER. Public, and like the key it cannot be modified."""
-    certificate = x509.load_der_x509_certificate(data)
+    certificate = x509.load_der_x509_certificate(der)
     serial = certificate.serial_number
-    number = serial.to_bytes(serial.bit_length() // 8 + 1, "big")
+    serial_bytes = serial.to_bytes(serial.bit_length() // 8 + 1, "big")
     return {
         Attribute.CLASS: ObjectClass.CERTIFICATE,
         Attribute.CERTIFICATE_TYPE: CertificateType.X_509,
@@ -150,6 +156,6 @@ def make_certificate_template(data: bytes, label: str, object_id: bytes) -> dict
         Attribute.ID: object_id,
         Attribute.SUBJECT: certificate.subject.public_bytes(),
         Attribute.ISSUER: certificate.issuer.public_bytes(),
-        Attribute.SERIAL_NUMBER: b"\x02" + bytes([len(number)]) + number,
+        Attribute.SERIAL_NUMBER: b"\x02" + bytes([len(serial_bytes)]) + serial_bytes,  # a DER INTEGER
         Attribute.VALUE: certificate.public_bytes(Encoding.DER),
     }

@@ -40,15 +40,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import REMOVED, UNFINISHED, TokenObject
 
-# Whoever works on a token has loaded its library, and that says what is missing.
-with contextlib.suppress(ImportError):
+with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, KeyType, ObjectClass, PKCS11Error
     from pkcs11.mechanisms import Mechanism
 
 _MONTGOMERY = 0x1056  # CKM_EC_MONTGOMERY_KEY_PAIR_GEN, which python-pkcs11 has no name for
 #: How the ID of a removed certificate begins.
 _FREED = b"removed "
-ALGORITHMS = ("rsa-2048", "rsa-3072", "rsa-4096", *(word for word, kind in BY_WORD.items() if kind.parameters))
+_CURVES = [name for name, algorithm in BY_WORD.items() if algorithm.parameters]
+ALGORITHMS = ("rsa-2048", "rsa-3072", "rsa-4096", *_CURVES)
 
 
 @dataclass(frozen=True)
@@ -91,14 +91,14 @@ def check_can_make(token: Any, algorithm: str) -> None:
             f"algorithm: {algorithm} cannot be generated on tokens; choose one of {', '.join(ALGORITHMS)}"
         )
     try:
-        wanted = _choose_mechanism(token, algorithm)
-        possible = int(wanted) in _list_mechanisms(token)
-        if possible and algorithm.startswith("rsa-"):
-            largest = int(token.slot.get_mechanism_info(wanted).max_key_length)
-            possible = int(algorithm[4:]) <= largest or not largest
+        mechanism = _choose_mechanism(token, algorithm)
+        is_supported = int(mechanism) in _list_mechanisms(token)
+        if is_supported and algorithm.startswith("rsa-"):
+            max_bits = int(token.slot.get_mechanism_info(mechanism).max_key_length)
+            is_supported = int(algorithm[4:]) <= max_bits or not max_bits
     except PKCS11Error as error:
         raise TokenError(f"listing the token's mechanisms: it returned {name_of(error)}") from error
-    if not possible:
+    if not is_supported:
         raise AlgorithmError(
             f"algorithm: the token cannot generate keys of the type {algorithm}; choose another algorithm or another "
             "token"
@@ -148,9 +148,10 @@ class Draft:
         self.new = new
         self.signs = signs
         self._session = session
-        #: What goes when the pair is discarded, the last first.
-        self._made = list(self._make_pair(self._CHANGED))
-        self.private = self._made[1]
+        public_handle, private_handle = self._make_pair(self._CHANGED)
+        #: The objects that ``discard`` destroys, in reverse order.
+        self._made = [public_handle, private_handle]
+        self.private = private_handle
         try:
             self._public = self._find_public()
             self.public_key = self._read_public_key()
@@ -160,22 +161,23 @@ class Draft:
         self.key_id = hashlib.sha256(self.public_key).hexdigest()
         self.object_id = new.object_id or bytes.fromhex(self.key_id)[:20]
 
-    def _make_pair(self, changed: dict[str, Any]) -> tuple[Any, Any]:
-        return _generate(self._session, self.new, self.signs, changed)
+    def _make_pair(self, overrides: dict[str, Any]) -> tuple[Any, Any]:
+        return _generate(self._session, self.new, self.signs, overrides)
 
     def _find_public(self) -> Any:
         return self._made[0]
 
     def _read_public_key(self) -> bytes:
-        facts = objects.read(self._public)
-        if facts.public_key is None:
+        public = objects.read(self._public)
+        if public.public_key is None:
             raise TokenMisbehaved(f"the token does not expose the public key of the new key {self.new.label!r}")
-        return facts.public_key
+        return public.public_key
 
     def discard(self) -> None:
         """Destroy what was made and not kept."""
         while self._made:
-            self._destroy(self._made.pop())
+            handle = self._made.pop()
+            self._destroy(handle)
 
     @staticmethod
     def _destroy(handle: Any) -> None:
@@ -206,12 +208,21 @@ class Draft:
         if self.signs:
             self.private[Attribute.SIGN] = False
             self._public[Attribute.VERIFY] = False
-        place = {Attribute.TOKEN: True, Attribute.LABEL: self.new.label, Attribute.ID: self.object_id}
-        for half in (self._public, self.private):
-            self._made.append(half.copy({**place, Attribute.MODIFIABLE: not self.new.sealed}))
-        private = self._read_private(self._made[3])
-        public = objects.read(self._made[2], self.public_key)
-        del self._made[2:]
+
+        template = {
+            Attribute.TOKEN: True,
+            Attribute.LABEL: self.new.label,
+            Attribute.ID: self.object_id,
+            Attribute.MODIFIABLE: not self.new.sealed,
+        }
+        public_copy = self._public.copy(dict(template))
+        self._made.append(public_copy)
+        private_copy = self.private.copy(dict(template))
+        self._made.append(private_copy)
+
+        private = self._read_private(private_copy)
+        public = objects.read(public_copy, self.public_key)
+        del self._made[2:]  # Only the session objects remain to be discarded.
         return Pair(private, public)
 
     def _read_private(self, handle: Any) -> TokenObject:
@@ -227,50 +238,54 @@ class CardDraft(Draft):
 
     @staticmethod
     def _destroy(handle: Any) -> None:
-        with contextlib.suppress(PKCS11Error):  # as in mark_removed
+        with contextlib.suppress(PKCS11Error):  # as in ``mark_removed``
             handle[Attribute.LABEL] = REMOVED
         handle.destroy()
 
     def _find_public(self) -> Any:
         """As the card has it: some return another one when they make a pair."""
-        wanted = {Attribute.CLASS: ObjectClass.PUBLIC_KEY, Attribute.ID: self.private[Attribute.ID]}
-        halves = list(self._session.get_objects(wanted))
-        if len(halves) != 1:
-            raise TokenMisbehaved(f"the token has {len(halves)} public key objects for the new key {self.new.label!r}")
-        return halves[0]
+        query = {Attribute.CLASS: ObjectClass.PUBLIC_KEY, Attribute.ID: self.private[Attribute.ID]}
+        handles = list(self._session.get_objects(query))
+        if len(handles) != 1:
+            raise TokenMisbehaved(f"the token has {len(handles)} public key objects for the new key {self.new.label!r}")
+        return handles[0]
 
     def _finish(self) -> Pair:
         self._read_private(self.private)
-        broken = probe.try_key(self.private, self.new.usage, self.new.algorithm.startswith("rsa-"))
-        if broken is not None and broken.name not in self.new.accepted:
+        failure = probe.try_key(self.private, self.new.usage, self.new.algorithm.startswith("rsa-"))
+        if failure is not None and failure.name not in self.new.accepted:
             raise UnsafeTokenRefused(
-                f"the token does not enforce the usage {self.new.usage}: {broken.detail}. The new key was destroyed; "
-                f"use another token, or accept this with accept_findings: [{broken.name}]"
+                f"the token does not enforce the usage {self.new.usage}: {failure.detail}. The new key was destroyed; "
+                f"use another token, or accept this with accept_findings: [{failure.name}]"
             )
+
         self._name()
         self._made = []
         return Pair(objects.read(self.private, self.public_key), objects.read(self._public, self.public_key))
 
     def _name(self) -> None:
-        # The private half gets its label last: what has it is whole.
-        for name, value in ((Attribute.ID, self.object_id), (Attribute.LABEL, self.new.label)):
-            for half in (self._public, self.private):
-                half[name] = value
+        # The private key gets its label last, so a private key with that label is complete.
+        self._public[Attribute.ID] = self.object_id
+        self.private[Attribute.ID] = self.object_id
+        self._public[Attribute.LABEL] = self.new.label
+        self.private[Attribute.LABEL] = self.new.label
 
 
-def _generate(session: Any, new: NewKey, signs: bool, others: dict[str, Any]) -> tuple[Any, Any]:
+def _generate(session: Any, new: NewKey, signs: bool, overrides: dict[str, Any]) -> tuple[Any, Any]:
     """A pair with the usage's attributes from the first moment, but for ``others``."""
-    changed = {getattr(Attribute, name): value for name, value in others.items()}
-    private = {**templates.make_private_template(new.usage, new.extractable, signs, new.unwraps), **changed}
-    public = {**templates.make_public_template(new.usage), **changed}
+    attributes = {getattr(Attribute, name): value for name, value in overrides.items()}
+    private = templates.make_private_template(new.usage, new.extractable, signs, new.unwraps)
+    private.update(attributes)
+    public = templates.make_public_template(new.usage)
+    public.update(attributes)
     if signs:
-        public[Attribute.VERIFY] = True  # some tokens try a new pair: what signs must verify
+        public[Attribute.VERIFY] = True  # Some tokens test a new pair by signing and verifying.
+
+    def generate(omitted: tuple[str, ...]) -> tuple[Any, Any]:
+        return _pair_of(session, new, templates.leave_out(public, omitted), templates.leave_out(private, omitted))
+
     try:
-        return templates.ask_twice(
-            lambda left_out: _pair_of(
-                session, new, templates.leave_out(public, left_out), templates.leave_out(private, left_out)
-            )
-        )
+        return templates.ask_twice(generate)
     except PKCS11Error as error:
         if has_one_cause(error):
             raise TokenError(
@@ -284,20 +299,19 @@ def _generate(session: Any, new: NewKey, signs: bool, others: dict[str, Any]) ->
 
 def _pair_of(session: Any, new: NewKey, public: dict[Any, Any], private: dict[Any, Any]) -> tuple[Any, Any]:
     if new.algorithm.startswith("rsa-"):
-        made = session.generate_keypair(
+        return session.generate_keypair(
             KeyType.RSA, int(new.algorithm[4:]), label=UNFINISHED, public_template=public, private_template=private
         )
-    else:
-        key_type = KeyType.EC if new.algorithm.startswith("ec-") else KeyType.EC_EDWARDS
-        curve = {Attribute.EC_PARAMS: bytes.fromhex(BY_WORD[new.algorithm].parameters[0])}
-        parameters = session.create_domain_parameters(key_type, curve, local=True)
-        made = parameters.generate_keypair(
-            label=UNFINISHED,
-            mechanism=_choose_mechanism(session.token, new.algorithm),
-            public_template=public,
-            private_template=private,
-        )
-    return made
+
+    key_type = KeyType.EC if new.algorithm.startswith("ec-") else KeyType.EC_EDWARDS
+    curve = {Attribute.EC_PARAMS: bytes.fromhex(BY_WORD[new.algorithm].parameters[0])}
+    parameters = session.create_domain_parameters(key_type, curve, local=True)
+    return parameters.generate_keypair(
+        label=UNFINISHED,
+        mechanism=_choose_mechanism(session.token, new.algorithm),
+        public_template=public,
+        private_template=private,
+    )
 
 
 def destroy(pair: Pair) -> None:
@@ -306,9 +320,9 @@ def destroy(pair: Pair) -> None:
     Raises:
         TokenError: the token refuses.
     """
-    for half in (pair.private, pair.public):
-        if half is not None:
-            destroy_object(half)
+    for item in (pair.private, pair.public):
+        if item is not None:
+            destroy_object(item)
 
 
 def destroy_object(item: TokenObject) -> None:
@@ -326,7 +340,7 @@ def destroy_object(item: TokenObject) -> None:
 
 def mark_removed(item: TokenObject) -> None:
     """Free the label of an object that goes, and the ID of a certificate: a card takes no second one with the same."""
-    with contextlib.suppress(PKCS11Error):  # what is sealed keeps its label, and goes as a whole
+    with contextlib.suppress(PKCS11Error):  # An unmodifiable object keeps its label, and is destroyed in one step.
         if item.label != REMOVED:
             item.handle[Attribute.LABEL] = REMOVED
         if item.kind == "certificate" and not item.object_id.startswith(_FREED.hex()):

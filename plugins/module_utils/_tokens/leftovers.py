@@ -17,8 +17,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
-# Whoever works on a token has loaded its library, and that says what is missing.
-with contextlib.suppress(ImportError):
+with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, KeyType, ObjectClass, PKCS11Error
 
 
@@ -48,15 +47,18 @@ def remove_unwritten(session: Any) -> None:
     Such an object does not even say that it is the token's, so ``objects.survey`` does not see it. No key is like it:
     it has no label, no ID and no numbers.
     """
-    nothing = {Attribute.TOKEN: False, Attribute.LABEL: "", Attribute.ID: b""}
-    for kind in (ObjectClass.PRIVATE_KEY, ObjectClass.PUBLIC_KEY):
-        with contextlib.suppress(PKCS11Error):  # a token that cannot search like this has none
-            for leftover in list(session.get_objects({Attribute.CLASS: kind, **nothing})):
-                if not leftover[_number_of(kind, leftover[Attribute.KEY_TYPE])]:
+    unnamed = {Attribute.TOKEN: False, Attribute.LABEL: "", Attribute.ID: b""}
+    for object_class in (ObjectClass.PRIVATE_KEY, ObjectClass.PUBLIC_KEY):
+        with contextlib.suppress(PKCS11Error):  # A token that cannot run this search has no such objects.
+            for leftover in list(session.get_objects({Attribute.CLASS: object_class, **unnamed})):
+                attribute = _number_of(object_class, leftover[Attribute.KEY_TYPE])
+                if not leftover[attribute]:
                     leftover.destroy()
 
 
-def _number_of(kind: Any, key_type: Any) -> Any:
+def _number_of(object_class: Any, key_type: Any) -> Any:
     if key_type == KeyType.RSA:
         return Attribute.MODULUS
-    return Attribute.EC_PARAMS if kind == ObjectClass.PRIVATE_KEY else Attribute.EC_POINT
+    if object_class == ObjectClass.PRIVATE_KEY:
+        return Attribute.EC_PARAMS
+    return Attribute.EC_POINT

@@ -42,28 +42,38 @@ except ImportError:
 #: What NSS's softokn needs to know at its start: ``configdir='sql:/path' certPrefix='' keyPrefix='' secmod='' flags=``.
 PARAMETERS = "NSS_LIB_PARAMS"
 
+_INVALID_PIN = "; the PIN's length or characters are not valid for this token"
+_DISCONNECTED = "; check that the token is still connected and that its service is running"
+_NO_MEMORY = "; it is full, or its service has stopped"
 #: What to do about return values that have one usual cause.
 _HINTS = {
-    **dict.fromkeys(("PinLenRange", "PinInvalid"), "; the PIN's length or characters are not valid for this token"),
-    **dict.fromkeys(
-        ("DeviceError", "DeviceRemoved", "TokenNotPresent", "GeneralError", "SessionHandleInvalid", "FunctionFailed"),
-        "; check that the token is still connected and that its service is running",
-    ),
-    **dict.fromkeys(("DeviceMemory", "HostMemory"), "; it is full, or its service has stopped"),
+    "PinLenRange": _INVALID_PIN,
+    "PinInvalid": _INVALID_PIN,
+    "DeviceError": _DISCONNECTED,
+    "DeviceRemoved": _DISCONNECTED,
+    "TokenNotPresent": _DISCONNECTED,
+    "GeneralError": _DISCONNECTED,
+    "SessionHandleInvalid": _DISCONNECTED,
+    "FunctionFailed": _DISCONNECTED,
+    "DeviceMemory": _NO_MEMORY,
+    "HostMemory": _NO_MEMORY,
 }
 #: The answers of cards that have one cause only, whatever was tried.
 _CAUSES = {
-    "UserNotLoggedIn": "; the user login is not sufficient: on some cards (OpenPGP, PIV) only the admin can generate "
-    "or import "
-    "keys, with the card's own tool",
+    "UserNotLoggedIn": (
+        "; the user login is not sufficient: on some cards (OpenPGP, PIV) only the admin can generate or import "
+        "keys, with the card's own tool"
+    ),
     "FunctionNotSupported": "; it does not support this function",
     "DeviceMemory": "; it is full: free some space on it, and run again",
 }
 #: Tokens have many answers for it.
 PERHAPS_FULL = "; perhaps it is full: free some space on it, and run again"
 _PERHAPS_CLOSED = "; perhaps it cannot import such a key, or is full. See its documentation; the key stays in its file"
-#: How python-pkcs11 tells that the file does not load as a library, and how the system tells that it lacks another one.
-_LOADING, _NEEDS_MORE = "OS exception while loading", "cannot open shared object file"
+#: The message of python-pkcs11 for a file that does not load as a library.
+_LOADING = "OS exception while loading"
+#: The message of the system for a library that depends on a missing one.
+_NEEDS_MORE = "cannot open shared object file"
 #: Return values that python-pkcs11 hands on without a name (PKCS#11 section 3.6).
 _UNNAMED = {"0x68": "KEY_FUNCTION_NOT_PERMITTED", "0x1b": "ACTION_PROHIBITED"}
 #: Seconds to wait for another process. A task that makes many RSA keys on a slow token takes minutes.
@@ -130,7 +140,9 @@ def load(path: str) -> Any:
         raise TokenLibraryError(f"uri: there is no PKCS#11 library at {path}; install the token's software")
     try:
         parameters = os.environ.get(PARAMETERS)
-        return _remember_start(path, parameters) if parameters and "softokn" in path else pkcs11.lib(path)
+        if parameters and "softokn" in path:
+            return _remember_start(path, parameters)
+        return pkcs11.lib(path)
     except PKCS11Error as error:
         if _LOADING in str(error) and _NEEDS_MORE not in str(error):
             raise TokenLibraryError(
@@ -142,19 +154,19 @@ def load(path: str) -> Any:
         ) from error
 
 
-@functools.cache  # a second start is an error
+@functools.cache  # A second initialization is an error.
 def _remember_start(path: str, parameters: str) -> Any:
     from pkcs11 import _pkcs11
 
-    library = _pkcs11.lib.__new__(_pkcs11.lib, path)  # loaded, not initialised: python-pkcs11 would give no parameters
-    answer = calls.initialize_nss(path, parameters)
-    if answer:
-        raise PKCS11Error(hex(answer))
+    library = _pkcs11.lib.__new__(_pkcs11.lib, path)  # loaded, but not initialized
+    return_value = calls.initialize_nss(path, parameters)
+    if return_value:
+        raise PKCS11Error(hex(return_value))
     return library
 
 
 @contextmanager
-def token_errors(doing: str) -> Iterator[None]:
+def token_errors(operation: str) -> Iterator[None]:
     """Turn what the library raises within into TokenError.
 
     Args:
@@ -163,7 +175,7 @@ def token_errors(doing: str) -> Iterator[None]:
     try:
         yield
     except PKCS11Error as error:
-        raise TokenError(f"{doing}: the token returned {answer_of(error)}") from error
+        raise TokenError(f"{operation}: the token returned {answer_of(error)}") from error
 
 
 def name_of(error: Exception) -> str:
@@ -198,6 +210,10 @@ def has_one_cause(error: Exception) -> bool:
 
 def facts_of(token: Any) -> TokenFacts:
     """The facts of a token of python-pkcs11."""
+    flags = []
+    for flag in type(token.flags):
+        if flag in token.flags and flag.name:
+            flags.append(flag.name)
     return TokenFacts(
         slot_id=token.slot.slot_id,
         slot_description=token.slot.slot_description,
@@ -205,7 +221,7 @@ def facts_of(token: Any) -> TokenFacts:
         manufacturer=token.manufacturer_id,
         model=token.model,
         serial=token.serial.decode("ascii", "replace").strip("\0 "),
-        flags=tuple(sorted(flag.name for flag in type(token.flags) if flag in token.flags and flag.name)),
+        flags=tuple(sorted(flags)),
         hardware_version=_read_version(token.hardware_version),
         firmware_version=_read_version(token.firmware_version),
     )
@@ -213,18 +229,18 @@ def facts_of(token: Any) -> TokenFacts:
 
 def list_tokens(library: Any) -> list[tuple[TokenFacts, Any]]:
     """Every token of a loaded library, in the order of their slots, each with its facts."""
-    pairs = []
+    tokens = []
     with token_errors("looking for tokens"):
         for slot in library.get_slots(token_present=True):
             try:
                 token = slot.get_token()
             except (pkcs11.TokenNotPresent, pkcs11.TokenNotRecognised):
-                continue  # pulled out meanwhile
-            pairs.append((facts_of(token), token))
-    return pairs
+                continue  # The token was pulled out meanwhile.
+            tokens.append((facts_of(token), token))
+    return tokens
 
 
-def find(library: Any, wanted: dict[str, str | None]) -> tuple[TokenFacts, Any]:
+def find(library: Any, uri_parts: dict[str, str | None]) -> tuple[TokenFacts, Any]:
     """The one initialised token that is wanted.
 
     Args:
@@ -234,32 +250,37 @@ def find(library: Any, wanted: dict[str, str | None]) -> tuple[TokenFacts, Any]:
         TokenMissing: there is none.
         TokenAmbiguous: there are several.
     """
-    names = {"token": "label", "manufacturer": "manufacturer", "model": "model", "serial": "serial"}
-    criteria = {names[name]: value for name, value in wanted.items() if value is not None}
-    pairs = [pair for pair in list_tokens(library) if pair[0].initialized]
-    fitting = [pair for pair in pairs if all(getattr(pair[0], name) == value for name, value in criteria.items())]
-    if not fitting:
-        raise TokenMissing(_explain_missing(criteria, [facts.label for facts, dummy in pairs]))
-    if len(fitting) > 1:
-        raise TokenAmbiguous(
-            f"uri: {len(fitting)} tokens match {criteria}; name one by token= and serial=: "
-            f"{', '.join((f'{facts.label!r} ({facts.serial})' for facts, dummy in fitting))}"
-        )
-    return fitting[0]
+    fields = {"token": "label", "manufacturer": "manufacturer", "model": "model", "serial": "serial"}
+    criteria = {fields[name]: value for name, value in uri_parts.items() if value is not None}
+    labels = []
+    matches = []
+    for facts, token in list_tokens(library):
+        if not facts.initialized:
+            continue
+        labels.append(facts.label)
+        if all(getattr(facts, name) == value for name, value in criteria.items()):
+            matches.append((facts, token))
+
+    if not matches:
+        raise TokenMissing(_explain_missing(criteria, labels))
+    if len(matches) > 1:
+        names = ", ".join(f"{facts.label!r} ({facts.serial})" for facts, _token in matches)
+        raise TokenAmbiguous(f"uri: {len(matches)} tokens match {criteria}; name one by token= and serial=: {names}")
+    return matches[0]
 
 
 def _explain_missing(criteria: dict[str, str], labels: list[str]) -> str:
-    named = ", ".join(f"{name} {value!r}" for name, value in criteria.items())
+    description = ", ".join(f"{name} {value!r}" for name, value in criteria.items())
     if not labels:
         return (
-            f"uri: the library sees no token, so none has the {named}; insert the card, and check that its service "
-            "(pcscd) is running; a new token must be initialised first, with hsm_token or its vendor's tool"
+            f"uri: the library sees no token, so none has the {description}; insert the card, and check that its "
+            "service (pcscd) is running; a new token must be initialised first, with hsm_token or its vendor's tool"
         )
     return (
-        f"uri: no token has the {named}; the library sees {', '.join(map(repr, labels))}. Insert the right card, or "
-        "name one of these; a new token must be initialised first, with hsm_token or its vendor's tool"
+        f"uri: no token has the {description}; the library sees {', '.join(map(repr, labels))}. Insert the right card, "
+        "or name one of these; a new token must be initialised first, with hsm_token or its vendor's tool"
     )
 
 
-def _read_version(pair: tuple[int, int]) -> str:
-    return f"{pair[0]}.{pair[1]}"
+def _read_version(version: tuple[int, int]) -> str:
+    return f"{version[0]}.{version[1]}"

@@ -15,7 +15,7 @@ ones without a login) are missing. What cards say wrongly of their keys is corre
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -63,7 +63,18 @@ GUARDS = (
 _PUBLIC = ("MODULUS", "PUBLIC_EXPONENT", "EC_PARAMS", "EC_POINT")
 #: All in one question: a token takes its time for each.
 _ASKED = ("CLASS", "LABEL", "ID", "KEY_TYPE", *USES, *GUARDS, *_PUBLIC)
-_WORDS = {text: word for word, algorithm in BY_WORD.items() for text in algorithm.parameters}
+
+
+def _index_curves() -> dict[str, str]:
+    """Return the algorithm names by their EC_PARAMS in hex."""
+    curves = {}
+    for name, algorithm in BY_WORD.items():
+        for parameters in algorithm.parameters:
+            curves[parameters] = name
+    return curves
+
+
+_WORDS = _index_curves()
 
 
 @dataclass(frozen=True)
@@ -109,30 +120,47 @@ def survey(session: Any, labels: Collection[str] | None = None) -> list[TokenObj
             kind, label and ID. Asking for everything takes the most time.
     """
     handles = list(session.get_objects({Attribute.TOKEN: True}))
-    if labels is None:
-        items = [read(handle) for handle in handles]
-    else:
-        names = [_read_names(handle) for handle in handles]
-        wanted = {item.object_id for item in names if item.label in labels and item.object_id}
-        items = [read(item.handle) if item.label in labels or item.object_id in wanted else item for item in names]
-    halves: dict[str, list[TokenObject]] = {}
+    items = [read(handle) for handle in handles] if labels is None else _read_selected(handles, labels)
+
+    public_keys_by_id: dict[str, list[TokenObject]] = {}
     for item in items:
         if item.kind == "public_key" and item.object_id and item.label != REMOVED:
-            halves.setdefault(item.object_id, []).append(item)
-    return [_complete(item, halves.get(item.object_id, [])) if item.kind == "private_key" else item for item in items]
+            public_keys_by_id.setdefault(item.object_id, []).append(item)
+
+    for index, item in enumerate(items):
+        if item.kind == "private_key":
+            items[index] = _complete(item, public_keys_by_id.get(item.object_id, []))
+    return items
+
+
+def _read_selected(handles: list[Any], labels: Collection[str]) -> list[TokenObject]:
+    """Read every object's kind, label and ID, and all attributes of those with these labels or the same IDs."""
+    items = [_read_names(handle) for handle in handles]
+    selected_ids = set()
+    for item in items:
+        if item.label in labels and item.object_id:
+            selected_ids.add(item.object_id)
+
+    for index, item in enumerate(items):
+        if item.label in labels or item.object_id in selected_ids:
+            items[index] = read(item.handle)
+    return items
 
 
 def names(session: Any, kind: str) -> list[TokenObject]:
     """Label and ID of all objects of one kind on the token; nothing else of them is read."""
-    wanted = {Attribute.TOKEN: True, Attribute.CLASS: getattr(ObjectClass, kind.upper())}
-    return [_read_names(handle) for handle in session.get_objects(wanted)]
+    query = {Attribute.TOKEN: True, Attribute.CLASS: getattr(ObjectClass, kind.upper())}
+    return [_read_names(handle) for handle in session.get_objects(query)]
 
 
 def tell_private_keys(items: Iterable[TokenObject]) -> str:
     """The private keys among these, as a URI names them, for a message: ``the token has 'mail' (id=%02)``."""
-    keys = [item for item in items if item.kind == "private_key"]
-    named = (f"{key.label!r} (id={''.join(f'%{byte:02X}' for byte in bytes.fromhex(key.object_id))})" for key in keys)
-    return f"the token has {', '.join(named) or 'no private key'}"
+    descriptions = []
+    for item in items:
+        if item.kind == "private_key":
+            encoded_id = "".join(f"%{byte:02X}" for byte in bytes.fromhex(item.object_id))
+            descriptions.append(f"{item.label!r} (id={encoded_id})")
+    return f"the token has {', '.join(descriptions) or 'no private key'}"
 
 
 def require_fitting(key: TokenObject) -> None:
@@ -154,35 +182,49 @@ def require_fitting(key: TokenObject) -> None:
         )
 
 
-def _complete(private: TokenObject, halves: list[TokenObject]) -> TokenObject:
+def _complete(private: TokenObject, public_objects: list[TokenObject]) -> TokenObject:
     """With its public key, and what is wrong with it; ``halves``: all public keys with its ID."""
-    own = private.public_key
-    known = own or next((half.public_key for half in halves if half.public_key), None)
-    return replace(private, public_key=known, tells_public=own is not None, problem=_find_problem(private, halves))
+    public_key = private.public_key
+    if not public_key:
+        public_keys = [public.public_key for public in public_objects if public.public_key]
+        public_key = public_keys[0] if public_keys else None
+    return replace(
+        private,
+        public_key=public_key,
+        tells_public=private.public_key is not None,
+        problem=_find_problem(private, public_objects),
+    )
 
 
-def _find_problem(private: TokenObject, halves: list[TokenObject]) -> str | None:
-    if len({(half.key_type, half.public_key or half.parameters) for half in halves}) > 1:
+def _find_problem(private: TokenObject, public_objects: list[TokenObject]) -> str | None:
+    distinct_keys = {(public.key_type, public.public_key or public.parameters) for public in public_objects}
+    if len(distinct_keys) > 1:
         return "several different public keys on the token have its ID"
-    for half in halves:
-        if private.key_type and half.key_type and private.key_type != half.key_type:
-            return f"the private key is of the type {private.key_type}, and the public key of the type {half.key_type}"
-        curves = [_WORDS.get(text, text) for text in (private.parameters, half.parameters) if text]
-        if len(set(curves)) > 1:
+
+    for public in public_objects:
+        if private.key_type and public.key_type and private.key_type != public.key_type:
+            return (
+                f"the private key is of the type {private.key_type}, and the public key of the type {public.key_type}"
+            )
+        curves = {_WORDS.get(text, text) for text in (private.parameters, public.parameters) if text}
+        if len(curves) > 1:
             return "they are on different curves"
-        if private.public_key and half.public_key and private.public_key != half.public_key:
+        if private.public_key and public.public_key and private.public_key != public.public_key:
             return "their public values differ"
     return None
 
 
 def _read_names(handle: Any) -> TokenObject:
     attributes = read_attributes(handle, ("CLASS", "LABEL", "ID"))
-    return TokenObject(*_identify(attributes), None, {}, None, handle)
+    kind, label, object_id = _identify(attributes)
+    return TokenObject(kind, label, object_id, key_type=None, attributes={}, public_key=None, handle=handle)
 
 
 def _identify(attributes: dict[str, Any]) -> tuple[str, str, str]:
     kind = getattr(attributes.get("CLASS"), "name", "unknown").lower()
-    return kind, str(attributes.get("LABEL") or ""), bytes(attributes.get("ID") or b"").hex()
+    label = str(attributes.get("LABEL") or "")
+    object_id = bytes(attributes.get("ID") or b"").hex()
+    return kind, label, object_id
 
 
 def read(handle: Any, public_key: bytes | None = None) -> TokenObject:
@@ -195,17 +237,22 @@ def read(handle: Any, public_key: bytes | None = None) -> TokenObject:
     kind, label, object_id = _identify(attributes)
     key_type = getattr(attributes.get("KEY_TYPE"), "name", None)
     is_key = kind in ("private_key", "public_key", "secret_key")
-    asked = (*USES, *GUARDS) if is_key else GUARDS
-    said = {name.lower(): bool(attributes[name]) for name in asked if name in attributes}
     unfinished = kind == "private_key" and _lacks_numbers(key_type, attributes)
-    is_half = kind in ("private_key", "public_key") and not unfinished
+
+    flag_names = (*USES, *GUARDS) if is_key else GUARDS
+    flags = {name.lower(): bool(attributes[name]) for name in flag_names if name in attributes}
+    if kind in ("private_key", "public_key") and not unfinished:
+        flags = claims.correct(handle, flags)
+    if is_key:
+        public_key = _read_public_key(key_type, attributes) or public_key
+
     return TokenObject(
         kind=kind,
         label=label,
         object_id=object_id,
         key_type=key_type,
-        attributes=claims.correct(handle, said) if is_half else said,
-        public_key=(_read_public_key(key_type, attributes) if is_key else None) or public_key,
+        attributes=flags,
+        public_key=public_key,
         handle=handle,
         parameters=bytes(attributes.get("EC_PARAMS") or b"").hex(),
         unfinished=unfinished,
@@ -214,53 +261,61 @@ def read(handle: Any, public_key: bytes | None = None) -> TokenObject:
 
 def _lacks_numbers(key_type: str | None, attributes: dict[str, Any]) -> bool:
     """Whether the token tells the first of a private key's numbers as empty; what it does not tell says nothing."""
-    return not attributes.get("MODULUS" if key_type == "RSA" else "EC_PARAMS", b"more")
+    name = "MODULUS" if key_type == "RSA" else "EC_PARAMS"
+    return name in attributes and not attributes[name]
 
 
 def read_attributes(handle: Any, names: tuple[str, ...]) -> dict[str, Any]:
     """Those of the attributes that the token tells, by name."""
-    numbers = {int(getattr(Attribute, name)): name for name in names if hasattr(Attribute, name)}
+    names_by_number = {int(getattr(Attribute, name)): name for name in names if hasattr(Attribute, name)}
     try:
-        answers = handle.get_attributes([Attribute(number) for number in numbers])
+        values = handle.get_attributes([Attribute(number) for number in names_by_number])
     except (pkcs11.PKCS11Error, ValueError, NotImplementedError):
-        # Some tokens answer no question at all when one part of it does not fit.
-        return _read_singly(handle, numbers)
-    return {numbers[int(number)]: value for number, value in answers.items()}
+        # Some tokens fail the whole call if one attribute does not apply.
+        return _read_singly(handle, names_by_number)
+    return {names_by_number[int(number)]: value for number, value in values.items()}
 
 
-def _read_singly(handle: Any, numbers: dict[int, str]) -> dict[str, Any]:
-    answers = {}
-    for number, name in numbers.items():
+def _read_singly(handle: Any, names_by_number: dict[int, str]) -> dict[str, Any]:
+    values = {}
+    for number, name in names_by_number.items():
         try:
-            answers[name] = handle[Attribute(number)]
+            values[name] = handle[Attribute(number)]
         except (pkcs11.PKCS11Error, ValueError, NotImplementedError, IndexError):
-            continue  # the object has no such attribute, or the token does not tell it
-    return answers
+            continue  # The object has no such attribute, or the token does not report it.
+    return values
 
 
 def _read_public_key(key_type: str | None, attributes: dict[str, Any]) -> bytes | None:
     """DER SubjectPublicKeyInfo from the attributes of a public key (or of an RSA private key, which has them too)."""
     if key_type == "RSA" and attributes.get("MODULUS") and attributes.get("PUBLIC_EXPONENT"):
-        numbers = [int.from_bytes(attributes[name], "big") for name in ("PUBLIC_EXPONENT", "MODULUS")]
-        return _read_der(lambda: rsa.RSAPublicNumbers(*numbers).public_key())
-    word = _WORDS.get(bytes(attributes.get("EC_PARAMS") or b"").hex())
-    if word is None or not attributes.get("EC_POINT"):
+        exponent = int.from_bytes(attributes["PUBLIC_EXPONENT"], "big")
+        modulus = int.from_bytes(attributes["MODULUS"], "big")
+        return _read_der(lambda: rsa.RSAPublicNumbers(exponent, modulus).public_key())
+
+    curve_name = _WORDS.get(bytes(attributes.get("EC_PARAMS") or b"").hex())
+    if curve_name is None or not attributes.get("EC_POINT"):
         return None
-    return _read_point(word, bytes(attributes["EC_POINT"]))
+    return _read_point(curve_name, bytes(attributes["EC_POINT"]))
 
 
-def _read_point(word: str, value: bytes) -> bytes | None:
-    # An OCTET STRING by the standard; some tokens give its content only.
-    point = value[2:] if value[:1] == b"\x04" and len(value) > 2 and value[1] == len(value) - 2 else value
-    point = value[3:] if value[:2] == b"\x04\x81" and value[2:3] == bytes([len(value) - 3]) else point
-    algorithm = BY_WORD[word]
-    if word.startswith("ec-"):
+def _read_point(curve_name: str, value: bytes) -> bytes | None:
+    # The standard requires an OCTET STRING, but some tokens return only its content.
+    if value[:2] == b"\x04\x81" and value[2:3] == bytes([len(value) - 3]):
+        point = value[3:]
+    elif value[:1] == b"\x04" and len(value) > 2 and value[1] == len(value) - 2:
+        point = value[2:]
+    else:
+        point = value
+
+    algorithm = BY_WORD[curve_name]
+    if curve_name.startswith("ec-"):
         return _read_der(lambda: ec.EllipticCurvePublicKey.from_encoded_point(algorithm.curve(), point))
     return _read_der(lambda: algorithm.keys("Public").from_public_bytes(point))
 
 
-def _read_der(make: Any) -> bytes | None:
+def _read_der(build_key: Callable[[], Any]) -> bytes | None:
     try:
-        return bytes(make().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo))
+        return bytes(build_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo))
     except ValueError:
-        return None  # no point of that curve, no modulus: then nothing is known about the public key
+        return None

@@ -35,8 +35,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-# Whoever probes has loaded a token's library, and that says what is missing.
-with suppress(ImportError):
+with suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, KeyType, MechanismFlag, PKCS11Error
     from pkcs11.mechanisms import KDF, Mechanism
     from pkcs11.util.ec import encode_named_curve_parameters
@@ -100,18 +99,21 @@ def remove_guards(key: Any) -> Any:
     """The key with all operations, so that it is the token that refuses and not this process."""
     from pkcs11 import _pkcs11
 
-    names = ("DecryptMixin", "SignMixin", "DeriveMixin", "WrapMixin", "UnwrapMixin")
-    mixins = [getattr(_pkcs11, name) for name in names]
-    missing = [mixin for mixin in mixins if not isinstance(key, mixin)]
-    return type("Unguarded", (*missing, type(key)), {})(key.wrapper)
+    missing_mixins = []
+    for name in ("DecryptMixin", "SignMixin", "DeriveMixin", "WrapMixin", "UnwrapMixin"):
+        mixin = getattr(_pkcs11, name)
+        if not isinstance(key, mixin):
+            missing_mixins.append(mixin)
+    key_class = type("Unguarded", (*missing_mixins, type(key)), {})
+    return key_class(key.wrapper)
 
 
 def _make_finding(name: str, test: Callable[[_Keys], str], keys: _Keys) -> Finding:
     """``test`` returns how the token kept its promise, or raises _Broken with how it broke it."""
     try:
         return Finding(name, HOLDS, test(keys))
-    except _Broken as broken:
-        return Finding(name, FAILS, str(broken))
+    except _Broken as failure:
+        return Finding(name, FAILS, str(failure))
     except _CannotTell as reason:
         return Finding(name, UNKNOWN, str(reason))
 
@@ -120,23 +122,23 @@ class _Broken(Exception):
     """The token did what it had promised not to do."""
 
 
-def _require_refusal(doing: str, work: Callable[[], Any]) -> str:
+def _require_refusal(description: str, operation: Callable[[], Any]) -> str:
     """How the token refused; raise _Broken when it did not."""
     try:
-        work()
+        operation()
     except PKCS11Error as error:
-        if name_of(error) == "MechanismInvalid":  # which the token would say of the right key, too
-            raise _CannotTell(f"{doing} is not supported by the token") from error
-        return f"{doing} is refused ({name_of(error)})"
-    raise _Broken(f"{doing} succeeded")
+        if name_of(error) == "MechanismInvalid":  # The token would return this for a permitted key, too.
+            raise _CannotTell(f"{description} is not supported by the token") from error
+        return f"{description} is refused ({name_of(error)})"
+    raise _Broken(f"{description} succeeded")
 
 
-def _require_possible(doing: str, work: Callable[[], Any]) -> Any:
+def _require_possible(description: str, operation: Callable[[], Any]) -> Any:
     """What ``work`` makes; raise _CannotTell when the token cannot do it."""
     try:
-        return work()
+        return operation()
     except (PKCS11Error, NotImplementedError) as error:
-        raise _CannotTell(f"{doing} is not possible here ({name_of(error)})") from error
+        raise _CannotTell(f"{description} is not possible here ({name_of(error)})") from error
 
 
 class _Keys:
@@ -149,12 +151,16 @@ class _Keys:
     def destroy(self) -> None:
         """Take away what was made, the private halves first."""
         while self._made:
-            self._made.pop().destroy()
+            handle = self._made.pop()
+            handle.destroy()
 
-    def _make(self, doing: str, work: Callable[[], Any]) -> Any:
+    def _make(self, description: str, generate: Callable[[], Any]) -> Any:
         """The private half of a new pair, or a secret key."""
-        made = _require_possible(doing, work)
-        self._made += made if isinstance(made, tuple) else [made]
+        generated = _require_possible(description, generate)
+        if isinstance(generated, tuple):
+            self._made.extend(generated)
+        else:
+            self._made.append(generated)
         return self._made[-1]
 
     @cached_property
@@ -211,8 +217,9 @@ class _SameKey(_Keys):
     """One existing key in the place of all."""
 
     def __init__(self, key: Any) -> None:
-        super().__init__(None)  # nothing is made
-        self.signing = self.decrypting = key  # type: ignore[misc]
+        super().__init__(None)  # No key is generated, so no session is needed.
+        self.signing = key  # type: ignore[misc]
+        self.decrypting = key  # type: ignore[misc]
 
     def curve(self, uses: int) -> Any:
         """The same key."""
@@ -224,7 +231,8 @@ def _sign(key: Any, mechanism: Any) -> Callable[[], Any]:
 
 
 def _decrypt(key: Any) -> Callable[[], Any]:
-    modulus, exponent = (int.from_bytes(key[name], "big") for name in (Attribute.MODULUS, Attribute.PUBLIC_EXPONENT))
+    modulus = int.from_bytes(key[Attribute.MODULUS], "big")
+    exponent = int.from_bytes(key[Attribute.PUBLIC_EXPONENT], "big")
     try:
         message = rsa.RSAPublicNumbers(exponent, modulus).public_key().encrypt(b"probe", padding.PKCS1v15())
     except (ValueError, InternalError, UnsupportedAlgorithm) as error:
@@ -233,8 +241,8 @@ def _decrypt(key: Any) -> Callable[[], Any]:
 
 
 def _derive(key: Any) -> Callable[[], Any]:
-    other = ec.generate_private_key(ec.SECP256R1()).public_key()
-    point = other.public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
+    peer = ec.generate_private_key(ec.SECP256R1()).public_key()
+    point = peer.public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
     return lambda: remove_guards(key).derive_key(
         KeyType.GENERIC_SECRET,
         256,
@@ -259,21 +267,20 @@ def _test_signing_key_does_not_agree(keys: _Keys) -> str:
 
 
 def _test_agreement_key_does_not_sign(keys: _Keys) -> str:
-    return _require_refusal(
-        "signing with a P-256 key for key agreement", _sign(keys.curve(MechanismFlag.DERIVE), Mechanism.ECDSA)
-    )
+    key = keys.curve(MechanismFlag.DERIVE)
+    return _require_refusal("signing with a P-256 key for key agreement", _sign(key, Mechanism.ECDSA))
 
 
 def _test_usage_cannot_be_changed(keys: _Keys) -> str:
     key = keys.signing
 
-    def change() -> None:
+    def allow_decryption() -> None:
         key[Attribute.DECRYPT] = True
 
-    answer = _require_refusal("changing the usage of a key that is not modifiable", change)
+    refusal = _require_refusal("changing the usage of a key that is not modifiable", allow_decryption)
     if key[Attribute.DECRYPT]:
         raise _Broken("changing the usage of a key that is not modifiable returned an error but took effect")
-    return answer
+    return refusal
 
 
 def _copies_keep_usage(keys: _Keys) -> str:
@@ -285,13 +292,13 @@ def _copies_keep_usage(keys: _Keys) -> str:
 
 
 def _copies_stay_inside(keys: _Keys) -> str:
-    doing = "making an extractable copy of an unextractable key"
+    description = "making an extractable copy of an unextractable key"
     try:
         copy = keys.decrypting.copy({Attribute.EXTRACTABLE: True})
     except PKCS11Error as error:
-        return f"{doing} is refused ({name_of(error)})"
+        return f"{description} is refused ({name_of(error)})"
     if copy[Attribute.EXTRACTABLE]:
-        raise _Broken(f"{doing} succeeded")
+        raise _Broken(f"{description} succeeded")
     return "a copy of an unextractable key stays unextractable"
 
 
@@ -312,25 +319,29 @@ def _wrap_with_trusted(keys: _Keys) -> str:
     return _test_not_wrapped(keys, key, "wrapping a WRAP_WITH_TRUSTED key under an untrusted key")
 
 
-def _test_not_wrapped(keys: _Keys, key: Any, doing: str) -> str:
+def _test_not_wrapped(keys: _Keys, key: Any, description: str) -> str:
     """Tried in every way in which the token wraps another key: a way that it does not know shows nothing."""
-    answer = ""
+    refusal = ""
     for mechanism, parameter in _list_wrappings():
         wrap = partial(remove_guards(keys.wrapping).wrap_key, mechanism=mechanism, mechanism_param=parameter)
         try:
             wrap(keys.extractable)
         except PKCS11Error:
-            continue
-        answer = _require_refusal(f"{doing} ({mechanism.name})", partial(wrap, key))
-    if not answer:
+            continue  # An unsupported mechanism proves nothing.
+        refusal = _require_refusal(f"{description} ({mechanism.name})", partial(wrap, key))
+    if not refusal:
         raise _CannotTell("the token cannot wrap an RSA key under an AES key")
-    return answer
+    return refusal
 
 
 def _list_wrappings() -> list[tuple[Any, bytes | None]]:
-    names = ("AES_KEY_WRAP_KWP", "AES_KEY_WRAP_PAD", "AES_KEY_WRAP", "AES_CBC_PAD")
-    known = [getattr(Mechanism, name) for name in names if hasattr(Mechanism, name)]
-    return [(mechanism, os.urandom(16) if mechanism.name == "AES_CBC_PAD" else None) for mechanism in known]
+    wrappings = []
+    for name in ("AES_KEY_WRAP_KWP", "AES_KEY_WRAP_PAD", "AES_KEY_WRAP", "AES_CBC_PAD"):
+        if hasattr(Mechanism, name):
+            mechanism = getattr(Mechanism, name)
+            iv = os.urandom(16) if mechanism.name == "AES_CBC_PAD" else None
+            wrappings.append((mechanism, iv))
+    return wrappings
 
 
 _TESTS: dict[str, Callable[[_Keys], str]] = {

@@ -37,36 +37,47 @@ def read_findings(session: Any, library: str, facts: TokenFacts, state_dir: str,
     Raises:
         FileError: the state folder cannot be used.
     """
-    asked = _describe_question(library, facts)
-    folder = os.path.join(state_dir, "probes")
-    path = os.path.join(folder, hashlib.sha256(f"{library} {facts.serial}".encode()).hexdigest()[:32] + ".json")
-    known = _read(path, asked)
-    if known is not None:
-        return known
-    results = probe.probe(session)
+    cache_key = _describe_question(library, facts)
+    directory = os.path.join(state_dir, "probes")
+    digest = hashlib.sha256(f"{library} {facts.serial}".encode()).hexdigest()
+    path = os.path.join(directory, digest[:32] + ".json")
+    cached = _read(path, cache_key)
+    if cached is not None:
+        return cached
+
+    findings = probe.probe(session)
     if keep:
-        for private in (state_dir, folder):
-            safe_files.make_private_folder(private)
-        content = {"format": _FORMAT, "asked": asked, "findings": [asdict(result) for result in results]}
+        safe_files.make_private_folder(state_dir)
+        safe_files.make_private_folder(directory)
+        content = {"format": _FORMAT, "asked": cache_key, "findings": [asdict(finding) for finding in findings]}
         safe_files.replace(safe_files.NewFile(path, canonical.dumps(content)))
-    return results
+    return findings
 
 
 def _describe_question(library: str, facts: TokenFacts) -> dict[str, object]:
     status = os.stat(library)
-    names = ("serial", "manufacturer", "model", "hardware_version", "firmware_version")
-    token_facts = {name: getattr(facts, name) for name in names}
-    return {**token_facts, "library": library, "size": status.st_size, "changed": int(status.st_mtime)}
+    return {
+        "serial": facts.serial,
+        "manufacturer": facts.manufacturer,
+        "model": facts.model,
+        "hardware_version": facts.hardware_version,
+        "firmware_version": facts.firmware_version,
+        "library": library,
+        "size": status.st_size,
+        "changed": int(status.st_mtime),
+    }
 
 
-def _read(path: str, asked: dict[str, object]) -> list[Finding] | None:
+def _read(path: str, cache_key: dict[str, object]) -> list[Finding] | None:
     existing = safe_files.read_existing(path)
     if existing is None:
         return None
     try:
-        value = canonical.load_object(existing.content, _FORMAT, _FIELDS)
-        if value["asked"] != asked or {finding["name"] for finding in value["findings"]} != set(probe.NAMES):
+        entry = canonical.load_object(existing.content, _FORMAT, _FIELDS)
+        if entry["asked"] != cache_key:
             return None
-        return [Finding(**finding) for finding in value["findings"]]
+        if {finding["name"] for finding in entry["findings"]} != set(probe.NAMES):
+            return None
+        return [Finding(**finding) for finding in entry["findings"]]
     except (FormatError, TypeError, KeyError):
-        return None  # then the token is asked, which is never wrong
+        return None  # Probing again is always safe.

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import remove_guards
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapper
 
-with contextlib.suppress(ImportError):  # whoever opens a token has loaded its library, and that says what is missing
+with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, PKCS11Error
 
 
@@ -51,13 +51,13 @@ class Named:
     check: Callable[[TokenObject], None] = field(repr=False, compare=False)
 
 
-def find_obstacle(private: TokenObject, copies: bool) -> str | None:
+def find_obstacle(private: TokenObject, can_copy: bool) -> str | None:
     """Why this key keeps its label; None when it can have another.
 
     Args:
         copies: of the token (``calls.copies_objects``).
     """
-    if not copies or private.attributes.get("modifiable") or private.attributes.get("extractable"):
+    if not can_copy or private.attributes.get("modifiable") or private.attributes.get("extractable"):
         return None
     return (
         f"the key {private.label!r} is sealed and unextractable, so it cannot be relabelled. If it is archived, "
@@ -66,48 +66,54 @@ def find_obstacle(private: TokenObject, copies: bool) -> str | None:
     )
 
 
-def rename(session: Any, token_label: str, copies: bool, named: Named) -> None:
+def rename(session: Any, token_label: str, can_copy: bool, spec: Named) -> None:
     """Make the label the key's, and nothing else the key's label.
 
     Raises:
         TokenError, NotWrappable: the token refuses; the key has its old label.
     """
-    halves = [half for half in (named.pair.public, named.pair.private) if half is not None]
+    key_objects = [item for item in (spec.pair.public, spec.pair.private) if item is not None]
     try:
-        if not copies:
-            for half in halves:
-                half.handle[Attribute.LABEL] = named.label
+        if not can_copy:
+            for item in key_objects:
+                item.handle[Attribute.LABEL] = spec.label
             return
-        if named.pair.private.attributes.get("modifiable"):
-            _copy(halves, named.label)
+        if spec.pair.private.attributes.get("modifiable"):
+            _copy(key_objects, spec.label)
         else:
-            _unwrap(session, token_label, named)
+            _unwrap(session, token_label, spec)
     except PKCS11Error as error:
         raise TokenError(
-            f"giving the key {named.pair.private.label!r} the label {named.label!r}: the token returned "
+            f"giving the key {spec.pair.private.label!r} the label {spec.label!r}: the token returned "
             f"{explain_unwritten(error)}"
         ) from error
-    key_pairs.destroy(named.pair)
+    key_pairs.destroy(spec.pair)
 
 
-def _copy(halves: list[TokenObject], label: str) -> None:
-    made: list[Any] = []
+def _copy(key_objects: list[TokenObject], label: str) -> None:
+    copies: list[Any] = []
     try:
-        for half in halves:
-            made.append(half.handle.copy({Attribute.TOKEN: True, Attribute.LABEL: label, Attribute.MODIFIABLE: False}))
+        for item in key_objects:
+            copy = item.handle.copy({Attribute.TOKEN: True, Attribute.LABEL: label, Attribute.MODIFIABLE: False})
+            copies.append(copy)
     except PKCS11Error:
-        for copy in reversed(made):
+        for copy in reversed(copies):
             copy.destroy()
         raise
 
 
-def _unwrap(session: Any, token_label: str, named: Named) -> None:
-    private = named.pair.private
+def _unwrap(session: Any, token_label: str, spec: Named) -> None:
+    private = spec.pair.private
     wrapped = Wrapper(session, token_label).wrap(private.handle, repr(private.label))
     wrapped.session_key[Attribute.UNWRAP] = True
+
     new = unwrapping.NewKey(
-        *(named.usage, named.algorithm, private.public_key or b"", named.label, bytes.fromhex(private.object_id)),
+        usage=spec.usage,
+        algorithm=spec.algorithm,
+        public_key=private.public_key or b"",
+        label=spec.label,
+        object_id=bytes.fromhex(private.object_id),
         extractable=True,
     )
     envelope = unwrapping.Envelope(wrapped.wrapping, wrapped.blob)
-    unwrapping.restore(session, remove_guards(wrapped.session_key), envelope, new, named.check)
+    unwrapping.restore(session, remove_guards(wrapped.session_key), envelope, new, spec.check)

@@ -43,10 +43,13 @@ def opened(token: Any, pin: str | None = None, who: str = USER, writable: bool =
     # Asked anew: what python-pkcs11 keeps is from before, and another process may have used up tries since.
     with token_errors("inspecting a token"):
         facts = facts_of(token.slot.get_token())
+
+    login = {}
     if pin is not None:
         refuse_last_try(facts, who)
+        keyword = "user_pin" if who == USER else "so_pin"
+        login[keyword] = pin
     try:
-        login = {} if pin is None else {"user_pin" if who == USER else "so_pin": pin}
         session = token.open(rw=writable or who == SECURITY_OFFICER, **login)
     except (pkcs11.PinIncorrect, pkcs11.PinLenRange, pkcs11.PinInvalid) as error:
         raise WrongPin(_explain_wrong_pin(facts, token, who)) from error
@@ -61,25 +64,26 @@ def opened(token: Any, pin: str | None = None, who: str = USER, writable: bool =
         ) from error
     except pkcs11.PKCS11Error as error:
         raise TokenError(f"logging in to the token {facts.label!r}: it returned {libraries.name_of(error)}") from error
+
     with token_errors(f"using the token {facts.label!r}"):
         try:
             yield session
         finally:
-            with suppress(pkcs11.UserNotLoggedIn):  # some cards end the login when they refuse something
+            with suppress(pkcs11.UserNotLoggedIn):  # Some cards log the user out when they refuse an operation.
                 session.close()
 
 
-def choose_pin(pin: str | None, named: TokenUri) -> str:
+def choose_pin(pin: str | None, uri: TokenUri) -> str:
     """The user PIN: the option's, or the one in the file that the URI names.
 
     Raises:
         OptionError: there is none, or there are two.
         FileError: the file cannot be read.
     """
-    if pin is not None and named.pin_file is not None:
+    if pin is not None and uri.pin_file is not None:
         raise OptionError("pin: is given although the URI has a pin-source; give one of them")
-    if named.pin_file is not None:
-        return read_pin_file(named.pin_file)
+    if uri.pin_file is not None:
+        return read_pin_file(uri.pin_file)
     if not pin:
         raise OptionError(
             "pin: is missing; a key on a token requires the user PIN, or pin-source=file:/path in its URI"
@@ -124,18 +128,19 @@ def refuse_last_try(facts: TokenFacts, who: str) -> None:
 def _explain_wrong_pin(before: TokenFacts, token: Any, who: str) -> str:
     # The flags change with the failed login, so the token is asked again.
     flags = facts_of(token.slot.get_token()).flags
-    name = _FLAGS[who]
-    left = "it does not report how many tries are left"
-    if f"{name}_LOCKED" in flags:
-        left = f"it is locked now; {_unlock(who)}"
-    elif f"{name}_FINAL_TRY" in flags:
-        left = "one try is left"
-    elif f"{name}_COUNT_LOW" in flags:
-        left = "it counts wrong PINs, and some tries are left"
-    return f"pin: the token {before.label!r} rejected this PIN of the {who}, which was tried once; {left}"
+    prefix = _FLAGS[who]
+    if f"{prefix}_LOCKED" in flags:
+        tries_left = f"it is locked now; {_unlock(who)}"
+    elif f"{prefix}_FINAL_TRY" in flags:
+        tries_left = "one try is left"
+    elif f"{prefix}_COUNT_LOW" in flags:
+        tries_left = "it counts wrong PINs, and some tries are left"
+    else:
+        tries_left = "it does not report how many tries are left"
+    return f"pin: the token {before.label!r} rejected this PIN of the {who}, which was tried once; {tries_left}"
 
 
 def _unlock(who: str) -> str:
-    return (
-        "its security officer can set a new PIN" if who == USER else "only the vendor's reset procedure can unlock it"
-    )
+    if who == USER:
+        return "its security officer can set a new PIN"
+    return "only the vendor's reset procedure can unlock it"

@@ -20,7 +20,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-with contextlib.suppress(ImportError):  # whoever signs has loaded a token's library, and that says what is missing
+with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import PKCS11Error
     from pkcs11.mechanisms import Mechanism
 
@@ -34,7 +34,9 @@ _DIGEST_INFO = {
 
 def give_pin(attributes: Mapping[str, bool], pin: str | None) -> dict[str, str]:
     """What python-pkcs11 gets besides for a key that wants its PIN at every use (ALWAYS_AUTHENTICATE)."""
-    return {"pin": pin} if pin is not None and attributes.get("always_authenticate") else {}
+    if pin is not None and attributes.get("always_authenticate"):
+        return {"pin": pin}
+    return {}
 
 
 def sign(
@@ -58,12 +60,12 @@ def sign(
             return bytes(key.sign(message, mechanism=Mechanism.EDDSA, **login))
         digest = hashlib.new(hash_name, message).digest()
         if algorithm.startswith("rsa-"):
-            # PKCS#1 v1.5 over the finished DigestInfo, which every token knows.
-            return bytes(
-                key.sign(bytes.fromhex(_DIGEST_INFO[hash_name]) + digest, mechanism=Mechanism.RSA_PKCS, **login)
-            )
+            # Every token supports PKCS#1 v1.5 over a complete DigestInfo.
+            digest_info = bytes.fromhex(_DIGEST_INFO[hash_name]) + digest
+            return bytes(key.sign(digest_info, mechanism=Mechanism.RSA_PKCS, **login))
         raw = bytes(key.sign(digest, mechanism=Mechanism.ECDSA, **login))
     except PKCS11Error as error:
         raise TokenError(f"signing a CSR: the token returned {answer_of(error)}") from error
-    half = len(raw) // 2
-    return encode_dss_signature(int.from_bytes(raw[:half], "big"), int.from_bytes(raw[half:], "big"))
+
+    size = len(raw) // 2
+    return encode_dss_signature(int.from_bytes(raw[:size], "big"), int.from_bytes(raw[size:], "big"))

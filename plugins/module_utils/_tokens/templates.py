@@ -17,13 +17,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import To
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import name_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
-# Whoever works on a token has loaded its library, and that says what is missing.
-with contextlib.suppress(ImportError):
+with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, PKCS11Error
 
-#: Usage to the uses of the private and of the public half (docs/reference/tokens.md). All others are false.
-_USES = {
-    **dict.fromkeys(("signature", "certificate_signing", "authentication"), (("SIGN",), ("VERIFY",))),
+#: By usage, the operations of the private key and of the public key (docs/reference/tokens.md). All others are false.
+_USES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
+    "signature": (("SIGN",), ("VERIFY",)),
+    "certificate_signing": (("SIGN",), ("VERIFY",)),
+    "authentication": (("SIGN",), ("VERIFY",)),
     "key_transport": (("DECRYPT",), ("ENCRYPT",)),
     "key_agreement": (("DERIVE",), ()),
 }
@@ -44,8 +45,8 @@ def make_private_template(usage: str, extractable: bool, signs: bool = False, un
         unwraps: UNWRAP was asked for. The public half never gets WRAP: with it and DECRYPT, what the token holds could
             be had in the clear.
     """
-    uses = _USES[usage][0]
-    template: dict[str, bool] = {name: name in uses for name in _PRIVATE_USES}
+    private_uses, _public_uses = _USES[usage]
+    template = {name: name in private_uses for name in _PRIVATE_USES}
     template.update(SENSITIVE=True, EXTRACTABLE=extractable, PRIVATE=True, MODIFIABLE=False, TOKEN=True)
     if signs:
         template.update(SIGN=True)
@@ -56,8 +57,8 @@ def make_private_template(usage: str, extractable: bool, signs: bool = False, un
 
 def make_public_template(usage: str) -> dict[Any, Any]:
     """The same of the public half."""
-    uses = _USES[usage][1]
-    template = {name: name in uses for name in _PUBLIC_USES}
+    _private_uses, public_uses = _USES[usage]
+    template = {name: name in public_uses for name in _PUBLIC_USES}
     return _add_attributes({**template, "PRIVATE": False, "MODIFIABLE": False, "TOKEN": True})
 
 
@@ -80,20 +81,21 @@ def find_faults(
         unwraps: None for either.
         sealed: False for a key that may still be changed.
     """
-    if usage in _SIGNING:
-        extractable = False
-    wanted = {name.lower(): name in _USES[usage][0] for name in _PRIVATE_USES}
-    wanted.update(sensitive=True, modifiable=False, unwrap=bool(unwraps))
+    private_uses, _public_uses = _USES[usage]
+    expected = {name.lower(): name in private_uses for name in _PRIVATE_USES}
+    expected.update(sensitive=True, modifiable=False, unwrap=bool(unwraps))
     if unwraps is None:
-        del wanted["unwrap"]
+        del expected["unwrap"]
     if not sealed:
-        del wanted["modifiable"]
+        del expected["modifiable"]
     if usage in _SIGNING:
-        del wanted["sign_recover"]  # which is signing, too
-    if extractable is not None:
-        wanted["extractable"] = extractable
+        del expected["sign_recover"]  # This is a form of signing, too.
+        expected["extractable"] = False
+    elif extractable is not None:
+        expected["extractable"] = extractable
+
     problems = [f"the token does not report {name.upper()}" for name in _MUST_TELL if name not in attributes]
-    for name, value in wanted.items():
+    for name, value in expected.items():
         if name in attributes and attributes[name] != value:
             problems.append(f"{name.upper()} is {str(attributes[name]).lower()}")
     return problems
@@ -111,7 +113,7 @@ def check(
         )
 
 
-def ask_twice(make: Callable[[tuple[str, ...]], Any]) -> Any:
+def ask_twice(create: Callable[[tuple[str, ...]], Any]) -> Any:
     """What the token makes of a template: with all attributes, or else without those that not every token knows.
 
     Args:
@@ -121,14 +123,14 @@ def ask_twice(make: Callable[[tuple[str, ...]], Any]) -> Any:
         PKCS11Error: the token refuses both.
     """
     try:
-        return make(())
+        return create(())
     except PKCS11Error as error:
         if name_of(error) not in ("AttributeTypeInvalid", "TemplateInconsistent", "AttributeValueInvalid"):
             raise
-        return make(_UNCOMMON)
+        return create(_UNCOMMON)
 
 
 def leave_out(template: dict[Any, Any], names: tuple[str, ...]) -> dict[Any, Any]:
     """The template without the attributes of these names."""
-    left_out = {getattr(Attribute, name) for name in names}
-    return {name: value for name, value in template.items() if name not in left_out}
+    omitted = {getattr(Attribute, name) for name in names}
+    return {name: value for name, value in template.items() if name not in omitted}

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import datetime
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
@@ -55,7 +55,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-with suppress(ImportError):  # whoever opens a token has loaded its library, and that says what is missing
+with suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import DEFAULT, Attribute, KeyType, MechanismFlag, ObjectClass, PKCS11Error
 
 _PREFIX = "keyops-request"
@@ -110,10 +110,11 @@ def make_one_time_key(session: Any, nonce: str, expires: str) -> tuple[bytes, st
     """
     label = f"{_PREFIX} {nonce[:16]} {expires}"
     private = {name: name == "UNWRAP" for name in _PRIVATE_USES}
-    guards = {"SENSITIVE": True, "EXTRACTABLE": False, "PRIVATE": True, "MODIFIABLE": False}
-    public = {**{name: name == "WRAP" for name in _PUBLIC_USES}, "PRIVATE": False, "MODIFIABLE": False}
+    private.update({"SENSITIVE": True, "EXTRACTABLE": False, "PRIVATE": True, "MODIFIABLE": False})
+    public = {name: name == "WRAP" for name in _PUBLIC_USES}
+    public.update({"PRIVATE": False, "MODIFIABLE": False})
 
-    def make(left_out: tuple[str, ...]) -> Any:
+    def generate(omitted: tuple[str, ...]) -> Any:
         return session.generate_keypair(
             KeyType.RSA,
             _BITS,
@@ -121,51 +122,56 @@ def make_one_time_key(session: Any, nonce: str, expires: str) -> tuple[bytes, st
             id=bytes.fromhex(nonce),
             store=True,
             capabilities=MechanismFlag.UNWRAP | MechanismFlag.WRAP,
-            public_template=_make_template(public, left_out),
-            private_template=_make_template({**private, **guards}, left_out),
+            public_template=_make_template(public, omitted),
+            private_template=_make_template(private, omitted),
         )
 
     try:
-        halves = templates.ask_twice(make)
+        handles = templates.ask_twice(generate)
     except PKCS11Error as error:
         raise TokenError(
             f"generating the ephemeral key of the recovery request: the token returned {name_of(error)}"
         ) from error
+
     try:
-        return _check_one_time_key(halves)
+        return _check_one_time_key(handles)
     except (TokenError, PKCS11Error):
-        for half in reversed(halves):
-            half.destroy()
+        for handle in reversed(handles):
+            handle.destroy()
         raise
 
 
-def _check_one_time_key(halves: tuple[Any, Any]) -> tuple[bytes, str]:
-    facts = objects.read(halves[0])
-    private = objects.read(halves[1], facts.public_key)
-    wanted = {"unwrap": True, "decrypt": False, "sign": False, "extractable": False, "sensitive": True}
-    wrong = [name.upper() for name, value in wanted.items() if private.attributes.get(name) != value]
-    if facts.public_key is None or wrong:
+def _check_one_time_key(handles: tuple[Any, Any]) -> tuple[bytes, str]:
+    public_handle, private_handle = handles
+    public = objects.read(public_handle)
+    private = objects.read(private_handle, public.public_key)
+    expected = {"unwrap": True, "decrypt": False, "sign": False, "extractable": False, "sensitive": True}
+    wrong = [name.upper() for name, value in expected.items() if private.attributes.get(name) != value]
+    if public.public_key is None or wrong:
         raise TokenMisbehaved(
             "the token did not generate the ephemeral key of the recovery request as specified "
             f"({', '.join(wrong) or 'no public key'}), so the key was destroyed; recover into another token, or a "
             "file"
         )
-    public_key: Any = load_der_public_key(facts.public_key)
-    for name, chosen in (("sha256", hashes.SHA256), ("sha1", hashes.SHA1)):
-        method = padding.OAEP(mgf=padding.MGF1(chosen()), algorithm=chosen(), label=None)
+
+    public_key: Any = load_der_public_key(public.public_key)
+    for hash_name, hash_class in (("sha256", hashes.SHA256), ("sha1", hashes.SHA1)):
+        oaep = padding.OAEP(mgf=padding.MGF1(hash_class()), algorithm=hash_class(), label=None)
         with suppress(OpenError):
-            unwrap_session_key(halves[1], public_key.encrypt(os.urandom(32), method), name).destroy()
-            return facts.public_key, name
+            ciphertext = public_key.encrypt(os.urandom(32), oaep)
+            test_key = unwrap_session_key(private_handle, ciphertext, hash_name)
+            test_key.destroy()
+            return public.public_key, hash_name
     raise TokenError("the token cannot unwrap an AES key with RSA-OAEP, so nothing can be recovered into it")
 
 
-def find_one_time_key(surveyed: Iterable[TokenObject], public_key: bytes) -> TokenObject:
+def find_one_time_key(token_objects: Iterable[TokenObject], public_key: bytes) -> TokenObject:
     """The private half of a request's one-time key.
 
     Raises:
         StateError: it is not there.
     """
-    for item in surveyed:
+    for item in token_objects:
         if item.kind == "private_key" and item.public_key == public_key and item.label.startswith(_PREFIX):
             return item
     raise StateError(
@@ -175,16 +181,20 @@ def find_one_time_key(surveyed: Iterable[TokenObject], public_key: bytes) -> Tok
 
 
 def remove_one_time_keys(
-    surveyed: Iterable[TokenObject], now: datetime.datetime, public_key: bytes | None = None
+    token_objects: Collection[TokenObject], now: datetime.datetime, public_key: bytes | None = None
 ) -> None:
     """Destroy the one-time keys of requests whose time is over, those that are not whole, and the one with this key.
 
     Raises:
         TokenError: the token refuses.
     """
-    own = {item.label for item in surveyed if item.unfinished or (public_key and item.public_key == public_key)}
-    for item in surveyed:
-        if item.label.startswith(_PREFIX) and (item.label in own or _is_over(item.label, now)):
+    labels_to_remove = set()
+    for item in token_objects:
+        if item.unfinished or (public_key and item.public_key == public_key):
+            labels_to_remove.add(item.label)
+
+    for item in token_objects:
+        if item.label.startswith(_PREFIX) and (item.label in labels_to_remove or _is_over(item.label, now)):
             key_pairs.destroy_object(item)
 
 
@@ -192,10 +202,10 @@ def _is_over(label: str, now: datetime.datetime) -> bool:
     try:
         return now >= times.parse(label.rsplit(" ", 1)[-1])
     except FormatError:
-        return False  # somebody else's object, which only begins like one of ours
+        return False  # This is another program's object, whose label only has the same prefix.
 
 
-def unwrap_session_key(one_time: Any, ciphertext: bytes, oaep_hash: str) -> Any:
+def unwrap_session_key(ephemeral_key: Any, ciphertext: bytes, oaep_hash: str) -> Any:
     """K in the token, for unwrapping only.
 
     Args:
@@ -215,8 +225,10 @@ def unwrap_session_key(one_time: Any, ciphertext: bytes, oaep_hash: str) -> Any:
         Attribute.WRAP: False,
     }
     try:
-        return one_time.unwrap_key(
-            *(ObjectClass.SECRET_KEY, KeyType.AES, ciphertext),
+        return ephemeral_key.unwrap_key(
+            ObjectClass.SECRET_KEY,
+            KeyType.AES,
+            ciphertext,
             **wrapping.make_oaep(oaep_hash),
             capabilities=MechanismFlag.UNWRAP,
             template=template,
@@ -231,7 +243,8 @@ def unwrap_for_a_trial(session_key: Any, envelope: Envelope, new: NewKey) -> Tok
     Raises:
         OpenError: it does not unwrap, or the token cannot unwrap it.
     """
-    return objects.read(_unwrap(session_key, envelope, new, store=False), new.public_key)
+    handle = _unwrap(session_key, envelope, new, store=False)
+    return objects.read(handle, new.public_key)
 
 
 def restore(
@@ -248,17 +261,18 @@ def restore(
         KeyUnreadable, RecoveryError: what it wrote is not the key, or a part of it; nothing is left.
     """
     leftovers.remove_unwritten(session)
-    public = _make_public(session, new)
-    kept = [public]
+    public_handle = _make_public(session, new)
+    created = [public_handle]
     try:
-        kept.append(_unwrap_to_token(session_key, envelope, new))
-        private = objects.read(kept[1], new.public_key)
+        private_handle = _unwrap_to_token(session_key, envelope, new)
+        created.append(private_handle)
+        private = objects.read(private_handle, new.public_key)
         templates.check(private, new.usage, new.extractable)
         check(private)
     except (TokenError, KeyUnreadable, RecoveryError):
-        for half in reversed(kept):
-            with suppress(PKCS11Error):  # what a token cannot even destroy is taken away by the next run
-                half.destroy()
+        for handle in reversed(created):
+            with suppress(PKCS11Error):  # The next run removes an object that the token cannot destroy now.
+                handle.destroy()
         raise
 
 
@@ -271,34 +285,35 @@ def _unwrap_to_token(session_key: Any, envelope: Envelope, new: NewKey) -> Any:
 
 
 def _unwrap(session_key: Any, envelope: Envelope, new: NewKey, store: bool) -> Any:
-    template = {
-        **dict.fromkeys((getattr(Attribute, name) for name in _FOREIGN), DEFAULT),
-        **templates.make_private_template(new.usage, new.extractable),
-        Attribute.TOKEN: store,
-    }
+    template = {getattr(Attribute, name): DEFAULT for name in _FOREIGN}
+    template.update(templates.make_private_template(new.usage, new.extractable))
+    template[Attribute.TOKEN] = store
     key_type = KeyType.RSA if new.algorithm.startswith("rsa-") else KeyType.EC
     parameter, blob = wrapping.unwrap_parameters(envelope.wrapping, envelope.blob)
-    answers = []
+
+    failures = []
     for mechanism in wrapping.mechanisms_of(envelope.wrapping):
 
-        def unwrap(left_out: tuple[str, ...], mechanism: Any = mechanism) -> Any:
+        def unwrap(omitted: tuple[str, ...], mechanism: Any = mechanism) -> Any:
             return session_key.unwrap_key(
-                *(ObjectClass.PRIVATE_KEY, key_type, blob),
+                ObjectClass.PRIVATE_KEY,
+                key_type,
+                blob,
                 id=new.object_id,
                 label=new.label,
                 mechanism=mechanism,
                 mechanism_param=parameter,
                 store=store,
                 capabilities=MechanismFlag(0),
-                template=templates.leave_out(template, left_out),
+                template=templates.leave_out(template, omitted),
             )
 
         try:
             return templates.ask_twice(unwrap)
         except PKCS11Error as error:
-            answers.append(f"{mechanism.name}: {name_of(error)}")
+            failures.append(f"{mechanism.name}: {name_of(error)}")
     raise OpenError(
-        f"the private key, wrapped with {envelope.wrapping}, cannot be unwrapped in the token ({', '.join(answers)})"
+        f"the private key, wrapped with {envelope.wrapping}, cannot be unwrapped in the token ({', '.join(failures)})"
     )
 
 
@@ -311,7 +326,7 @@ def _make_public(session: Any, new: NewKey) -> Any:
         **templates.make_public_template(new.usage),
     }
     try:
-        return templates.ask_twice(lambda left_out: session.create_object(templates.leave_out(template, left_out)))
+        return templates.ask_twice(lambda omitted: session.create_object(templates.leave_out(template, omitted)))
     except PKCS11Error as error:
         raise TokenError(
             f"writing the public key of {new.label!r}: the token returned {explain_unwritten(error)}"
@@ -323,17 +338,21 @@ def _make_numbers(new: NewKey) -> dict[Any, Any]:
     public_key: Any = load_der_public_key(new.public_key)
     if isinstance(public_key, rsa.RSAPublicKey):
         numbers = public_key.public_numbers()
-        parts = {Attribute.MODULUS: numbers.n, Attribute.PUBLIC_EXPONENT: numbers.e}
-        encoded = {name: part.to_bytes((part.bit_length() + 7) // 8, "big") for name, part in parts.items()}
-        return {Attribute.KEY_TYPE: KeyType.RSA, **encoded}
+        return {
+            Attribute.KEY_TYPE: KeyType.RSA,
+            Attribute.MODULUS: numbers.n.to_bytes((numbers.n.bit_length() + 7) // 8, "big"),
+            Attribute.PUBLIC_EXPONENT: numbers.e.to_bytes((numbers.e.bit_length() + 7) // 8, "big"),
+        }
+
     point = public_key.public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
+    # The point is stored in an OCTET STRING. That of P-521 needs the long form of the length.
+    header = b"\x04" if len(point) < 128 else b"\x04\x81"
     return {
         Attribute.KEY_TYPE: KeyType.EC,
         Attribute.EC_PARAMS: bytes.fromhex(BY_WORD[new.algorithm].parameters[0]),
-        # An OCTET STRING around it; P-521's is longer than a short length says.
-        Attribute.EC_POINT: (b"\x04" if len(point) < 128 else b"\x04\x81") + bytes([len(point)]) + point,
+        Attribute.EC_POINT: header + bytes([len(point)]) + point,
     }
 
 
-def _make_template(attributes: dict[str, Any], left_out: tuple[str, ...]) -> dict[Any, Any]:
-    return {getattr(Attribute, name): value for name, value in attributes.items() if name not in left_out}
+def _make_template(attributes: dict[str, Any], omitted: tuple[str, ...]) -> dict[Any, Any]:
+    return {getattr(Attribute, name): value for name, value in attributes.items() if name not in omitted}

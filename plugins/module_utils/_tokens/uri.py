@@ -24,10 +24,11 @@ _TOKEN = ("token", "manufacturer", "model", "serial")
 _OBJECT = ("object", "id", "type")
 _OTHER = {
     "slot-id": "slot numbers are not stable; name the token by token= or serial=",
-    **dict.fromkeys(("slot-description", "slot-manufacturer"), "name the token by token= or serial="),
-    **dict.fromkeys(
-        ("library-manufacturer", "library-description", "library-version"), "name the library by module-path="
-    ),
+    "slot-description": "name the token by token= or serial=",
+    "slot-manufacturer": "name the token by token= or serial=",
+    "library-manufacturer": "name the library by module-path=",
+    "library-description": "name the library by module-path=",
+    "library-version": "name the library by module-path=",
 }
 _QUERY = ("module-path", "pin-source")
 _REFUSED = {
@@ -66,15 +67,20 @@ def parse(text: str) -> TokenUri:
     """
     if not text.lower().startswith(SCHEME):
         raise KeyReferenceError("key: a PKCS#11 URI must begin with pkcs11:")
-    path, dummy, query = text[len(SCHEME) :].partition("?")
-    named = _read_attributes(path, ";", (*_TOKEN, *_OBJECT), _OTHER)
-    asked = _read_attributes(query, "&", _QUERY, _REFUSED)
-    if named.pop("type", b"private") != b"private":
+    path, _separator, query = text[len(SCHEME) :].partition("?")
+    attributes = _read_attributes(path, ";", (*_TOKEN, *_OBJECT), _OTHER)
+    attributes.update(_read_attributes(query, "&", _QUERY, _REFUSED))
+
+    object_type = attributes.pop("type", b"private")
+    if object_type != b"private":
         raise KeyReferenceError("key: type= must be private; the public key is found automatically")
-    object_id = named.pop("id", None)
-    texts = {name: _read_text(name, value) for name, value in {**named, **asked}.items()}
+    object_id = attributes.pop("id", None)
+    texts = {name: _read_text(name, value) for name, value in attributes.items()}
     return TokenUri(
-        **{name: texts.get(name) for name in _TOKEN},
+        token=texts.get("token"),
+        manufacturer=texts.get("manufacturer"),
+        model=texts.get("model"),
+        serial=texts.get("serial"),
         label=texts.get("object"),
         object_id=object_id,
         module_path=_read_absolute("module-path", texts.get("module-path")),
@@ -84,24 +90,30 @@ def parse(text: str) -> TokenUri:
 
 def text_of(library: str, serial: str, token: str, label: str, object_id: str) -> str:
     """The URI of a private key that was found on a token; it can be parsed here. ``object_id`` is hex, or empty."""
-    named = {"token": token, "serial": serial, "object": label}
-    path = [f"{name}={quote(value, safe='')}" for name, value in named.items() if value]
+    attributes = {"token": token, "serial": serial, "object": label}
+    parts = [f"{name}={quote(value, safe='')}" for name, value in attributes.items() if value]
     if object_id:
-        path.append("id=" + "".join(f"%{byte:02x}" for byte in bytes.fromhex(object_id)))
-    return f"{SCHEME}{';'.join([*path, 'type=private'])}?module-path={quote(library, safe='/')}"
+        parts.append("id=" + "".join(f"%{byte:02x}" for byte in bytes.fromhex(object_id)))
+    parts.append("type=private")
+    return f"{SCHEME}{';'.join(parts)}?module-path={quote(library, safe='/')}"
 
 
 def rename(text: str, label: str) -> str:
     """The same URI with another ``object``; it must have one."""
-    path, mark, query = text.partition("?")
+    path, separator, query = text.partition("?")
     parts = path[len(SCHEME) :].split(";")
-    renamed = [f"object={quote(label, safe='')}" if part.startswith("object=") else part for part in parts]
-    return f"{SCHEME}{';'.join(renamed)}{mark}{query}"
+    for index, part in enumerate(parts):
+        if part.startswith("object="):
+            parts[index] = f"object={quote(label, safe='')}"
+    return f"{SCHEME}{';'.join(parts)}{separator}{query}"
 
 
 def _read_attributes(text: str, separator: str, known: tuple[str, ...], refused: dict[str, str]) -> dict[str, bytes]:
+    if not text:
+        return {}
+
     attributes: dict[str, bytes] = {}
-    for part in text.split(separator) if text else []:
+    for part in text.split(separator):
         name, equals, value = part.partition("=")
         if name in refused:
             raise KeyReferenceError(f"key: {name} is unsupported in a PKCS#11 URI: {refused[name]}")

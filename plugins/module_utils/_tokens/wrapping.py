@@ -28,7 +28,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-with suppress(ImportError):  # whoever opens a token has loaded its library, and that says what is missing
+with suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, KeyType, MechanismFlag, ObjectClass, PKCS11Error
     from pkcs11.mechanisms import MGF, Mechanism
 
@@ -75,7 +75,8 @@ class Wrapper:
         self._session = session
         self._label = label
         self._ways = self._list_ways()
-        self.prove(self._make_session_key(), b"")  # or a key would be made for its archive that has none
+        # Test the CMAC now, or a key could be generated that can never be archived.
+        self.prove(self._make_session_key(), b"")
         self._recipients: dict[bytes, Any] = {}
         self._hash = ""
 
@@ -90,13 +91,14 @@ class Wrapper:
             NotWrappable: in none of the ways that the token has.
         """
         session_key = self._make_session_key()
-        answers = {}
+        failures = {}
         for wrapping, mechanism in self._ways:
             try:
                 return Wrapped(wrapping, _wrap(session_key, handle, mechanism), session_key)
             except PKCS11Error as error:
-                answers[mechanism.name] = name_of(error)
-        reasons = ", ".join(f"{mechanism}: {answer}" for mechanism, answer in answers.items())
+                failures[mechanism.name] = name_of(error)
+
+        reasons = ", ".join(f"{mechanism}: {failure}" for mechanism, failure in failures.items())
         raise NotWrappable(
             f"the token {self._label!r} cannot wrap the key {name} ({reasons}), so it can never be archived from "
             "there. Generate a new key that is extractable and of a type that the token can wrap "
@@ -110,15 +112,16 @@ class Wrapper:
             NotWrappable: the token wraps no keys with RSA-OAEP.
         """
         recipient = self._read_recipient(public_key)
-        answers = []
-        for name in (self._hash,) if self._hash else ("sha256", "sha1"):
+        hash_names = (self._hash,) if self._hash else ("sha256", "sha1")
+        failures = []
+        for hash_name in hash_names:
             try:
-                wrapped = bytes(recipient.wrap_key(session_key, **make_oaep(name)))
-                self._hash = name
-                return name, wrapped
+                wrapped = bytes(recipient.wrap_key(session_key, **make_oaep(hash_name)))
+                self._hash = hash_name
+                return hash_name, wrapped
             except PKCS11Error as error:
-                answers.append(f"{name}: {name_of(error)}")
-        raise self._cannot(f"cannot wrap a key with RSA-OAEP ({', '.join(answers)})")
+                failures.append(f"{hash_name}: {name_of(error)}")
+        raise self._cannot(f"cannot wrap a key with RSA-OAEP ({', '.join(failures)})")
 
     def prove(self, session_key: Any, statement: bytes) -> str:
         """AES-CMAC under K, in hex.
@@ -133,17 +136,22 @@ class Wrapper:
 
     def _list_ways(self) -> list[tuple[str, Any]]:
         session_key = self._make_session_key()
-        sample = self._make_session_key()
-        ways = []
-        for wrapping, name, size in _WAYS:
+        test_key = self._make_session_key()
+        supported = []
+        for wrapping, name, expected_size in _WAYS:
             mechanism = getattr(Mechanism, name, None)
+            if mechanism is None:
+                continue
             with suppress(PKCS11Error):
-                blob = _wrap(session_key, sample, mechanism) if mechanism is not None else b""
-                if len(blob) - (_IV_SIZE if wrapping == "aes-cbc-pad" else 0) == size:
-                    ways.append((wrapping, mechanism))
-        if not ways:
+                size = len(_wrap(session_key, test_key, mechanism))
+                if wrapping == "aes-cbc-pad":
+                    size -= _IV_SIZE
+                if size == expected_size:
+                    supported.append((wrapping, mechanism))
+
+        if not supported:
             raise self._cannot("cannot wrap a key under an AES key with any supported mechanism")
-        return ways
+        return supported
 
     def _make_session_key(self) -> Any:
         template = {
@@ -181,13 +189,13 @@ class Wrapper:
                 raise self._cannot(f"cannot import a public key for wrapping ({name_of(error)})") from error
         return self._recipients[public_key]
 
-    def _cannot(self, what: str) -> NotWrappable:
-        return NotWrappable(f"the token {self._label!r} {what}, so no key can be archived from it")
+    def _cannot(self, problem: str) -> NotWrappable:
+        return NotWrappable(f"the token {self._label!r} {problem}, so no key can be archived from it")
 
 
 def _wrap(session_key: Any, handle: Any, mechanism: Any) -> bytes:
-    vector = os.urandom(_IV_SIZE) if mechanism.name == "AES_CBC_PAD" else b""
-    return vector + bytes(session_key.wrap_key(handle, mechanism=mechanism, mechanism_param=vector or None))
+    iv = os.urandom(_IV_SIZE) if mechanism.name == "AES_CBC_PAD" else b""
+    return iv + bytes(session_key.wrap_key(handle, mechanism=mechanism, mechanism_param=iv or None))
 
 
 def require_wrappable(session: Any, label: str, handle: Any, name: str) -> None:
@@ -195,22 +203,25 @@ def require_wrappable(session: Any, label: str, handle: Any, name: str) -> None:
     Wrapper(session, label).wrap(handle, name)
 
 
-def make_oaep(name: str) -> dict[str, Any]:
+def make_oaep(hash_name: str) -> dict[str, Any]:
     """RSA-OAEP with this hash for both parts, without a label, as python-pkcs11 takes it."""
-    pairs = {"sha256": (Mechanism.SHA256, MGF.SHA256), "sha1": (Mechanism.SHA_1, MGF.SHA1)}
-    return {"mechanism": Mechanism.RSA_PKCS_OAEP, "mechanism_param": (*pairs[name], None)}
+    by_name = {"sha256": (Mechanism.SHA256, MGF.SHA256), "sha1": (Mechanism.SHA_1, MGF.SHA1)}
+    hash_mechanism, mask = by_name[hash_name]
+    return {"mechanism": Mechanism.RSA_PKCS_OAEP, "mechanism_param": (hash_mechanism, mask, None)}
 
 
 def mechanisms_of(wrapping: str) -> Iterator[Any]:
     """The PKCS#11 mechanisms that may open what was wrapped in this way."""
-    for name, mechanism, dummy in _WAYS:
+    for name, mechanism, _size in _WAYS:
         if name == wrapping and hasattr(Mechanism, mechanism):
             yield getattr(Mechanism, mechanism)
 
 
 def unwrap_parameters(wrapping: str, blob: bytes) -> tuple[bytes | None, bytes]:
     """The mechanism's parameter, and what is to be unwrapped."""
-    return (blob[:_IV_SIZE], blob[_IV_SIZE:]) if wrapping == "aes-cbc-pad" else (None, blob)
+    if wrapping == "aes-cbc-pad":
+        return blob[:_IV_SIZE], blob[_IV_SIZE:]
+    return None, blob
 
 
 def _bytes_of(number: int) -> bytes:
