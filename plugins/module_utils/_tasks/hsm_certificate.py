@@ -2,12 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Certificates beside their keys on tokens, where programs look for them: with the ID and the label of the key.
+"""Store certificates on tokens with the ID and the label of their keys, where programs search for them.
 
-1. Read and check everything: each certificate must be of the key that it is for.
-2. Write what is missing; then remove what it replaces. A killed run leaves both, and the next one removes the old.
-   A card takes no second certificate with the same ID, so there the old one goes first, and a killed run leaves none.
-   What it replaces is any other certificate of the key, and that of a key which had the same label and is gone.
+1. Read and check everything: each certificate must match its key.
+2. Write each missing certificate, and then remove those that it replaces. A killed run leaves both, and the next run
+   removes the old one. A card refuses a second certificate with the same ID, so there the old one is removed first, and
+   a killed run leaves none. A certificate replaces every other certificate of its key, and that of a removed key which
+   had the same label.
 """
 
 from __future__ import annotations
@@ -55,7 +56,7 @@ except ImportError:
 
 @dataclass(frozen=True)
 class _Pair:
-    """A key with its certificate; ``token`` and ``key`` are None for what check mode presumes."""
+    """A key and its certificate. In check mode, ``token`` and ``key`` are None if the key does not exist yet."""
 
     item: protocol.KeyItem = field(repr=False)
     certificate: Any = field(repr=False)
@@ -68,7 +69,7 @@ class _Pair:
         return bytes(self.certificate.public_bytes(Encoding.DER))
 
     def list_beside(self) -> Iterator[tuple[TokenObject, bool]]:
-        """The certificates that the token has for the key or for one that it replaced, and whether each is this one."""
+        """Yield each stored certificate of this key or its removed predecessor, and whether it is the desired one."""
         if self.token is None or self.key is None:
             return
         private_ids = {private.object_id for private in self.token.private(None)}
@@ -82,7 +83,10 @@ class _Pair:
 
 
 def _is_own(item: TokenObject, der: bytes) -> bool:
-    """Whether the certificate has the ID that keys from here have. Somebody else's, such as an authority's, has not."""
+    """Return whether a certificate object's ID is a prefix of its key ID, as for the keys of this collection.
+
+    Other certificates on the token, such as a CA's, have other IDs.
+    """
     try:
         key_id = identity.key_id_of_public_key(x509.load_der_x509_certificate(der).public_key())
     except ValueError:
@@ -91,10 +95,10 @@ def _is_own(item: TokenObject, der: bytes) -> bool:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """See the module's docstring.
+    """Store each key's certificate on the key's token, and remove the certificates that it replaces.
 
     Raises:
-        KeyopsError: naming the key; nothing was changed before step 2.
+        KeyopsError: The message names the key. Nothing is changed before step 2.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     requested = [_read_item(item) for item in task.params["keys"]]
@@ -117,6 +121,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 
 def _read_item(item: protocol.KeyItem) -> Asked:
+    """Return the PKCS#11 URI and the PIN of one item of ``keys``."""
     with named(item["key"]):
         uri = reference.parse(item["key"]).uri
         if uri is None:
@@ -125,6 +130,7 @@ def _read_item(item: protocol.KeyItem) -> Asked:
 
 
 def _look(item: protocol.KeyItem, token: OpenToken | None, check_mode: bool) -> _Pair:
+    """Read the item's certificate, find its key on the token, and check that they match."""
     with named(item["key"]):
         certificate = _read_certificate(item["certificate"])
         key_pair = None
@@ -142,6 +148,7 @@ def _look(item: protocol.KeyItem, token: OpenToken | None, check_mode: bool) -> 
 
 
 def _read_certificate(path: str) -> Any:
+    """Return the first certificate in a PEM or DER file."""
     found = certificate_files.read(path)
     if found is None:
         raise FileMissing(f"certificate: {path} does not exist; have the certificate issued first")
@@ -152,7 +159,11 @@ def _read_certificate(path: str) -> Any:
 
 
 def _write(pair: _Pair, check_mode: bool) -> bool:
-    """Whether anything changes."""
+    """Store the certificate unless the token has it, and remove those that it replaces.
+
+    Returns:
+        Whether the token changes. In check mode, nothing is written or removed.
+    """
     is_stored = False
     obsolete = []
     for item, is_desired in pair.list_beside():

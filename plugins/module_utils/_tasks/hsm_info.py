@@ -2,12 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Looking at PKCS#11 tokens: libraries, slots, mechanisms, objects, and what a token truly enforces.
+"""Inspect PKCS#11 tokens: libraries, slots, mechanisms, objects, and the attributes that a token really enforces.
 
-Nothing is left on a token: keys are made only when a probe is asked for, and destroyed. A login is made only with a PIN
-that is given, and only for the one token that is named.
-Whoever logs in holds the library's lock, as every other module does: runs side by side would each try a wrong PIN
-before any of them sees that it counted.
+Nothing is left on a token: keys are generated only for a requested probe, and then destroyed. The module logs in only
+if a PIN is given, and only to the one token that the URI names.
+
+A login holds the library's lock, as in every other module. Otherwise concurrent runs would each try a wrong PIN before
+any of them sees that the token has counted it.
 """
 
 from __future__ import annotations
@@ -31,10 +32,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri impor
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """Look at every item of the option ``tokens``.
+    """Inspect the tokens that match each item of the option ``tokens``.
 
     Raises:
-        KeyopsError: an item is wrong, or its token cannot be looked at; the message names the item.
+        KeyopsError: An item is invalid, in which case the message names it, or its token cannot be inspected.
     """
     requested = []
     for number, item in enumerate(task.params["tokens"]):
@@ -52,16 +53,16 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 @contextlib.contextmanager
 def locked_for_logins(logins: Sequence[tuple[str, str | None]], task: HostTask[StateDirOptions]) -> Iterator[None]:
-    """The libraries of tokens that are logged in to, locked for every other process with this state folder.
+    """Lock the PKCS#11 libraries of the tokens that the task logs in to, against other users of the state directory.
 
-    Check mode makes no folder, so it locks only where an earlier run made it.
+    Check mode does not create the state directory, so it takes the locks only if an earlier run has created it.
 
     Args:
-        wanted: URIs and PINs, of the options; what has no PIN is looked at without waiting. A URI that is none is left
-            out here, and reported where it is read.
+        logins: The URIs and PINs from the options. A token without a PIN needs no lock. An invalid URI is skipped
+            here, and reported when its item is read.
 
     Raises:
-        FileError: the state folder cannot be used.
+        FileError: The state directory cannot be used.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     paths: set[str] = set()
@@ -76,6 +77,7 @@ def locked_for_logins(logins: Sequence[tuple[str, str | None]], task: HostTask[S
 
 
 def _look_at(item: protocol.TokenItem, token_uri: TokenUri, pin: str | None) -> protocol.Row:
+    """Inspect the token that the URI names, or all tokens of its library if it names none."""
     library = libraries.load(str(token_uri.module_path))
     parts = {part: getattr(token_uri, part) for part in TOKEN_PARTS}
     tokens = [libraries.find(library, parts)] if any(parts.values()) else libraries.list_tokens(library)
@@ -87,6 +89,7 @@ def _look_at(item: protocol.TokenItem, token_uri: TokenUri, pin: str | None) -> 
 
 
 def _make_row(facts: TokenFacts, token: Any, item: protocol.TokenItem, pin: str | None) -> protocol.TokenRow:
+    """Return a token's mechanisms and objects and, if requested, test which key attributes it enforces."""
     row: protocol.TokenRow = {
         **make_row_of_facts(facts),
         "mechanisms": _list_mechanisms(token),
@@ -96,7 +99,7 @@ def _make_row(facts: TokenFacts, token: Any, item: protocol.TokenItem, pin: str 
     if not facts.initialized:
         return row
 
-    # Writable: that shows which claims of a card are true (claims.py).
+    # Testing the attributes that a card reports needs a writable session (claims.py).
     with session.opened(token, pin, writable=pin is not None) as opened:
         row["objects"] = [_describe_object(token_object) for token_object in objects.survey(opened)]
         if item["probe"]:
@@ -106,7 +109,7 @@ def _make_row(facts: TokenFacts, token: Any, item: protocol.TokenItem, pin: str 
 
 
 def make_row_of_facts(facts: TokenFacts) -> protocol.TokenFactsRow:
-    """The facts of a token, as the modules return them."""
+    """Return a token's public information in the form in which the modules report it."""
     return {
         "slot_id": facts.slot_id,
         "slot_description": facts.slot_description,
@@ -122,6 +125,7 @@ def make_row_of_facts(facts: TokenFacts) -> protocol.TokenFactsRow:
 
 
 def _list_mechanisms(token: Any) -> list[str]:
+    """Return the sorted names of the token's mechanisms; an unnamed one is given as a hexadecimal number."""
     with libraries.token_errors("listing a token's mechanisms"):
         return sorted(getattr(mechanism, "name", None) or hex(mechanism) for mechanism in token.slot.get_mechanisms())
 

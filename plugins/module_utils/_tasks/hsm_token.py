@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Making PKCS#11 tokens and setting their PINs.
+"""Initialize PKCS#11 tokens and set their PINs.
 
 1. Read and check every option.
-2. Find every token; what cannot be done is an error before anything changes.
-3. Initialise what is not yet, set user PINs that are not set, change PINs that are the old ones.
+2. Find every token. An impossible change is an error before anything is changed.
+3. Initialize new tokens, set missing user PINs, and change the PINs that are still the old ones.
 
-A token that holds anything is wiped only when that is asked for twice, the second time with its serial number. A run
-that is killed between the two steps of making a token leaves one without a user PIN, and the next run sets it. One
-process at a time does this for a library (a lock), or two would make two tokens of one name.
+A token that holds objects is erased only if that is requested twice, the second time with its serial number. A run that
+is killed between initializing a token and setting its user PIN leaves it without one, and the next run sets it. A lock
+admits one process per library, or two processes could initialize two tokens with the same label.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ _DONE = {"initialize": "initialized", "set_pin": "pin_set", "change_pin": "pin_c
 
 @dataclass(frozen=True)
 class _Wish:
-    """One checked item of the option ``tokens``."""
+    """One validated item of the option ``tokens``; ``text`` is its URI as given."""
 
     text: str
     library: str
@@ -61,7 +61,7 @@ class _Wish:
 
 @dataclass(frozen=True)
 class _Decision:
-    """What is to be done: ``keep``, ``initialize``, ``set_pin``; ``facts`` and ``token`` are as they were found."""
+    """The action for one token: ``keep``, ``initialize`` or ``set_pin``. ``facts`` is its state before the action."""
 
     wish: _Wish
     action: str
@@ -70,10 +70,10 @@ class _Decision:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """The whole process; see above.
+    """Initialize the tokens in the option ``tokens``, and set or change their PINs.
 
     Raises:
-        KeyopsError: the message names the item; nothing was changed before step 3.
+        KeyopsError: The message names the item or its token. Nothing is changed before step 3.
     """
     specs = []
     for number, item in enumerate(task.params["tokens"]):  # 1
@@ -105,6 +105,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 
 def _read(item: protocol.TokenItem) -> _Wish:
+    """Validate one item of ``tokens``, and read its PIN file if it has one."""
     token_uri = uri.parse(item["uri"])
     if token_uri.module_path is None or token_uri.token is None:
         raise OptionError(
@@ -140,6 +141,7 @@ def _read(item: protocol.TokenItem) -> _Wish:
 
 
 def _decide(spec: _Wish) -> _Decision:
+    """Find the token, and decide whether to initialize it, set its user PIN, or keep it."""
     tokens = libraries.list_tokens(libraries.load(spec.library))
     matches = []
     for facts, token in tokens:
@@ -170,12 +172,13 @@ def _decide(spec: _Wish) -> _Decision:
 
 
 def _refuse_mistaken_secrets(decision: _Decision) -> None:
-    """No new PIN has one; the PINs that a token has already may."""
+    """Refuse to set a PIN with an evident mistake, such as a line break. A token's existing PINs are not checked."""
     for name in _NEW_PINS.get(decision.action, ()):
         _mistaken_secrets.refuse_new(name, decision.wish.pins[name])
 
 
 def _decide_new(spec: _Wish, tokens: list[tuple[TokenFacts, Any]]) -> _Decision:
+    """Return the decision to initialize the only uninitialized token that matches the serial number, if given."""
     candidates = []
     for facts, token in tokens:
         if not facts.initialized and spec.serial in (None, facts.serial):
@@ -196,12 +199,13 @@ def _decide_new(spec: _Wish, tokens: list[tuple[TokenFacts, Any]]) -> _Decision:
 
 
 def _require(spec: _Wish, name: _PinName, purpose: str) -> None:
+    """Raise OptionError unless the PIN option with this name is given."""
     if spec.pins[name] is None:
         raise OptionError(f"{name}: is needed {purpose} {spec.label!r}")
 
 
 def _check_may_go(spec: _Wish, facts: TokenFacts, token: Any) -> None:
-    """A token that holds objects, or whose objects cannot be seen, goes only when its serial number is given."""
+    """Refuse to erase a token unless it is known to be empty, or ``destroy_objects`` has its serial number."""
     if spec.destroy_objects == facts.serial:
         return
     if spec.destroy_objects is not None:
@@ -224,14 +228,17 @@ def _check_may_go(spec: _Wish, facts: TokenFacts, token: Any) -> None:
 
 
 def _predict(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
-    """Without a login: a wrong PIN would count. So whether a PIN would be changed is not known."""
+    """Return the result row and diff for check mode.
+
+    A change of PIN is not predicted: that needs a login, and the token would count a wrong PIN.
+    """
     return _make_row(decision, decision.action, decision.facts)
 
 
 def _find_new_again(decision: _Decision) -> _Decision:
-    """The decision, with a token that is still new: an item before this one may have initialized the one it was for.
+    """Select an uninitialized token again, because an earlier item may have initialized the one that was chosen.
 
-    To initialize that one again would destroy what was just made (SoftHSM has one new token at a time).
+    Initializing that token a second time would erase it. SoftHSM offers only one uninitialized token at a time.
     """
     if decision.action != "initialize" or decision.facts.initialized:
         return decision
@@ -240,6 +247,7 @@ def _find_new_again(decision: _Decision) -> _Decision:
 
 
 def _carry_out(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
+    """Initialize the token, or set or change its PINs, and return the result row and diff."""
     action = decision.action
     spec = decision.wish
     token = decision.token
@@ -261,7 +269,10 @@ def _carry_out(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
 
 
 def _choose_first_officer_pin(decision: _Decision) -> str:
-    """What the token takes now: a new one may come with a PIN of its own (openCryptoki's), which is changed next."""
+    """Return the security officer's PIN for C_InitToken.
+
+    A new token may have a factory PIN, as with openCryptoki, which is changed afterwards.
+    """
     pins = decision.wish.pins
     facts = decision.facts
     has_factory_pin = not facts.initialized and _CHANGE_OFFICERS in facts.flags
@@ -271,6 +282,7 @@ def _choose_first_officer_pin(decision: _Decision) -> str:
 
 
 def _init_failed(decision: _Decision, return_value: int) -> TokenError:
+    """Return the error for a failed C_InitToken."""
     label = decision.wish.label
     if return_value in (0xA0, 0xA1, 0xA2):  # CKR_PIN_INCORRECT, CKR_PIN_INVALID, CKR_PIN_LEN_RANGE
         if _CHANGE_OFFICERS in decision.facts.flags:
@@ -285,6 +297,7 @@ def _init_failed(decision: _Decision, return_value: int) -> TokenError:
 
 
 def _set_user_pin(spec: _Wish, token: Any) -> None:
+    """Set the user PIN as the security officer, after replacing the security officer's factory PIN if required."""
     if _CHANGE_OFFICERS in libraries.facts_of(token.slot.get_token()).flags:
         _require(spec, "old_so_pin", "to change the security officer's PIN that came with the token")
         with session.opened(token, spec.pins["old_so_pin"], session.SECURITY_OFFICER) as opened:
@@ -300,6 +313,7 @@ def _set_user_pin(spec: _Wish, token: Any) -> None:
 
 
 def _change_pins(spec: _Wish, token: Any) -> str:
+    """Change each PIN that is still the old one, and return the action: ``change_pin`` or ``keep``."""
     changed = False
     changes = (
         ("pin", session.USER, spec.pins["pin"], spec.pins["old_pin"]),
@@ -333,6 +347,7 @@ def _change_pins(spec: _Wish, token: Any) -> str:
 
 
 def _make_row(decision: _Decision, action: str, after: TokenFacts) -> tuple[protocol.Row, Diff | None]:
+    """Return a token's result row, and its diff if it changes."""
     spec = decision.wish
     row: protocol.Row = {
         "uri": spec.text,

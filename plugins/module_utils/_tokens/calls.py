@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The PKCS#11 functions that python-pkcs11 does not offer as they are needed, called on the library itself.
+"""Call PKCS#11 functions through ctypes, where python-pkcs11 does not offer them in the required form.
 
-- ``C_InitToken``, which makes a token.
-- ``C_Initialize`` with arguments: NSS's softokn wants its parameters in a field that only its own structure has.
-- ``C_CopyObject`` and ``C_SetAttributeValue`` without an object, which shows whether the library has them at all.
+- ``C_InitToken``, which initializes a token.
+- ``C_Initialize`` with arguments: NSS's softokn expects its parameters in a field that only its own structure has.
+- ``C_CopyObject`` and ``C_SetAttributeValue`` without an object, which shows whether the library implements them.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class _FunctionList(ctypes.Structure):
 
 
 class _NssArguments(ctypes.Structure):
-    """CK_C_INITIALIZE_ARGS as NSS has it (nss/lib/util/pkcs11t.h)."""
+    """NSS's variant of CK_C_INITIALIZE_ARGS (nss/lib/util/pkcs11t.h)."""
 
     _fields_ = (
         ("mutexes", ctypes.c_void_p * 4),
@@ -40,15 +40,15 @@ class _NssArguments(ctypes.Structure):
 
 
 def initialize_nss(path: str, parameters: str) -> int:
-    """Start NSS's softokn; returns the PKCS#11 return value, 0 for success."""
+    """Initialize NSS's softokn library and return the PKCS#11 return value, 0 for success."""
     arguments = _NssArguments(flags=_OS_LOCKING, parameters=parameters.encode())
     return _call(path, _INITIALIZE, ctypes.byref(arguments))
 
 
 def init_token(path: str, slot_id: int, security_officer_pin: str, label: str) -> int:
-    """Initialise the token in a slot: everything on it is gone; returns the PKCS#11 return value, 0 for success.
+    """Erase and initialize the token in a slot, and return the PKCS#11 return value, 0 for success.
 
-    The library must have been started before by this process.
+    This process must have initialized the library.
     """
     pin = security_officer_pin.encode()
     padded = label.encode().ljust(32)
@@ -56,9 +56,9 @@ def init_token(path: str, slot_id: int, security_officer_pin: str, label: str) -
 
 
 def copies_objects(path: str) -> bool:
-    """Whether the library copies objects; asked without a session, so that nothing is copied.
+    """Return whether the library implements C_CopyObject. The call has no session, so nothing is copied.
 
-    The library must have been started before by this process.
+    This process must have initialized the library.
     """
     zero = ctypes.c_ulong(0)
     new_handle = ctypes.c_ulong()
@@ -66,12 +66,13 @@ def copies_objects(path: str) -> bool:
 
 
 def sets_attributes(path: str) -> bool:
-    """Whether the library changes attributes; asked like ``copies_objects``."""
+    """Return whether the library implements C_SetAttributeValue. The test works as in ``copies_objects``."""
     zero = ctypes.c_ulong(0)
     return _call(path, _SET_ATTRIBUTE, zero, zero, None, zero) != _NOT_SUPPORTED
 
 
 def _call(path: str, index: int, *arguments: Any) -> int:
+    """Call the function at this index of the library's function list, and return the PKCS#11 return value."""
     function_list = ctypes.POINTER(_FunctionList)()
     get_function_list = ctypes.CDLL(path).C_GetFunctionList
     get_function_list.restype = ctypes.c_ulong

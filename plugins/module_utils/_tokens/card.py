@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Private keys on a token that can be used like key objects of cryptography: what is done with them, the token does.
+"""Wrap private keys on a token so that they can be used like cryptography's key objects.
 
-So the one reader of sealed messages and the one signer of statements serve agents with key files and with smart cards.
+The same code thus decrypts sealed messages and signs statements for agents with key files and with smart cards.
 
-- Only what those two ask for is here, and what other people's messages need: RSA-OAEP, ECDH, RSA PKCS#1 v1.5 for
-  decrypting, and the signatures of DSSE statements.
-- Many cards do RSA-OAEP with SHA-1 only, or none: then the token does the bare RSA operation (CKM_RSA_X_509), and the
-  padding is taken off here, in the same process that would get the plaintext anyway. A wrong padding is an error like
-  every other; whoever calls makes no difference of it (cms_open, step 3).
-- A login lasts as long as ``opened``; a token is logged in to once, for all its keys.
+- Only the operations that this code and other programs' messages need are implemented: RSA-OAEP, ECDH, RSA PKCS#1 v1.5
+  decryption, and the signatures of DSSE statements.
+- Many cards support RSA-OAEP only with SHA-1, or not at all. The token then does the raw RSA operation (CKM_RSA_X_509),
+  and the padding is removed here, in the process that gets the plaintext anyway. Callers must not distinguish invalid
+  padding from other errors (cms_open, step 3).
+- A login lasts until the end of ``opened``. There is one login per token, for all its keys.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ with contextlib.suppress(ImportError):  # library.load reports that python-pkcs1
     from pkcs11 import Attribute, KeyType, PKCS11Error
     from pkcs11.mechanisms import KDF, MGF, Mechanism
 
-#: Answers of tokens that depend on what they were given to decrypt.
+#: Token errors that depend on the ciphertext.
 _OF_THE_DATA = (
     "EncryptedDataInvalid",
     "EncryptedDataLenRange",
@@ -65,12 +65,12 @@ _Logins = dict[tuple[str, int], tuple[str, list[objects.TokenObject]]]
 
 @dataclass(frozen=True)
 class Asked:
-    """One key on a token that is to be used.
+    """A key on a token that the caller wants to use.
 
     Attributes:
-        option: name of the option that holds the reference, for messages.
-        uri: with library, token and object.
-        pin: the user PIN, or None when the URI has a pin-source.
+        option: The name of the option that holds the URI, for messages.
+        uri: The URI, which names the library, the token and the object.
+        pin: The user PIN, or None if the URI has a pin-source.
     """
 
     option: str
@@ -80,16 +80,15 @@ class Asked:
 
 @contextlib.contextmanager
 def opened(requested: Sequence[Asked], lock_in: str | None = None) -> Iterator[list[Any]]:
-    """Keys on tokens, in the order in which they are asked for; each can be used until the end of the block.
+    """Log in to the tokens and yield the requested private keys in order. They are usable until the end of the block.
 
     Args:
-        asked: the keys.
-        lock_in: the state folder whose other users wait while this logs in; None where nobody else uses the token, as
-            with a person's card.
+        lock_in: The state directory whose lock is held during the logins; None if no other process uses the token,
+            as with a personal card.
 
     Raises:
-        OptionError: no PIN, two of them, or two different ones for one token.
-        TokenError, WrongPin, KeyNotFound, KeyUnreadable (HalvesDiffer): with the option's name in front.
+        OptionError: A key has no PIN or two, or one token has two different PINs.
+        TokenError, WrongPin, KeyNotFound, KeyUnreadable (HalvesDiffer): The message begins with the option's name.
     """
     with contextlib.ExitStack() as stack:
         logins: _Logins = {}
@@ -99,6 +98,7 @@ def opened(requested: Sequence[Asked], lock_in: str | None = None) -> Iterator[l
 
 
 def _open(key: Asked, logins: _Logins, stack: contextlib.ExitStack) -> Any:
+    """Return the requested private key, after a login to its token unless ``logins`` has one."""
     try:
         pin = _read_pin(key)
         library = libraries.load(str(key.uri.module_path))
@@ -129,6 +129,7 @@ def _read_pin(key: Asked) -> str:
 
 
 def _choose(token_objects: list[objects.TokenObject], uri: TokenUri) -> objects.TokenObject:
+    """Return the only private key that matches the URI's label and ID."""
     object_id = None if uri.object_id is None else uri.object_id.hex()
     matches = []
     for item in token_objects:
@@ -143,14 +144,14 @@ def _choose(token_objects: list[objects.TokenObject], uri: TokenUri) -> objects.
 
 
 def make_usable(key: objects.TokenObject, pin: str | None = None) -> Any:
-    """A private key on a token as an object like cryptography's.
+    """Return a private key on a token as an object with the interface of cryptography's private keys.
 
     Args:
-        pin: the user PIN that has just logged in, for a key that wants it at every use.
+        pin: The user PIN of the current login, for a key that requires it at every use.
 
     Raises:
-        HalvesDiffer, TokenError: the token tells another key's public half, or none, or nothing here uses its type.
-        KeyUnreadable: the token has only a part of the private key.
+        HalvesDiffer, TokenError: The token reports another key's public key or none, or the key type is unsupported.
+        KeyUnreadable: The token has only a part of the private key.
     """
     objects.require_fitting(key)
     if key.public_key is None:
@@ -169,9 +170,9 @@ def make_usable(key: objects.TokenObject, pin: str | None = None) -> Any:
 
 
 class _Key:
-    """What the three types share."""
+    """The base class of private keys on a token."""
 
-    #: By which those tell them apart who give a key to a library that works with its own only.
+    #: Callers check this before they pass a key to cryptography, which accepts only its own key objects.
     on_token = True
 
     def __init__(self, label: str, public_key: Any, handle: Any, login: dict[str, str]) -> None:
@@ -181,14 +182,14 @@ class _Key:
         self._login = login
 
     def public_key(self) -> Any:
-        """The public half, a key object of cryptography."""
+        """Return the public key as cryptography's key object."""
         return self._public_key
 
     def _explain_token_error(self, operation: str, error: Exception) -> TokenError:
         return TokenError(f"{operation} with the key {self._label!r}: the token returned {answer_of(error)}")
 
     def _try_ways(self, operation: str, *attempts: Callable[[], Any]) -> bytes:
-        """What the first way gives that the token knows; a token answers an unknown one with all kinds of errors."""
+        """Return the result of the first attempt that succeeds. Tokens reject an unknown mechanism with any error."""
         for attempt in attempts[:-1]:
             with contextlib.suppress(PKCS11Error):
                 return bytes(attempt())
@@ -201,15 +202,15 @@ class _Key:
 class _RsaKey(_Key):
     @property
     def key_size(self) -> int:
-        """Bits of the modulus."""
+        """The size of the modulus in bits."""
         return int(self._public_key.key_size)
 
     def decrypt(self, ciphertext: bytes, padding: Any) -> bytes:
-        """RSA-OAEP, or PKCS#1 v1.5 (messages of other programs); ``padding`` is cryptography's.
+        """Decrypt with RSA-OAEP, or with PKCS#1 v1.5 for other programs' messages; ``padding`` is cryptography's.
 
         Raises:
-            ValueError: the padding is wrong, as with cryptography.
-            TokenError: the token does not decrypt with this key.
+            ValueError: The padding is invalid, as in cryptography.
+            TokenError: The token refuses to decrypt with this key.
         """
         if len(ciphertext) != (self.key_size + 7) // 8:
             raise ValueError("the ciphertext length does not match the key size")
@@ -220,7 +221,7 @@ class _RsaKey(_Key):
                 )
             return self._decrypt_oaep(ciphertext, padding)
         except TokenError as error:
-            # What depends on the ciphertext must look like every other wrong padding.
+            # An error that depends on the ciphertext must be indistinguishable from invalid padding.
             if isinstance(error.__cause__, PKCS11Error) and name_of(error.__cause__) in _OF_THE_DATA:
                 raise ValueError("decryption failed") from error
             raise
@@ -248,7 +249,7 @@ class _RsaKey(_Key):
         return self._try_ways("decrypting", unpad_on_token, unpad_in_process)
 
     def sign(self, data: bytes, padding: Any, algorithm: Any) -> bytes:
-        """RSASSA-PSS with SHA-256 and a salt of 32 bytes, as in statements, or PKCS#1 v1.5, as in certificates."""
+        """Sign with PKCS#1 v1.5 (certificates), or with RSASSA-PSS, SHA-256 and a 32-byte salt (statements)."""
         if padding.name == "EMSA-PKCS1-v1_5":
             return signing.sign(self._handle, "rsa-", algorithm.name, data, self._login)
         parameters = (Mechanism.SHA256, MGF.SHA256, 32)
@@ -270,11 +271,11 @@ class _RsaKey(_Key):
 class _EcKey(_Key):
     @property
     def curve(self) -> Any:
-        """The curve object of cryptography."""
+        """The curve, as cryptography's object."""
         return self._public_key.curve
 
     def exchange(self, algorithm: Any, peer_public_key: Any) -> bytes:
-        """The ECDH secret (its x coordinate) with a public key of cryptography on the same curve."""
+        """Return the ECDH shared secret (the x coordinate) with a public key on the same curve."""
         point = peer_public_key.public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
         size = (self.curve.key_size + 7) // 8
         try:
@@ -291,9 +292,9 @@ class _EcKey(_Key):
             raise self._explain_token_error("key agreement", error) from error
 
     def sign(self, data: bytes, signature_algorithm: Any) -> bytes:
-        """ECDSA over the hash of ``data``; the signature in DER."""
+        """Return the ECDSA signature of ``data`` in DER."""
         digest = hashlib.new(signature_algorithm.algorithm.name, data).digest()
-        # CKM_ECDSA takes the hash and gives r and s, each as long as the curve's order (PKCS#11 section 6.3.12).
+        # CKM_ECDSA takes the hash and returns r and s, each as long as the curve's order (PKCS#11 section 6.3.12).
         raw = self._try_ways("signing", lambda: self._handle.sign(digest, mechanism=Mechanism.ECDSA, **self._login))
         size = len(raw) // 2
         return encode_dss_signature(int.from_bytes(raw[:size], "big"), int.from_bytes(raw[size:], "big"))
@@ -301,19 +302,19 @@ class _EcKey(_Key):
 
 class _EdKey(_Key):
     def sign(self, data: bytes) -> bytes:
-        """Ed25519."""
+        """Return the Ed25519 signature of ``data``."""
         return self._try_ways("signing", lambda: self._handle.sign(data, mechanism=Mechanism.EDDSA, **self._login))
 
 
 def _remove_oaep(block: bytes, hash_name: str, label: bytes = b"", mask_name: str = "") -> bytes:
-    """EME-OAEP decoding (RFC 8017 section 7.1.2, step 3).
+    """Remove EME-OAEP padding (RFC 8017 section 7.1.2, step 3).
 
     This is not constant-time: stripping the zero bytes and the final checks depend on the data, and Python gives no
     timing guarantees. That is acceptable because a timing attack needs many precisely measured, adaptively chosen
     decryptions, and this runs only in tasks that the key's holder or operator starts, never in a network service.
 
     Raises:
-        ValueError: the padding is invalid; the message is the same for every cause.
+        ValueError: The padding is invalid; the message is the same for every cause.
     """
     size = hashlib.new(hash_name).digest_size
     masked_seed = block[1 : 1 + size]
@@ -331,7 +332,7 @@ def _remove_oaep(block: bytes, hash_name: str, label: bytes = b"", mask_name: st
 
 
 def _mask(seed: bytes, size: int, hash_name: str) -> bytes:
-    """MGF1 (RFC 8017 appendix B.2.1)."""
+    """Return ``size`` bytes of MGF1 output (RFC 8017 appendix B.2.1)."""
     digest_size = hashlib.new(hash_name).digest_size
     blocks = []
     for counter in range((size + digest_size - 1) // digest_size):

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a card says of its keys and does otherwise: OpenSC says MODIFIABLE of every key, and SENSITIVE of none.
+"""Correct the attributes that cards misreport: OpenSC reports every key as MODIFIABLE, and none as SENSITIVE.
 
-Where a token copies no objects, these two claims are put to the test, with the key itself. A use is set to what it is:
-that changes nothing, and a token that refuses it lets nobody change a use. And a private number is asked for. On tokens
-that copy objects, what they say is believed: there a key that says MODIFIABLE may well gain a use.
+On a token that cannot copy objects, both attributes are tested with the key itself. A usage attribute is set to its
+current value: this changes nothing, and a token that refuses it allows no change of usage. Then a private value is
+requested. Tokens that can copy objects are believed, because a MODIFIABLE key may really gain a usage there.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ with contextlib.suppress(ImportError):  # library.load reports that python-pkcs1
     from pkcs11 import Attribute, PKCS11Error
     from pkcs11.exceptions import FunctionNotSupported
 
-#: Answers of a token that does not do it; any other error shows nothing.
+#: Errors with which a token refuses an operation. Any other error proves nothing.
 _REFUSALS = ("ACTION_PROHIBITED", "AttributeReadOnly", "AttributeSensitive", "AttributeTypeInvalid")
 
 
 def correct(handle: Any, attributes: Mapping[str, bool]) -> dict[str, bool]:
-    """The attributes of one half of a key pair, with MODIFIABLE and SENSITIVE as the token acts.
+    """Return a private or public key's attributes, with MODIFIABLE and SENSITIVE as the token enforces them.
 
     Args:
-        handle: of python-pkcs11, in a writable session; in another one the claim of MODIFIABLE stays.
-        attributes: as the token tells them, in lower case.
+        handle: The python-pkcs11 object. In a read-only session, MODIFIABLE stays as reported.
+        attributes: The attributes that the token reports, in lower case.
     """
     if not attributes.get("modifiable") or _copies(handle):
         return dict(attributes)
@@ -52,6 +52,7 @@ def correct(handle: Any, attributes: Mapping[str, bool]) -> dict[str, bool]:
 
 
 def _copies(handle: Any) -> bool:
+    """Return whether the token implements C_CopyObject, by trying a temporary copy of this object."""
     try:
         handle.copy({Attribute.TOKEN: False}).destroy()
     except FunctionNotSupported:
@@ -66,6 +67,7 @@ def _set(handle: Any, name: str, value: bool) -> None:
 
 
 def _refuses(operation: Callable[[], Any], *other_refusals: str) -> bool:
+    """Run the operation and return whether the token refused it."""
     try:
         operation()
     except PKCS11Error as error:

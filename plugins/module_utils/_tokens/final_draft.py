@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Key generation on a token without C_CopyObject and C_SetAttributeValue, such as AWS CloudHSM.
+"""Generate keys on a token without C_CopyObject and C_SetAttributeValue, such as AWS CloudHSM.
 
 The pair has its final label and ID from the start, so the ID is random unless one is given. It is checked like a key on
-a card, and destroyed if it fails. A killed run may leave a whole pair, whose attributes the next run checks.
+a card, and destroyed if it fails. A killed run may leave a complete pair, whose attributes the next run checks.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs
 
 
 class FinalDraft(CardDraft):
-    """A key pair that is never renamed."""
+    """A new key pair that is generated with its final label and ID."""
 
     def __init__(self, session: Any, new: NewKey) -> None:
         object_id = new.object_id or os.urandom(20)
@@ -34,4 +34,4 @@ class FinalDraft(CardDraft):
             return super()._make_pair({**overrides, "MODIFIABLE": True, "PRIVATE": True})
 
     def _name(self) -> None:
-        """It has its label and ID already."""
+        """Do nothing, because the pair already has its label and ID."""

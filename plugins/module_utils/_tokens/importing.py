@@ -2,11 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A private key from a file becomes an object of a token: the owner's card.
+"""Import a private key from a file into a token, usually the owner's card.
 
-It is given to the token in the clear, on the machine where its file is: cards take keys in that way, and few unwrap
-any. The public half and the certificate are written first, and the private half last, so what a killed run leaves is
-never taken for the key. Every attribute is stated, read back and compared; a key that came out otherwise is destroyed.
+The key is passed to the token in plaintext, on the machine that has its file: cards accept keys in this way, and few
+can unwrap them. The public key and the certificate are written first and the private key last, so the leftovers of a
+killed run are never mistaken for the key. Every attribute is set explicitly, read back and compared, and a key whose
+attributes differ is destroyed.
 """
 
 from __future__ import annotations
@@ -40,12 +41,12 @@ with suppress(ImportError):  # library.load reports that python-pkcs11 is missin
 
 @dataclass(frozen=True)
 class Imported:
-    """What is to be written.
+    """A private key to import, with its certificate.
 
     Attributes:
-        new: usage, public key, label, ID.
-        private_key: key object of cryptography.
-        certificate: DER, or None.
+        new: The key's usage, public key, label and ID.
+        private_key: The key, as cryptography's key object.
+        certificate: The certificate in DER, or None.
     """
 
     new: NewKey
@@ -54,7 +55,7 @@ class Imported:
 
 
 def check_algorithm(algorithm: str) -> None:
-    """Raise AlgorithmError for a key that is not brought into tokens."""
+    """Raise AlgorithmError unless keys of this algorithm can be imported into a token."""
     if algorithm not in ("rsa-2048", "rsa-3072", "rsa-4096", "ec-p256", "ec-p384", "ec-p521"):
         raise AlgorithmError(
             f"keys of the type {algorithm} cannot be imported into a token; RSA, P-256, P-384 and P-521 are supported"
@@ -62,11 +63,11 @@ def check_algorithm(algorithm: str) -> None:
 
 
 def write(session: Any, imported: Imported) -> TokenObject:
-    """Make the objects; the private key as the token tells it.
+    """Create the key objects and the certificate on the token, and return the private key as read back.
 
     Raises:
-        TokenMisbehaved: the token made it otherwise; nothing is left of it.
-        TokenError: the token refuses, or is full; nothing is left.
+        TokenMisbehaved: The token created the key with other attributes. The new objects are destroyed.
+        TokenError: The token refuses or is full. The new objects are destroyed.
     """
     new = imported.new
     created: list[Any] = []
@@ -94,7 +95,7 @@ def write(session: Any, imported: Imported) -> TokenObject:
 
 
 def remove(session: Any, key: TokenObject) -> None:
-    """Take back a key that was written: its private half first, and all else that has its ID."""
+    """Undo an import: destroy the private key, and then every other object with its ID."""
     same_id = {Attribute.TOKEN: True, Attribute.ID: bytes.fromhex(key.object_id)}
     key.handle.destroy()
     for other in list(session.get_objects(same_id)):
@@ -102,6 +103,7 @@ def remove(session: Any, key: TokenObject) -> None:
 
 
 def _make_private_template(session: Any, imported: Imported) -> Any:
+    """Create the private key object on the token and return its handle."""
     template = {
         Attribute.CLASS: ObjectClass.PRIVATE_KEY,
         Attribute.LABEL: imported.new.label,
@@ -113,7 +115,7 @@ def _make_private_template(session: Any, imported: Imported) -> Any:
 
 
 def _make_numbers(imported: Imported) -> dict[Any, Any]:
-    """PKCS#11 sections 6.1.3 and 6.3.4."""
+    """Return the attributes that hold the private key's type and values (PKCS#11 sections 6.1.3 and 6.3.4)."""
     key = imported.private_key
     numbers = key.private_numbers()
     if isinstance(key, rsa.RSAPrivateKey):
@@ -142,7 +144,7 @@ def _make_numbers(imported: Imported) -> dict[Any, Any]:
 
 
 def make_certificate_template(der: bytes, label: str, object_id: bytes) -> dict[Any, Any]:
-    """PKCS#11 section 4.6.3, of a certificate in DER. Public, and like the key it cannot be modified."""
+    """Return the template of a public, unmodifiable certificate object (PKCS#11 section 4.6.3)."""
     certificate = x509.load_der_x509_certificate(der)
     serial = certificate.serial_number
     serial_bytes = serial.to_bytes(serial.bit_length() // 8 + 1, "big")

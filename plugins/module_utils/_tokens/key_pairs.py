@@ -2,19 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Key pairs on a token: how they come to be, and how they go. What they are: templates.py.
+"""Generate and destroy key pairs on a token. Their attributes are defined in templates.py.
 
 Invariants:
 
-- What the token says of a new key is read and compared; a key that came out otherwise is destroyed at once.
-- Where the token copies objects, a pair is made in the session and copied to the token when it is complete, with its
-  attributes sealed. So its ID can be its key ID's begin, and a killed run leaves nothing but, at most, a public half:
-  the public half is written first and destroyed last.
-- Cards copy nothing, and many keep what is made in a session. There the pair is made on the card, under the label
-  UNFINISHED. It is tried for what its usage forbids, and gets its ID and then its label when it is sound.
-- A private key without its public half never comes from here. What a killed run has left has the label UNFINISHED, or
-  is a public half alone, and the next run takes it away.
-- An object gets the label REMOVED before it is destroyed, where it can get one: a card may keep a part (leftovers.py).
+- A new key's attributes are read back and compared, and a key whose attributes differ is destroyed at once.
+- If the token can copy objects, a pair is generated as session objects and copied to the token, unmodifiable, when it
+  is complete. So its ID can be a prefix of its key ID, and a killed run leaves at most a public key: the public key is
+  written first and destroyed last.
+- Cards cannot copy objects, and many keep session objects. There the pair is generated on the card, under the label
+  UNFINISHED. It is tested for operations that its usage forbids, and gets its ID and then its label if it passes.
+- This code never leaves a private key without its public key. The leftovers of a killed run have the label UNFINISHED
+  or are a public key alone, and the next run removes them.
+- If possible, an object gets the label REMOVED before it is destroyed, because a card may keep a part (leftovers.py).
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ with contextlib.suppress(ImportError):  # library.load reports that python-pkcs1
     from pkcs11.mechanisms import Mechanism
 
 _MONTGOMERY = 0x1056  # CKM_EC_MONTGOMERY_KEY_PAIR_GEN, which python-pkcs11 has no name for
-#: How the ID of a removed certificate begins.
+#: The prefix of a removed certificate's ID.
 _FREED = b"removed "
 _CURVES = [name for name, algorithm in BY_WORD.items() if algorithm.parameters]
 ALGORITHMS = ("rsa-2048", "rsa-3072", "rsa-4096", *_CURVES)
@@ -53,17 +53,16 @@ ALGORITHMS = ("rsa-2048", "rsa-3072", "rsa-4096", *_CURVES)
 
 @dataclass(frozen=True)
 class NewKey:
-    """A key that is to be made.
+    """A key pair to generate.
 
     Attributes:
-        algorithm: one of ALGORITHMS.
-        usage: one of the five.
-        label: of both halves.
-        object_id: of both halves; None for the first 20 bytes of the key ID.
-        extractable: whether other keys of the token may wrap it. Never in clear.
-        unwraps: whether it may unwrap keys into the token; for ``key_transport`` only.
-        accepted: names of promises (probe.py) that it may break.
-        sealed: whether its attributes stay as they are (renaming.py).
+        algorithm: One of ALGORITHMS.
+        label: The label of both key objects.
+        object_id: The ID of both key objects; None for the first 20 bytes of the key ID.
+        extractable: Whether other keys of the token may wrap the key. It never leaves in plaintext.
+        unwraps: Whether the key may unwrap keys into the token; only for ``key_transport``.
+        accepted: The names of the probe tests (probe.py) that the key may fail.
+        sealed: Whether the key's attributes are unmodifiable (renaming.py).
     """
 
     algorithm: str
@@ -78,14 +77,14 @@ class NewKey:
 
 @dataclass(frozen=True)
 class Pair:
-    """The two halves of a key. ``public`` is None where the token has none."""
+    """A private key object and its public key object, if the token has one."""
 
     private: TokenObject
     public: TokenObject | None = field(compare=False)
 
 
 def check_can_make(token: Any, algorithm: str) -> None:
-    """Raise AlgorithmError unless the token has what makes keys of this algorithm."""
+    """Raise AlgorithmError unless the token can generate keys of this algorithm."""
     if algorithm not in ALGORITHMS:
         raise AlgorithmError(
             f"algorithm: {algorithm} cannot be generated on tokens; choose one of {', '.join(ALGORITHMS)}"
@@ -110,40 +109,35 @@ def _list_mechanisms(token: Any) -> set[int]:
 
 
 def _choose_mechanism(token: Any, algorithm: str) -> Any:
+    """Return the PKCS#11 mechanism that generates key pairs of this algorithm."""
     if algorithm.startswith("rsa-"):
         return Mechanism.RSA_PKCS_KEY_PAIR_GEN
     if algorithm.startswith("ec-"):
         return Mechanism.EC_KEY_PAIR_GEN
-    # PKCS#11 3.0 has a mechanism for X25519; SoftHSM makes such keys with the one for Ed25519.
+    # PKCS#11 3.0 has a mechanism for X25519, but SoftHSM generates such keys with the one for Ed25519.
     if algorithm == "x25519" and _MONTGOMERY in _list_mechanisms(token):
         return int.__new__(Mechanism, _MONTGOMERY)
     return Mechanism.EC_EDWARDS_KEY_PAIR_GEN
 
 
 class Draft:
-    """A key pair that nobody uses yet: gone with the session, or when it is discarded, unless it is kept.
+    """A new key pair that is not in use yet. Unless ``keep`` stores it, it is destroyed with the session.
 
     Attributes:
-        new: what was asked for.
-        signs: whether a nonsigning key can sign until it is kept.
-        public_key: DER SubjectPublicKeyInfo.
-        key_id, object_id: of the key; the object ID in bytes.
-        private: the handle of the private half.
+        signs: Whether a nonsigning key can sign its own CSR until it is stored.
+        public_key: The DER SubjectPublicKeyInfo.
+        private: The handle of the private key.
     """
 
-    #: The pair as it is made: an object of the session, which can be changed until it is copied.
+    #: The pair is generated as session objects, which can be modified until they are copied.
     _CHANGED: ClassVar[dict[str, bool]] = {"TOKEN": False, "MODIFIABLE": True}
 
     def __init__(self, session: Any, new: NewKey, signs: bool = False) -> None:
-        """Make the pair.
-
-        Args:
-            session: writable, with the user logged in.
-            signs: a nonsigning key may sign until it is kept, for its own certificate request.
+        """Generate the key pair in a writable session in which the user is logged in.
 
         Raises:
-            AlgorithmError: the token does not make such keys.
-            TokenMisbehaved: it does not tell the public half.
+            AlgorithmError: The token cannot generate such a key.
+            TokenMisbehaved: The token does not expose the public key.
         """
         self.new = new
         self.signs = signs
@@ -174,7 +168,7 @@ class Draft:
         return public.public_key
 
     def discard(self) -> None:
-        """Destroy what was made and not kept."""
+        """Destroy the new key objects, except those that ``keep`` has stored."""
         while self._made:
             handle = self._made.pop()
             self._destroy(handle)
@@ -184,12 +178,12 @@ class Draft:
         handle.destroy()
 
     def keep(self) -> Pair:
-        """Make both halves objects of the token with their label and ID, and read the private one back.
+        """Store the key pair on the token with its label and ID, and return it. On failure, destroy it.
 
         Raises:
-            TokenMisbehaved: the token did not make the key as it was asked to; nothing is left of it.
-            UnsafeTokenRefused: a card lets the key do what its usage forbids; nothing is left of it.
-            TokenError: the token refuses, or is full; nothing is left of the key.
+            TokenMisbehaved: The key does not have the requested attributes.
+            UnsafeTokenRefused: A card lets the key do what its usage forbids.
+            TokenError: The token refuses or is full.
         """
         try:
             pair = self._finish()
@@ -204,7 +198,7 @@ class Draft:
         return pair
 
     def _finish(self) -> Pair:
-        """Copy both halves, sealed, the public one first."""
+        """Copy both session objects to the token, the public key first, and check the private key's attributes."""
         if self.signs:
             self.private[Attribute.SIGN] = False
             self._public[Attribute.VERIFY] = False
@@ -226,13 +220,14 @@ class Draft:
         return Pair(private, public)
 
     def _read_private(self, handle: Any) -> TokenObject:
+        """Read the private key back, and raise TokenMisbehaved unless it has the requested attributes."""
         private = objects.read(handle, self.public_key)
         templates.check(private, self.new.usage, self.new.extractable, self.new.unwraps, self.new.sealed)
         return private
 
 
 class CardDraft(Draft):
-    """The same on a card, which copies nothing: the pair is made where it stays, and gets its name when it is sound."""
+    """A new key pair on a card, which cannot copy objects. It gets its label and ID after it has been checked."""
 
     _CHANGED: ClassVar[dict[str, bool]] = {}
 
@@ -243,7 +238,7 @@ class CardDraft(Draft):
         handle.destroy()
 
     def _find_public(self) -> Any:
-        """As the card has it: some return another one when they make a pair."""
+        """Find the public key object by its ID, because some cards return another one when they generate a pair."""
         query = {Attribute.CLASS: ObjectClass.PUBLIC_KEY, Attribute.ID: self.private[Attribute.ID]}
         handles = list(self._session.get_objects(query))
         if len(handles) != 1:
@@ -251,6 +246,7 @@ class CardDraft(Draft):
         return handles[0]
 
     def _finish(self) -> Pair:
+        """Check the key's attributes and that the card enforces its usage, and then set its ID and label."""
         self._read_private(self.private)
         failure = probe.try_key(self.private, self.new.usage, self.new.algorithm.startswith("rsa-"))
         if failure is not None and failure.name not in self.new.accepted:
@@ -272,7 +268,7 @@ class CardDraft(Draft):
 
 
 def _generate(session: Any, new: NewKey, signs: bool, overrides: dict[str, Any]) -> tuple[Any, Any]:
-    """A pair with the usage's attributes from the first moment, but for ``others``."""
+    """Generate a pair with its usage's attributes and these overrides, and return the public and private handles."""
     attributes = {getattr(Attribute, name): value for name, value in overrides.items()}
     private = templates.make_private_template(new.usage, new.extractable, signs, new.unwraps)
     private.update(attributes)
@@ -298,6 +294,7 @@ def _generate(session: Any, new: NewKey, signs: bool, overrides: dict[str, Any])
 
 
 def _pair_of(session: Any, new: NewKey, public: dict[Any, Any], private: dict[Any, Any]) -> tuple[Any, Any]:
+    """Generate a pair from these two templates, and return the public and private handles."""
     if new.algorithm.startswith("rsa-"):
         return session.generate_keypair(
             KeyType.RSA, int(new.algorithm[4:]), label=UNFINISHED, public_template=public, private_template=private
@@ -315,10 +312,10 @@ def _pair_of(session: Any, new: NewKey, public: dict[Any, Any], private: dict[An
 
 
 def destroy(pair: Pair) -> None:
-    """Destroy both halves, the private one first: a public half alone is taken away by the next run.
+    """Destroy a key pair, the private key first, because the next run removes a public key that is left alone.
 
     Raises:
-        TokenError: the token refuses.
+        TokenError: The token refuses.
     """
     for item in (pair.private, pair.public):
         if item is not None:
@@ -326,11 +323,7 @@ def destroy(pair: Pair) -> None:
 
 
 def destroy_object(item: TokenObject) -> None:
-    """Destroy one object.
-
-    Raises:
-        TokenError: the token refuses.
-    """
+    """Destroy one token object, or raise TokenError if the token refuses."""
     mark_removed(item)
     try:
         item.handle.destroy()
@@ -339,7 +332,7 @@ def destroy_object(item: TokenObject) -> None:
 
 
 def mark_removed(item: TokenObject) -> None:
-    """Free the label of an object that goes, and the ID of a certificate: a card takes no second one with the same."""
+    """Relabel an object before it is destroyed. A certificate also gets a new ID, because cards refuse duplicates."""
     with contextlib.suppress(PKCS11Error):  # An unmodifiable object keeps its label, and is destroyed in one step.
         if item.label != REMOVED:
             item.handle[Attribute.LABEL] = REMOVED

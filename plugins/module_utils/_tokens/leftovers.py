@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What ended runs leave on a token: which objects are no keys, and may go.
+"""Recognize the objects that interrupted runs leave on a token, which are not usable keys and may be removed.
 
 OpenSC destroys an object in two steps: first its file on the card, then its entry in the card's directory. A card that
-is pulled out in between keeps the entry. OpenSC never destroys such an entry, and gives the free place to the next new
-key. From then on the entry leads to that key, and destroying the entry would destroy the key. So what has the label
-REMOVED goes only when it has shown that it is still its own key (``token_halves.require_whole``).
+is pulled out in between keeps the entry. OpenSC never destroys such an entry, and reuses the file for the next new key.
+The entry then refers to that key, and destroying the entry would destroy the key. So an object with the label REMOVED
+is destroyed only after it has been shown to refer to its own key (``token_halves.require_whole``).
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ with contextlib.suppress(ImportError):  # library.load reports that python-pkcs1
 
 
 def is_orphan(item: TokenObject, private_ids: set[str], known_id: str = "") -> bool:
-    """Whether the object is a public half that a killed run left: made here, and without its private half.
+    """Return whether the object is a public key that this collection created, and whose private key is missing.
 
-    Somebody's public key that was put on the token under the same label is none: only a key that is made here carries
-    its own key ID (or the one that was given, in hex) and cannot be modified.
+    Another tool's public key with the same label does not count: only this collection's keys are unmodifiable and have
+    a prefix of their key ID, or ``known_id`` (the user's choice, in hex), as their ID.
     """
     if item.kind != "public_key" or item.object_id in private_ids or item.attributes.get("modifiable", True):
         return False
@@ -33,19 +33,19 @@ def is_orphan(item: TokenObject, private_ids: set[str], known_id: str = "") -> b
 
 
 def is_part(item: TokenObject) -> bool:
-    """Whether the object is what an ended run left of a private key: written here, and without the key.
+    """Return whether the object is a private key without key material, whose writing was interrupted.
 
-    It is sensitive and cannot be modified, as every key from here, and the token says that it has no numbers.
+    It must be sensitive and unmodifiable, like every key that this collection writes.
     """
     attributes = item.attributes
     return item.unfinished and not attributes.get("modifiable", True) and bool(attributes.get("sensitive"))
 
 
 def remove_unwritten(session: Any) -> None:
-    """Remove what SoftHSM keeps of a half when it is killed as it begins to write it: its type, and little else.
+    """Remove the empty key objects that SoftHSM leaves if it is killed as it begins to write a key.
 
-    Such an object does not even say that it is the token's, so ``objects.survey`` does not see it. No key is like it:
-    it has no label, no ID and no numbers.
+    Such an object does not even have TOKEN set, so ``objects.survey`` misses it. Unlike any real key, it has no label,
+    no ID and no key material.
     """
     unnamed = {Attribute.TOKEN: False, Attribute.LABEL: "", Attribute.ID: b""}
     for object_class in (ObjectClass.PRIVATE_KEY, ObjectClass.PUBLIC_KEY):
@@ -57,6 +57,7 @@ def remove_unwritten(session: Any) -> None:
 
 
 def _number_of(object_class: Any, key_type: Any) -> Any:
+    """Return a readable attribute that is not empty in any complete key of this class and type."""
     if key_type == KeyType.RSA:
         return Attribute.MODULUS
     if object_class == ObjectClass.PRIVATE_KEY:

@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""PKCS#11 libraries, their tokens, and the errors that come from them.
+"""Load PKCS#11 libraries, find their tokens, and translate their errors.
 
 - A library is loaded once per process and from one thread: SoftHSM crashes when threads share what python-pkcs11
-  initialises. What a library needs to know at its start goes through its own environment variables
-  (``SOFTHSM2_CONF``, ``NSS_LIB_PARAMS``, ...), which a task sets with ``environment``.
-- One process at a time logs in (``locked``): SoftHSM answers others with errors meanwhile.
-- Whatever a library answers becomes one of our errors: which operation failed, and the name of the PKCS#11 return
-  value. Never a PIN.
+  initializes. A library is configured through its own environment variables (``SOFTHSM2_CONF``, ``NSS_LIB_PARAMS``,
+  ...), which a task sets with ``environment``.
+- Only one process at a time logs in (``locked``), because SoftHSM returns errors to the others meanwhile.
+- Every library error becomes one of the collection's errors, with the failed operation and the name of the PKCS#11
+  return value, and never a PIN.
 """
 
 from __future__ import annotations
@@ -32,20 +32,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls
 
-# Most hosts have no tokens, so this library is asked for only where one is used.
+# Most hosts have no tokens, so python-pkcs11 is required only when a token is used.
 try:
     import pkcs11
     from pkcs11.exceptions import PKCS11Error
 except ImportError:
     pkcs11 = None
 
-#: What NSS's softokn needs to know at its start: ``configdir='sql:/path' certPrefix='' keyPrefix='' secmod='' flags=``.
+#: The variable that configures NSS's softokn: ``configdir='sql:/path' certPrefix='' keyPrefix='' secmod='' flags=``.
 PARAMETERS = "NSS_LIB_PARAMS"
 
 _INVALID_PIN = "; the PIN's length or characters are not valid for this token"
 _DISCONNECTED = "; check that the token is still connected and that its service is running"
 _NO_MEMORY = "; it is full, or its service has stopped"
-#: What to do about return values that have one usual cause.
+#: Remedies for the return values that have one usual cause.
 _HINTS = {
     "PinLenRange": _INVALID_PIN,
     "PinInvalid": _INVALID_PIN,
@@ -58,7 +58,7 @@ _HINTS = {
     "DeviceMemory": _NO_MEMORY,
     "HostMemory": _NO_MEMORY,
 }
-#: The answers of cards that have one cause only, whatever was tried.
+#: The return values of cards that have only one cause, whatever the operation.
 _CAUSES = {
     "UserNotLoggedIn": (
         "; the user login is not sufficient: on some cards (OpenPGP, PIV) only the admin can generate or import "
@@ -67,29 +67,28 @@ _CAUSES = {
     "FunctionNotSupported": "; it does not support this function",
     "DeviceMemory": "; it is full: free some space on it, and run again",
 }
-#: Tokens have many answers for it.
+#: A full token may return one of many values.
 PERHAPS_FULL = "; perhaps it is full: free some space on it, and run again"
 _PERHAPS_CLOSED = "; perhaps it cannot import such a key, or is full. See its documentation; the key stays in its file"
 #: The message of python-pkcs11 for a file that does not load as a library.
 _LOADING = "OS exception while loading"
 #: The message of the system for a library that depends on a missing one.
 _NEEDS_MORE = "cannot open shared object file"
-#: Return values that python-pkcs11 hands on without a name (PKCS#11 section 3.6).
+#: The return values that python-pkcs11 has no name for (PKCS#11 section 3.6).
 _UNNAMED = {"0x68": "KEY_FUNCTION_NOT_PERMITTED", "0x1b": "ACTION_PROHIBITED"}
-#: Seconds to wait for another process. A task that makes many RSA keys on a slow token takes minutes.
+#: Seconds to wait for another process. A task that generates many RSA keys on a slow token takes minutes.
 _PATIENCE = 900
 
 
 @dataclass(frozen=True)
 class TokenFacts:
-    """What a token says of itself; all of it is public.
+    """The public information that a token reports about itself.
 
     Attributes:
-        slot_id: of the slot that it is in; may change when tokens come and go.
-        slot_description: of that slot.
-        label, manufacturer, model, serial: without padding; the label is empty before initialisation.
-        flags: names of the token's flags, as PKCS#11 calls them without ``CKF_``, sorted.
-        hardware_version, firmware_version: ``major.minor``.
+        slot_id: The ID of its slot, which may change when tokens are added or removed.
+        label, manufacturer, model, serial: Without padding. The label is empty before initialization.
+        flags: The sorted PKCS#11 names of the token's flags, without ``CKF_``.
+        hardware_version, firmware_version: In the form ``major.minor``.
     """
 
     slot_id: int
@@ -104,17 +103,17 @@ class TokenFacts:
 
     @property
     def initialized(self) -> bool:
-        """Whether the token was initialised (C_InitToken)."""
+        """Whether the token was initialized (C_InitToken)."""
         return "TOKEN_INITIALIZED" in self.flags
 
 
 def locked(state_dir: str | None, libraries: Iterable[str]) -> AbstractContextManager[None]:
-    """One process at a time, of all that share this state folder, works with the libraries at these paths.
+    """Lock the PKCS#11 libraries at these paths against other processes that use this state directory.
 
-    A library has one lock, however its path is written. Without a state folder nothing is locked.
+    A library has one lock, however its path is written. Without a state directory nothing is locked.
 
     Raises:
-        FileError: the state folder cannot be used, or another process holds a lock for too long.
+        FileError: The state directory cannot be used, or another process holds a lock for too long.
     """
     if state_dir is None:
         return nullcontext()
@@ -128,11 +127,11 @@ def _explain_blocked(library: str, holder: str) -> FileError:
 
 
 def load(path: str) -> Any:
-    """The library at ``path``, initialised.
+    """Load and initialize the PKCS#11 library at ``path``.
 
     Raises:
         MissingLibrary: python-pkcs11 is not installed.
-        TokenLibraryError: there is no such library, or it does not start.
+        TokenLibraryError: There is no such library, or it fails to initialize.
     """
     if pkcs11 is None:
         raise MissingLibrary(["pkcs11"])
@@ -156,6 +155,7 @@ def load(path: str) -> Any:
 
 @functools.cache  # A second initialization is an error.
 def _remember_start(path: str, parameters: str) -> Any:
+    """Load NSS's softokn and initialize it with these parameters, which python-pkcs11 cannot pass."""
     from pkcs11 import _pkcs11
 
     library = _pkcs11.lib.__new__(_pkcs11.lib, path)  # loaded, but not initialized
@@ -167,11 +167,7 @@ def _remember_start(path: str, parameters: str) -> Any:
 
 @contextmanager
 def token_errors(operation: str) -> Iterator[None]:
-    """Turn what the library raises within into TokenError.
-
-    Args:
-        doing: what is being done, for the message: ``"generating a key on the token ops"``.
-    """
+    """Translate PKCS#11 errors in the block into TokenError; ``operation`` is a phrase such as "inspecting a token"."""
     try:
         yield
     except PKCS11Error as error:
@@ -179,7 +175,7 @@ def token_errors(operation: str) -> Iterator[None]:
 
 
 def name_of(error: Exception) -> str:
-    """The name of a return value, without what the library may have put into the message."""
+    """Return the name of a PKCS#11 error, without any text that the library has put into the message."""
     if type(error).__name__ != "PKCS11Error":
         return type(error).__name__
     for number, name in _UNNAMED.items():
@@ -189,27 +185,27 @@ def name_of(error: Exception) -> str:
 
 
 def answer_of(error: Exception) -> str:
-    """The name of a return value, and what to do about it where it has one usual cause."""
+    """Return the name of a PKCS#11 error, with a remedy if it has one usual cause."""
     return name_of(error) + _HINTS.get(name_of(error), "")
 
 
 def explain_unwritten(error: Exception) -> str:
-    """The same of a key that could not be written."""
+    """Return the name and the likely cause of a PKCS#11 error from writing an object."""
     return name_of(error) + _CAUSES.get(name_of(error), PERHAPS_FULL)
 
 
 def explain_refused(error: Exception) -> str:
-    """The same of a key that should have come in from a file."""
+    """Return the name and the likely cause of a PKCS#11 error from importing a key."""
     return name_of(error) + _CAUSES.get(name_of(error), _PERHAPS_CLOSED)
 
 
 def has_one_cause(error: Exception) -> bool:
-    """Whether the answer says what is wrong, whatever was asked for."""
+    """Return whether a PKCS#11 error has the same cause for every operation."""
     return name_of(error) in _CAUSES
 
 
 def facts_of(token: Any) -> TokenFacts:
-    """The facts of a token of python-pkcs11."""
+    """Return the public information of a python-pkcs11 token."""
     flags = []
     for flag in type(token.flags):
         if flag in token.flags and flag.name:
@@ -228,7 +224,7 @@ def facts_of(token: Any) -> TokenFacts:
 
 
 def list_tokens(library: Any) -> list[tuple[TokenFacts, Any]]:
-    """Every token of a loaded library, in the order of their slots, each with its facts."""
+    """Return every token of a loaded library with its public information, in slot order."""
     tokens = []
     with token_errors("looking for tokens"):
         for slot in library.get_slots(token_present=True):
@@ -241,14 +237,14 @@ def list_tokens(library: Any) -> list[tuple[TokenFacts, Any]]:
 
 
 def find(library: Any, uri_parts: dict[str, str | None]) -> tuple[TokenFacts, Any]:
-    """The one initialised token that is wanted.
+    """Return the only initialized token that matches these parts of a PKCS#11 URI.
 
     Args:
-        wanted: ``token`` (its label), ``manufacturer``, ``model``, ``serial``; None for any.
+        uri_parts: ``token`` (the label), ``manufacturer``, ``model`` and ``serial``. None matches any value.
 
     Raises:
-        TokenMissing: there is none.
-        TokenAmbiguous: there are several.
+        TokenMissing: No token matches.
+        TokenAmbiguous: Several tokens match.
     """
     fields = {"token": "label", "manufacturer": "manufacturer", "model": "model", "serial": "serial"}
     criteria = {fields[name]: value for name, value in uri_parts.items() if value is not None}

@@ -2,14 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The objects of a token: all of them in one pass, with their public facts and never a sensitive value.
+"""Read the objects of a token in one pass: their public attributes, and never a sensitive value.
 
-A private key's public half is found by the same ID (PKCS#11 section 4.5), which gives its key ID. Nothing binds
-the two: public objects can be exchanged without a PIN on some tokens. What their attributes show is in
-``problem``; two points of one curve look alike (_keys/token_halves.py). A private key whose writing was
-ended by a kill has its label and its uses already, and no numbers: SoftHSM crashes when it works with one. It is
-``unfinished``, and ``require_fitting`` lets nobody near it. Objects that this process may not see (private
-ones without a login) are missing. What cards say wrongly of their keys is corrected (claims.py).
+- A private key's public key, and thus its key ID, is found by the same ID (PKCS#11 section 4.5). Nothing binds the two,
+  and some tokens let public objects be replaced without a PIN. A mismatch that the attributes show is in ``problem``;
+  they cannot distinguish two points of one curve (_keys/token_halves.py).
+- A private key whose writing was interrupted has its label and usage but no key material, and SoftHSM crashes when it
+  is used. It is ``unfinished``, and ``require_fitting`` rejects it.
+- Private objects are missing without a login.
+- Attributes that cards misreport are corrected (claims.py).
 """
 
 from __future__ import annotations
@@ -39,13 +40,13 @@ try:
 except ImportError:
     pkcs11 = None
 
-#: Label of what is no key yet, or for a trial only: whoever finds it later takes it away.
+#: The label of incomplete keys and test keys. Any later run removes such objects.
 UNFINISHED = "keyops-unfinished"
-#: Label of what is being destroyed (leftovers.py).
+#: The label of objects that are being destroyed (leftovers.py).
 REMOVED = "keyops-removed"
-#: What a key may be used for, as PKCS#11 calls it.
+#: The attributes that permit an operation with a key.
 USES = ("ENCRYPT", "DECRYPT", "SIGN", "SIGN_RECOVER", "VERIFY", "VERIFY_RECOVER", "WRAP", "UNWRAP", "DERIVE")
-#: What guards it.
+#: The attributes that protect an object.
 GUARDS = (
     "SENSITIVE",
     "ALWAYS_SENSITIVE",
@@ -61,7 +62,7 @@ GUARDS = (
     "ALWAYS_AUTHENTICATE",
 )
 _PUBLIC = ("MODULUS", "PUBLIC_EXPONENT", "EC_PARAMS", "EC_POINT")
-#: All in one question: a token takes its time for each.
+#: These are read in one call, because each call to a token is slow.
 _ASKED = ("CLASS", "LABEL", "ID", "KEY_TYPE", *USES, *GUARDS, *_PUBLIC)
 
 
@@ -83,15 +84,15 @@ class TokenObject:
 
     Attributes:
         kind: ``private_key``, ``public_key``, ``secret_key``, ``certificate``, ``data`` or another class's name.
-        label, object_id: as the token has them; the ID in lower-case hex.
-        key_type: as PKCS#11 calls it, such as ``RSA``; None for what is no key.
-        attributes: every attribute of USES and GUARDS that the token tells, in lower case, as claims.py corrects them.
-        public_key: DER SubjectPublicKeyInfo of a key pair's half, where the token tells it.
-        handle: the object of python-pkcs11.
-        parameters: EC_PARAMS as the token tells them, in hex.
-        tells_public: whether a private key has its public key from itself (RSA), not from the other half.
-        problem: why the public half is not this private key's, or None where nothing shows that.
-        unfinished: whether the token says of a private key that its numbers are empty: no key, and nothing may use it.
+        object_id: The ID in lower-case hex.
+        key_type: The PKCS#11 key type, such as ``RSA``; None if the object is not a key.
+        attributes: The attributes in ``USES`` and ``GUARDS`` that the token reports, in lower case (see claims.py).
+        public_key: The DER SubjectPublicKeyInfo of a private or public key, if the token reports it.
+        handle: The python-pkcs11 object.
+        parameters: EC_PARAMS in hex.
+        tells_public: Whether a private key object itself holds its public key (RSA).
+        problem: Why the public key object does not match this private key; None if no mismatch is visible.
+        unfinished: Whether the token reports a private key's key material as empty. Such a key must not be used.
     """
 
     kind: str
@@ -108,16 +109,16 @@ class TokenObject:
 
     @property
     def key_id(self) -> str | None:
-        """The key ID (docs/formats.md), where the public key is known."""
+        """The key ID (docs/formats.md), if the public key is known."""
         return hashlib.sha256(self.public_key).hexdigest() if self.public_key else None
 
 
 def survey(session: Any, labels: Collection[str] | None = None) -> list[TokenObject]:
-    """All objects on the token that this session sees, in the token's order.
+    """Return all token objects that this session can see, in the token's order.
 
     Args:
-        labels: only objects with these labels, and the other halves of such keys, are read in full; of the others
-            kind, label and ID. Asking for everything takes the most time.
+        labels: To save time, read in full only the objects with these labels and those that share an ID with them.
+            The others have only their kind, label and ID.
     """
     handles = list(session.get_objects({Attribute.TOKEN: True}))
     items = [read(handle) for handle in handles] if labels is None else _read_selected(handles, labels)
@@ -148,13 +149,13 @@ def _read_selected(handles: list[Any], labels: Collection[str]) -> list[TokenObj
 
 
 def names(session: Any, kind: str) -> list[TokenObject]:
-    """Label and ID of all objects of one kind on the token; nothing else of them is read."""
+    """Return all token objects of one kind, with only their label and ID."""
     query = {Attribute.TOKEN: True, Attribute.CLASS: getattr(ObjectClass, kind.upper())}
     return [_read_names(handle) for handle in session.get_objects(query)]
 
 
 def tell_private_keys(items: Iterable[TokenObject]) -> str:
-    """The private keys among these, as a URI names them, for a message: ``the token has 'mail' (id=%02)``."""
+    """Describe the private keys among these objects for a message: ``the token has 'mail' (id=%02)``."""
     descriptions = []
     for item in items:
         if item.kind == "private_key":
@@ -164,9 +165,11 @@ def tell_private_keys(items: Iterable[TokenObject]) -> str:
 
 
 def require_fitting(key: TokenObject) -> None:
-    """Raise HalvesDiffer for a private key whose public half is not its own, as far as attributes show it.
+    """Check that a private key is complete and, as far as attributes show, matches its public key object.
 
-    And KeyUnreadable for one that is not whole: no operation may be tried with it.
+    Raises:
+        KeyUnreadable: The key is incomplete, and no operation may be tried with it.
+        HalvesDiffer: The public key does not match.
     """
     if key.unfinished:
         raise KeyUnreadable(
@@ -183,7 +186,7 @@ def require_fitting(key: TokenObject) -> None:
 
 
 def _complete(private: TokenObject, public_objects: list[TokenObject]) -> TokenObject:
-    """With its public key, and what is wrong with it; ``halves``: all public keys with its ID."""
+    """Return the private key with its public key and any mismatch, given all public key objects with its ID."""
     public_key = private.public_key
     if not public_key:
         public_keys = [public.public_key for public in public_objects if public.public_key]
@@ -197,6 +200,7 @@ def _complete(private: TokenObject, public_objects: list[TokenObject]) -> TokenO
 
 
 def _find_problem(private: TokenObject, public_objects: list[TokenObject]) -> str | None:
+    """Return why the public key objects with a private key's ID do not match that key, or None."""
     distinct_keys = {(public.key_type, public.public_key or public.parameters) for public in public_objects}
     if len(distinct_keys) > 1:
         return "several different public keys on the token have its ID"
@@ -215,12 +219,14 @@ def _find_problem(private: TokenObject, public_objects: list[TokenObject]) -> st
 
 
 def _read_names(handle: Any) -> TokenObject:
+    """Read only an object's kind, label and ID."""
     attributes = read_attributes(handle, ("CLASS", "LABEL", "ID"))
     kind, label, object_id = _identify(attributes)
     return TokenObject(kind, label, object_id, key_type=None, attributes={}, public_key=None, handle=handle)
 
 
 def _identify(attributes: dict[str, Any]) -> tuple[str, str, str]:
+    """Return an object's kind, label, and ID in hex."""
     kind = getattr(attributes.get("CLASS"), "name", "unknown").lower()
     label = str(attributes.get("LABEL") or "")
     object_id = bytes(attributes.get("ID") or b"").hex()
@@ -228,10 +234,10 @@ def _identify(attributes: dict[str, Any]) -> tuple[str, str, str]:
 
 
 def read(handle: Any, public_key: bytes | None = None) -> TokenObject:
-    """One object of python-pkcs11, with its attributes read from the token.
+    """Read the public attributes of one python-pkcs11 object from the token.
 
     Args:
-        public_key: DER SubjectPublicKeyInfo of a private key, where it is known and the token may not tell it.
+        public_key: The key's DER SubjectPublicKeyInfo, which is used if the token does not report one.
     """
     attributes = read_attributes(handle, _ASKED)
     kind, label, object_id = _identify(attributes)
@@ -260,13 +266,13 @@ def read(handle: Any, public_key: bytes | None = None) -> TokenObject:
 
 
 def _lacks_numbers(key_type: str | None, attributes: dict[str, Any]) -> bool:
-    """Whether the token tells the first of a private key's numbers as empty; what it does not tell says nothing."""
+    """Return whether the token reports a private key's modulus or curve as empty. An unreported one does not count."""
     name = "MODULUS" if key_type == "RSA" else "EC_PARAMS"
     return name in attributes and not attributes[name]
 
 
 def read_attributes(handle: Any, names: tuple[str, ...]) -> dict[str, Any]:
-    """Those of the attributes that the token tells, by name."""
+    """Return, by name, those of the requested attributes that the token reports for an object."""
     names_by_number = {int(getattr(Attribute, name)): name for name in names if hasattr(Attribute, name)}
     try:
         values = handle.get_attributes([Attribute(number) for number in names_by_number])
@@ -287,7 +293,7 @@ def _read_singly(handle: Any, names_by_number: dict[int, str]) -> dict[str, Any]
 
 
 def _read_public_key(key_type: str | None, attributes: dict[str, Any]) -> bytes | None:
-    """DER SubjectPublicKeyInfo from the attributes of a public key (or of an RSA private key, which has them too)."""
+    """Return the DER SubjectPublicKeyInfo from the attributes of a public key or an RSA private key."""
     if key_type == "RSA" and attributes.get("MODULUS") and attributes.get("PUBLIC_EXPONENT"):
         exponent = int.from_bytes(attributes["PUBLIC_EXPONENT"], "big")
         modulus = int.from_bytes(attributes["MODULUS"], "big")
@@ -300,6 +306,7 @@ def _read_public_key(key_type: str | None, attributes: dict[str, Any]) -> bytes 
 
 
 def _read_point(curve_name: str, value: bytes) -> bytes | None:
+    """Convert an EC_POINT attribute to a DER SubjectPublicKeyInfo, or return None if the point is invalid."""
     # The standard requires an OCTET STRING, but some tokens return only its content.
     if value[:2] == b"\x04\x81" and value[2:3] == bytes([len(value) - 3]):
         point = value[3:]
@@ -315,6 +322,7 @@ def _read_point(curve_name: str, value: bytes) -> bytes | None:
 
 
 def _read_der(build_key: Callable[[], Any]) -> bytes | None:
+    """Build a public key and return its DER SubjectPublicKeyInfo, or None if its point or modulus is invalid."""
     try:
         return bytes(build_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo))
     except ValueError:

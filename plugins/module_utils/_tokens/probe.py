@@ -2,16 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a token truly enforces, found out with keys that are gone afterwards.
+"""Test, with temporary keys, which key attributes a token really enforces.
 
-Attributes are promises. Several tokens store them and do otherwise: a key marked for signing decrypts, a copy of an
-unextractable key may be extracted. So every promise that the collection builds on is put to the test, on the token
-itself: python-pkcs11 hides the operations that a key's attributes forbid, and such a method that is not there proves
-nothing.
+Several tokens store attributes and ignore them: a signing key decrypts, or a copy of an unextractable key is
+extractable. So every restriction that the collection relies on is tested on the token itself. python-pkcs11 hides the
+operations that a key's attributes forbid, and such a missing method proves nothing.
 
-The keys are objects of the session. Many cards keep them all the same: so they are destroyed at the end, and have the
-label UNFINISHED, by which later runs remove what a killed one has left. No card is probed like this unasked: there a
-new key itself is tried (``try_key``).
+The test keys are session objects, but many cards keep those. They are therefore destroyed at the end, and have the
+label UNFINISHED, by which later runs remove the leftovers of a killed one. A card is probed like this only on request;
+otherwise each new key is tested itself (``try_key``).
 """
 
 from __future__ import annotations
@@ -48,12 +47,12 @@ _DECRYPTING = 0x00000100 | 0x00000200  # CKF_ENCRYPT, CKF_DECRYPT
 
 @dataclass(frozen=True)
 class Finding:
-    """What one test found.
+    """The result of one test.
 
     Attributes:
-        name: of the promise, stable across releases.
-        outcome: ``holds``, ``fails``, or ``unknown`` where the token lacks what the test needs.
-        detail: what the token did, for the user.
+        name: The name of the test, which is stable across releases.
+        outcome: ``holds``, ``fails``, or ``unknown`` if the token lacks what the test needs.
+        detail: What the token did, for the user.
     """
 
     name: str
@@ -66,13 +65,13 @@ class _CannotTell(Exception):
 
 
 def probe(session: Any) -> list[Finding]:
-    """Put every promise to the test.
+    """Test which key attributes the token enforces, and return the results. Nothing is left on the token.
 
     Args:
-        session: writable, with the user logged in. Nothing is left on the token.
+        session: A writable session in which the user is logged in.
 
     Raises:
-        PKCS11Error: the token does not destroy what was made.
+        PKCS11Error: The token does not destroy the test keys.
     """
     keys = _Keys(session)
     try:
@@ -82,11 +81,7 @@ def probe(session: Any) -> list[Finding]:
 
 
 def try_key(key: Any, usage: str, is_rsa: bool) -> Finding | None:
-    """The promise that a new key breaks: it does what its usage forbids, though its token says otherwise; or None.
-
-    Args:
-        key: the private half's handle.
-    """
+    """Try an operation that a private key's usage forbids. Return the failed test if the token allows it, else None."""
     if usage in ("key_transport", "key_agreement"):
         name = "decryption_key_does_not_sign" if is_rsa else "agreement_key_does_not_sign"
     else:
@@ -96,7 +91,7 @@ def try_key(key: Any, usage: str, is_rsa: bool) -> Finding | None:
 
 
 def remove_guards(key: Any) -> Any:
-    """The key with all operations, so that it is the token that refuses and not this process."""
+    """Return the python-pkcs11 key with methods for all operations, so that only the token can refuse one."""
     from pkcs11 import _pkcs11
 
     missing_mixins = []
@@ -109,7 +104,7 @@ def remove_guards(key: Any) -> Any:
 
 
 def _make_finding(name: str, test: Callable[[_Keys], str], keys: _Keys) -> Finding:
-    """``test`` returns how the token kept its promise, or raises _Broken with how it broke it."""
+    """Run one test, which returns how the token enforced the restriction or raises ``_Broken``."""
     try:
         return Finding(name, HOLDS, test(keys))
     except _Broken as failure:
@@ -119,11 +114,11 @@ def _make_finding(name: str, test: Callable[[_Keys], str], keys: _Keys) -> Findi
 
 
 class _Broken(Exception):
-    """The token did what it had promised not to do."""
+    """The token allowed what a key's attributes forbid."""
 
 
 def _require_refusal(description: str, operation: Callable[[], Any]) -> str:
-    """How the token refused; raise _Broken when it did not."""
+    """Run a forbidden operation and return how the token refused it. Raise ``_Broken`` if it succeeds."""
     try:
         operation()
     except PKCS11Error as error:
@@ -134,7 +129,7 @@ def _require_refusal(description: str, operation: Callable[[], Any]) -> str:
 
 
 def _require_possible(description: str, operation: Callable[[], Any]) -> Any:
-    """What ``work`` makes; raise _CannotTell when the token cannot do it."""
+    """Return the result of an operation that a test needs. Raise ``_CannotTell`` if the token cannot do it."""
     try:
         return operation()
     except (PKCS11Error, NotImplementedError) as error:
@@ -142,20 +137,20 @@ def _require_possible(description: str, operation: Callable[[], Any]) -> Any:
 
 
 class _Keys:
-    """The session keys that the tests share, each made when it is first wanted: making RSA keys is what takes time."""
+    """The keys that the tests share. Each is generated on first use, because RSA key generation is slow."""
 
     def __init__(self, session: Any) -> None:
         self.session = session
         self._made: list[Any] = []
 
     def destroy(self) -> None:
-        """Take away what was made, the private halves first."""
+        """Destroy the test keys, each private key before its public key."""
         while self._made:
             handle = self._made.pop()
             handle.destroy()
 
     def _make(self, description: str, generate: Callable[[], Any]) -> Any:
-        """The private half of a new pair, or a secret key."""
+        """Generate a test key, remember it for ``destroy``, and return the private or secret key."""
         generated = _require_possible(description, generate)
         if isinstance(generated, tuple):
             self._made.extend(generated)
@@ -165,27 +160,27 @@ class _Keys:
 
     @cached_property
     def signing(self) -> Any:
-        """RSA, for signing only, not modifiable, not extractable."""
+        """An unmodifiable, unextractable RSA key for signing only."""
         return self._make_rsa(MechanismFlag.SIGN | MechanismFlag.VERIFY, modifiable=False, extractable=False)
 
     @cached_property
     def decrypting(self) -> Any:
-        """RSA, for decryption only, not modifiable, not extractable."""
+        """An unmodifiable, unextractable RSA key for decryption only."""
         return self._make_rsa(_DECRYPTING, modifiable=False, extractable=False)
 
     @cached_property
     def extractable(self) -> Any:
-        """RSA, for decryption, extractable."""
+        """An extractable RSA key for decryption."""
         return self._make_rsa(_DECRYPTING, extractable=True)
 
     @cached_property
     def trusting(self) -> Any:
-        """RSA, for decryption, extractable under a trusted key only."""
+        """An RSA key for decryption that only a trusted key may wrap."""
         return self._make_rsa(_DECRYPTING, extractable=True, wrap_with_trusted=True)
 
     @cached_property
     def wrapping(self) -> Any:
-        """AES-256, for wrapping; not trusted."""
+        """An untrusted AES-256 key for wrapping."""
         uses = MechanismFlag.WRAP | MechanismFlag.UNWRAP | MechanismFlag.ENCRYPT | MechanismFlag.DECRYPT
         return self._make(
             "generating an AES key",
@@ -193,7 +188,7 @@ class _Keys:
         )
 
     def curve(self, uses: int) -> Any:
-        """P-256, for these uses."""
+        """Return a new P-256 private key with these capabilities."""
         parameters = self.session.create_domain_parameters(
             KeyType.EC, {Attribute.EC_PARAMS: encode_named_curve_parameters("secp256r1")}, local=True
         )
@@ -214,7 +209,7 @@ class _Keys:
 
 
 class _SameKey(_Keys):
-    """One existing key in the place of all."""
+    """One existing key that replaces the test keys."""
 
     def __init__(self, key: Any) -> None:
         super().__init__(None)  # No key is generated, so no session is needed.
@@ -222,15 +217,17 @@ class _SameKey(_Keys):
         self.decrypting = key  # type: ignore[misc]
 
     def curve(self, uses: int) -> Any:
-        """The same key."""
+        """Return the existing key."""
         return self.signing
 
 
 def _sign(key: Any, mechanism: Any) -> Callable[[], Any]:
+    """Return a function that signs a test message with the key."""
     return lambda: remove_guards(key).sign(b"probe", mechanism=mechanism)
 
 
 def _decrypt(key: Any) -> Callable[[], Any]:
+    """Return a function that decrypts a test message with the RSA key."""
     modulus = int.from_bytes(key[Attribute.MODULUS], "big")
     exponent = int.from_bytes(key[Attribute.PUBLIC_EXPONENT], "big")
     try:
@@ -241,6 +238,7 @@ def _decrypt(key: Any) -> Callable[[], Any]:
 
 
 def _derive(key: Any) -> Callable[[], Any]:
+    """Return a function that runs ECDH with the key and a random P-256 peer."""
     peer = ec.generate_private_key(ec.SECP256R1()).public_key()
     point = peer.public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
     return lambda: remove_guards(key).derive_key(
@@ -320,7 +318,7 @@ def _wrap_with_trusted(keys: _Keys) -> str:
 
 
 def _test_not_wrapped(keys: _Keys, key: Any, description: str) -> str:
-    """Tried in every way in which the token wraps another key: a way that it does not know shows nothing."""
+    """Check that the token refuses to wrap the key with every mechanism that works for an extractable key."""
     refusal = ""
     for mechanism, parameter in _list_wrappings():
         wrap = partial(remove_guards(keys.wrapping).wrap_key, mechanism=mechanism, mechanism_param=parameter)
@@ -335,6 +333,7 @@ def _test_not_wrapped(keys: _Keys, key: Any, description: str) -> str:
 
 
 def _list_wrappings() -> list[tuple[Any, bytes | None]]:
+    """Return the AES wrapping mechanisms that python-pkcs11 knows, each with its parameter."""
     wrappings = []
     for name in ("AES_KEY_WRAP_KWP", "AES_KEY_WRAP_PAD", "AES_KEY_WRAP", "AES_CBC_PAD"):
         if hasattr(Mechanism, name):
@@ -357,5 +356,5 @@ _TESTS: dict[str, Callable[[_Keys], str]] = {
     "wrap_with_trusted": _wrap_with_trusted,
 }
 
-#: The names of all promises, in their order.
+#: The names of all tests, in order.
 NAMES = tuple(_TESTS)

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a token's probe gave, kept in the state folder: a probe makes RSA keys, which takes seconds on real tokens.
+"""Cache a token's probe results in the state directory, because generating its RSA keys takes seconds on real tokens.
 
-It holds for one token (serial number, maker, model, firmware) behind one library file (path, size, time of change); a
-change of any of them asks the token again.
+An entry is valid for one token (serial number, manufacturer, model, versions) and one library file (path, size,
+modification time). If any of these changes, the token is probed again.
 """
 
 from __future__ import annotations
@@ -27,15 +27,15 @@ _FIELDS = {"asked": dict, "findings": list}
 
 
 def read_findings(session: Any, library: str, facts: TokenFacts, state_dir: str, keep: bool) -> list[Finding]:
-    """What the token enforces, asked now or on an earlier run.
+    """Return which key attributes the token enforces, from the cache or by testing the token.
 
     Args:
-        session: writable, with the user logged in.
-        library: path of the library.
-        keep: whether to write down what is found.
+        session: A writable session in which the user is logged in.
+        library: The path of the PKCS#11 library.
+        keep: Whether to write new results to the cache.
 
     Raises:
-        FileError: the state folder cannot be used.
+        FileError: The state directory cannot be used.
     """
     cache_key = _describe_question(library, facts)
     directory = os.path.join(state_dir, "probes")
@@ -55,6 +55,7 @@ def read_findings(session: Any, library: str, facts: TokenFacts, state_dir: str,
 
 
 def _describe_question(library: str, facts: TokenFacts) -> dict[str, object]:
+    """Return the properties of the token and its library file for which cached results are valid."""
     status = os.stat(library)
     return {
         "serial": facts.serial,
@@ -69,6 +70,7 @@ def _describe_question(library: str, facts: TokenFacts) -> dict[str, object]:
 
 
 def _read(path: str, cache_key: dict[str, object]) -> list[Finding] | None:
+    """Return the cached test results, or None if the file is missing, outdated or invalid."""
     existing = safe_files.read_existing(path)
     if existing is None:
         return None

@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Give a key on a token another label, as a rotation needs it.
+"""Change the label of a key on a token, for a rotation.
 
-A card changes the label of what it has. Where a token copies objects, nothing of a sealed key changes, not even that:
+A card can relabel its objects. On a token that can copy objects, not even the label of an unmodifiable key can change:
 
-- A key that was made unsealed for this is copied, and sealed under its new label.
-- A key that may leave wrapped is wrapped by its token and unwrapped there under the new label; it is never in clear.
+- A key that was generated as modifiable for this purpose is copied to an unmodifiable key with the new label.
+- An extractable key is wrapped and unwrapped under the new label by its token, and never appears in plaintext.
 - Any other key keeps its label (``find_obstacle``).
 
-What has the new label is whole before the old object goes, the public half first and destroyed last. A run that is
-killed in between leaves both, and they are the same key.
+The objects with the new label are complete before the old ones are destroyed, and the public key is written first and
+destroyed last. A run that is killed in between leaves the same key under both labels.
 """
 
 from __future__ import annotations
@@ -35,13 +35,11 @@ with contextlib.suppress(ImportError):  # library.load reports that python-pkcs1
 
 @dataclass(frozen=True)
 class Named:
-    """A key that is to have another label.
+    """A key pair and its new label.
 
     Attributes:
-        pair: its halves.
-        usage, algorithm: of the key; a nonsigning usage for one that is unwrapped.
-        label: the new one.
-        check: raises unless a private key that was unwrapped is the right one.
+        usage: The key's usage, which must be a nonsigning one if the key is to be unwrapped.
+        check: A function that raises an error unless an unwrapped private key is the expected one.
     """
 
     pair: Pair
@@ -52,10 +50,10 @@ class Named:
 
 
 def find_obstacle(private: TokenObject, can_copy: bool) -> str | None:
-    """Why this key keeps its label; None when it can have another.
+    """Return why a private key cannot be relabelled, or None if it can.
 
     Args:
-        copies: of the token (``calls.copies_objects``).
+        can_copy: Whether the token can copy objects (``calls.copies_objects``).
     """
     if not can_copy or private.attributes.get("modifiable") or private.attributes.get("extractable"):
         return None
@@ -67,10 +65,10 @@ def find_obstacle(private: TokenObject, can_copy: bool) -> str | None:
 
 
 def rename(session: Any, token_label: str, can_copy: bool, spec: Named) -> None:
-    """Make the label the key's, and nothing else the key's label.
+    """Give a key pair its new label, and leave no copy under the old one.
 
     Raises:
-        TokenError, NotWrappable: the token refuses; the key has its old label.
+        TokenError, NotWrappable: The token refuses. The key still has its old label.
     """
     key_objects = [item for item in (spec.pair.public, spec.pair.private) if item is not None]
     try:
@@ -91,6 +89,7 @@ def rename(session: Any, token_label: str, can_copy: bool, spec: Named) -> None:
 
 
 def _copy(key_objects: list[TokenObject], label: str) -> None:
+    """Create unmodifiable copies of the key objects under this label. If one fails, destroy the other copies."""
     copies: list[Any] = []
     try:
         for item in key_objects:
@@ -103,6 +102,7 @@ def _copy(key_objects: list[TokenObject], label: str) -> None:
 
 
 def _unwrap(session: Any, token_label: str, spec: Named) -> None:
+    """Duplicate an extractable key under its new label, by wrapping and unwrapping it inside the token."""
     private = spec.pair.private
     wrapped = Wrapper(session, token_label).wrap(private.handle, repr(private.label))
     wrapped.session_key[Attribute.UNWRAP] = True

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Sessions on a token: one login per process, and no login that could lock the token.
+"""Open sessions on a token, with one login per process and no login that could lock the token.
 
-A wrong PIN is tried once. Where the token says that the next wrong one locks it, the PIN is not tried at all: a play
+A wrong PIN is tried once. If the token reports that the next wrong PIN locks it, the PIN is not tried at all: a play
 over many hosts, run twice, must never lock a token that its owner then has to send in.
 """
 
@@ -34,13 +34,13 @@ _FLAGS = {USER: "USER_PIN", SECURITY_OFFICER: "SO_PIN"}
 
 @contextmanager
 def opened(token: Any, pin: str | None = None, who: str = USER, writable: bool = False) -> Iterator[Any]:
-    """A session of python-pkcs11, logged in when a PIN is given.
+    """Yield a python-pkcs11 session. If a PIN is given, log in as the user or the security officer.
 
     Raises:
-        WrongPin: the PIN is wrong, or was not tried because the next wrong one would lock the token.
-        TokenError: the token refuses.
+        WrongPin: The PIN is wrong, or was not tried because the next wrong one would lock the token.
+        TokenError: The token refuses.
     """
-    # Asked anew: what python-pkcs11 keeps is from before, and another process may have used up tries since.
+    # Read the flags again: python-pkcs11 caches them, and another process may have used up tries since.
     with token_errors("inspecting a token"):
         facts = facts_of(token.slot.get_token())
 
@@ -74,11 +74,11 @@ def opened(token: Any, pin: str | None = None, who: str = USER, writable: bool =
 
 
 def choose_pin(pin: str | None, uri: TokenUri) -> str:
-    """The user PIN: the option's, or the one in the file that the URI names.
+    """Return the user PIN from the option, or from the file that the URI's pin-source names.
 
     Raises:
-        OptionError: there is none, or there are two.
-        FileError: the file cannot be read.
+        OptionError: Neither or both are given.
+        FileError: The file cannot be read.
     """
     if pin is not None and uri.pin_file is not None:
         raise OptionError("pin: is given although the URI has a pin-source; give one of them")
@@ -92,11 +92,11 @@ def choose_pin(pin: str | None, uri: TokenUri) -> str:
 
 
 def read_pin_file(path: str) -> str:
-    """The PIN in a file: its first line, without the line break.
+    """Return the first line of a PIN file, without the line break.
 
     Raises:
-        OptionError: others can read the file, or there is no PIN in it.
-        FileError: it cannot be read.
+        OptionError: Other users can read or write the file, or it contains no PIN.
+        FileError: The file cannot be read.
     """
     content = safe_files.read_file(path, follow_links=True)
     if os.stat(path).st_mode & (stat.S_IRWXO | stat.S_IWGRP):
@@ -111,11 +111,7 @@ def read_pin_file(path: str) -> str:
 
 
 def refuse_last_try(facts: TokenFacts, who: str) -> None:
-    """Refuse a PIN that could lock the token when it is wrong.
-
-    Raises:
-        WrongPin: the token is locked, or the next wrong PIN locks it.
-    """
+    """Raise WrongPin if the token is locked for this user type, or if the next wrong PIN would lock it."""
     if f"{_FLAGS[who]}_LOCKED" in facts.flags:
         raise WrongPin(f"pin: the token {facts.label!r} is locked for the {who}; {_unlock(who)}")
     if f"{_FLAGS[who]}_FINAL_TRY" in facts.flags:
@@ -126,7 +122,7 @@ def refuse_last_try(facts: TokenFacts, who: str) -> None:
 
 
 def _explain_wrong_pin(before: TokenFacts, token: Any, who: str) -> str:
-    # The flags change with the failed login, so the token is asked again.
+    # The failed login has changed the flags, so read them again.
     flags = facts_of(token.slot.get_token()).flags
     prefix = _FLAGS[who]
     if f"{prefix}_LOCKED" in flags:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Signatures of X.509 objects (PKCS#10 requests) by a private key on a token: RFC 8017, X9.62 in DER, RFC 8032."""
+"""Sign X.509 objects, such as CSRs, with a private key on a token: RFC 8017, X9.62 in DER, RFC 8032."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ with contextlib.suppress(ImportError):  # library.load reports that python-pkcs1
     from pkcs11 import PKCS11Error
     from pkcs11.mechanisms import Mechanism
 
-#: DigestInfo up to the digest (RFC 8017 section 9.2, note 1).
+#: The part of DigestInfo that precedes the digest (RFC 8017 section 9.2, note 1).
 _DIGEST_INFO = {
     "sha256": "3031300d060960864801650304020105000420",
     "sha384": "3041300d060960864801650304020205000430",
@@ -33,7 +33,7 @@ _DIGEST_INFO = {
 
 
 def give_pin(attributes: Mapping[str, bool], pin: str | None) -> dict[str, str]:
-    """What python-pkcs11 gets besides for a key that wants its PIN at every use (ALWAYS_AUTHENTICATE)."""
+    """Return the extra python-pkcs11 arguments for a key that requires the PIN at every use (ALWAYS_AUTHENTICATE)."""
     if pin is not None and attributes.get("always_authenticate"):
         return {"pin": pin}
     return {}
@@ -42,16 +42,16 @@ def give_pin(attributes: Mapping[str, bool], pin: str | None) -> dict[str, str]:
 def sign(
     handle: Any, algorithm: str, hash_name: str | None, message: bytes, login: Mapping[str, str] | None = None
 ) -> bytes:
-    """The signature over ``message``, as it stands in an X.509 object.
+    """Sign ``message`` on the token, and return the signature as an X.509 object encodes it.
 
     Args:
-        handle: the private key of python-pkcs11.
-        algorithm: of the key, one word as in the option.
-        hash_name: as in ``profiles.Content``; None for Ed25519.
-        login: of ``give_pin``.
+        handle: The python-pkcs11 private key.
+        algorithm: The key's algorithm name, such as ``rsa-2048``.
+        hash_name: As in ``profiles.Content``; None for Ed25519.
+        login: The result of ``give_pin``.
 
     Raises:
-        TokenError: the token does not sign with this key.
+        TokenError: The token refuses to sign with this key.
     """
     key = remove_guards(handle)
     login = login or {}

@@ -2,9 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a key of each usage is on a token: every attribute is stated, and what the token then tells is compared.
+"""Define the PKCS#11 attributes of a key of each usage, and compare them with those that the token reports.
 
-The defaults of tokens differ, and MODIFIABLE is false: a usage that could be relaxed later binds nothing.
+Every attribute is set explicitly, because the defaults of tokens differ. MODIFIABLE is false, because a usage that
+could be relaxed later guarantees nothing.
 """
 
 from __future__ import annotations
@@ -31,19 +32,19 @@ _USES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 _SIGNING = ("signature", "certificate_signing", "authentication")
 _PRIVATE_USES = ("DECRYPT", "SIGN", "SIGN_RECOVER", "UNWRAP", "DERIVE")
 _PUBLIC_USES = ("ENCRYPT", "VERIFY", "VERIFY_RECOVER", "WRAP")
-#: Attributes that a token must show of a key; the others must fit where it shows them.
+#: The attributes that a token must report. The others must match only if it reports them.
 _MUST_TELL = ("sign", "extractable", "sensitive", "modifiable")
-#: Not every token knows these; where it refuses a template, it is asked again without them.
+#: Not every token knows these attributes. If it refuses a template, the call is repeated without them.
 _UNCOMMON = ("SIGN_RECOVER", "VERIFY_RECOVER")
 
 
 def make_private_template(usage: str, extractable: bool, signs: bool = False, unwraps: bool = False) -> dict[Any, Any]:
-    """Every attribute that a private key of this usage has on a token, but for label, ID, type and value.
+    """Return all attributes of a private key of this usage, except its label, ID, type and value.
 
     Args:
-        signs: a session key that may sign, and be changed, until it is copied (docs/reference/tokens.md).
-        unwraps: UNWRAP was asked for. The public half never gets WRAP: with it and DECRYPT, what the token holds could
-            be had in the clear.
+        signs: Set SIGN, for a session object that signs until it is copied (docs/reference/tokens.md).
+        unwraps: Set UNWRAP. The public key never gets WRAP: together with DECRYPT, that would reveal the token's keys
+            in plaintext.
     """
     private_uses, _public_uses = _USES[usage]
     template = {name: name in private_uses for name in _PRIVATE_USES}
@@ -56,13 +57,14 @@ def make_private_template(usage: str, extractable: bool, signs: bool = False, un
 
 
 def make_public_template(usage: str) -> dict[Any, Any]:
-    """The same of the public half."""
+    """Return all attributes of a public key of this usage, except its label, ID, type and value."""
     _private_uses, public_uses = _USES[usage]
     template = {name: name in public_uses for name in _PUBLIC_USES}
     return _add_attributes({**template, "PRIVATE": False, "MODIFIABLE": False, "TOKEN": True})
 
 
 def _add_attributes(attributes: dict[str, Any]) -> dict[Any, Any]:
+    """Replace attribute names by python-pkcs11's constants."""
     return {getattr(Attribute, name): value for name, value in attributes.items()}
 
 
@@ -73,13 +75,13 @@ def find_faults(
     unwraps: bool | None = False,
     sealed: bool = True,
 ) -> list[str]:
-    """How a private key's attributes differ from what its usage demands; empty when it is what it should be.
+    """Return how a private key's attributes differ from those that its usage requires.
 
     Args:
-        attributes: of ``TokenObject``, in lower case.
-        extractable: None for either, but for signing keys, which never are.
-        unwraps: None for either.
-        sealed: False for a key that may still be changed.
+        attributes: As in ``TokenObject``, in lower case.
+        extractable: None accepts either value. A signing key must never be extractable.
+        unwraps: None accepts either value.
+        sealed: Whether the key must be unmodifiable.
     """
     private_uses, _public_uses = _USES[usage]
     expected = {name.lower(): name in private_uses for name in _PRIVATE_USES}
@@ -104,7 +106,7 @@ def find_faults(
 def check(
     key: TokenObject, usage: str, extractable: bool | None = None, unwraps: bool = False, sealed: bool = True
 ) -> None:
-    """Raise TokenMisbehaved unless the private key's attributes are those of its usage (read back from the token)."""
+    """Raise TokenMisbehaved unless a private key, as read back from the token, has the attributes of its usage."""
     problems = find_faults(key.attributes, usage, extractable, unwraps, sealed)
     if problems:
         raise TokenMisbehaved(
@@ -114,13 +116,13 @@ def check(
 
 
 def ask_twice(create: Callable[[tuple[str, ...]], Any]) -> Any:
-    """What the token makes of a template: with all attributes, or else without those that not every token knows.
+    """Create a token object with all attributes, or else without those that not every token knows.
 
     Args:
-        make: gets the names of the attributes to leave out.
+        create: A function that creates the object, given the names of the attributes to omit.
 
     Raises:
-        PKCS11Error: the token refuses both.
+        PKCS11Error: The token refuses both templates.
     """
     try:
         return create(())
@@ -131,6 +133,6 @@ def ask_twice(create: Callable[[tuple[str, ...]], Any]) -> Any:
 
 
 def leave_out(template: dict[Any, Any], names: tuple[str, ...]) -> dict[Any, Any]:
-    """The template without the attributes of these names."""
+    """Return the template without the attributes that have these names."""
     omitted = {getattr(Attribute, name) for name in names}
     return {name: value for name, value in template.items() if name not in omitted}

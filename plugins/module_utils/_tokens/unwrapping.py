@@ -2,15 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Take a wrapped private key into a token, without its plaintext in this process (docs/formats.md).
+"""Unwrap a private key into a token, without its plaintext in this process (docs/formats.md).
 
-1. A request's one-time key is an RSA pair that the token makes and that can do nothing but unwrap. It is an object of
-   the token, since request and recovery are two runs; its label says until when, so that any later run removes it.
-2. The session key K is unwrapped with it, and the private key with K; both stay in the token.
-3. Every attribute is stated, read back and compared; a key that came out otherwise is destroyed.
+1. The ephemeral key of a recovery request is an RSA pair that the token generates and that can only unwrap. It is
+   stored on the token, since request and recovery are separate runs. Its label has its expiry time, so that any later
+   run can remove it.
+2. The ephemeral key unwraps the session key K, and K unwraps the private key. Both stay in the token.
+3. Every attribute is set explicitly, read back and compared, and a key whose attributes differ is destroyed.
 
-The public half is written first, as for generated keys: what a killed run leaves is a public half, and at most a
-private one without its numbers (``TokenObject.unfinished``), which the next run removes before it looks for the key.
+The public key is written first, as for generated keys. A killed run leaves a public key, and at most a private key
+without key material (``TokenObject.unfinished``), which the next run removes before it searches for the key.
 """
 
 from __future__ import annotations
@@ -62,19 +63,20 @@ _PREFIX = "keyops-request"
 _BITS = 3072
 _PRIVATE_USES = ("DECRYPT", "SIGN", "SIGN_RECOVER", "UNWRAP", "DERIVE")
 _PUBLIC_USES = ("ENCRYPT", "VERIFY", "VERIFY_RECOVER", "WRAP")
-#: Uses of other kinds of keys that python-pkcs11 would state for a private key, and SoftHSM then refuses.
+#: Attributes of other key classes that python-pkcs11 would set for a private key, and that SoftHSM then refuses.
 _FOREIGN = ("ENCRYPT", "VERIFY", "WRAP")
 
 
 @dataclass(frozen=True)
 class NewKey:
-    """A private key that is to be unwrapped.
+    """A private key to unwrap or import into a token.
 
     Attributes:
-        usage: ``key_transport`` or ``key_agreement``.
-        public_key: DER SubjectPublicKeyInfo; ``algorithm`` is its word.
-        label, object_id: of both halves.
-        extractable: whether keys of the token may wrap it again, never in the clear.
+        usage: The key's usage; ``key_transport`` or ``key_agreement`` for a key that is unwrapped.
+        algorithm: The key's algorithm name, such as ``rsa-2048``.
+        public_key: The DER SubjectPublicKeyInfo.
+        label, object_id: The label and ID of both key objects.
+        extractable: Whether keys of the token may wrap the key again. It never leaves in plaintext.
     """
 
     usage: str
@@ -87,11 +89,11 @@ class NewKey:
 
 @dataclass(frozen=True)
 class Envelope:
-    """A private key under K.
+    """A private key that is wrapped under an AES session key.
 
     Attributes:
-        wrapping: how (formats, wrapped_key.WRAPPINGS).
-        blob: ciphertext.
+        wrapping: The name of the wrapping format, one of ``wrapped_key.WRAPPINGS``.
+        blob: The ciphertext.
     """
 
     wrapping: str
@@ -99,14 +101,17 @@ class Envelope:
 
 
 def make_one_time_key(session: Any, nonce: str, expires: str) -> tuple[bytes, str]:
-    """A request's one-time key in the token: its DER SubjectPublicKeyInfo, and the OAEP hash that the token can do.
+    """Generate the ephemeral RSA key of a recovery request on the token.
 
     Args:
-        session: writable, logged in.
-        nonce, expires: of the request.
+        session: A writable session in which the user is logged in.
+        nonce, expires: The nonce and the expiry time of the recovery request.
+
+    Returns:
+        The DER SubjectPublicKeyInfo, and the name of the OAEP hash that the token supports.
 
     Raises:
-        TokenError: the token does not make such a key, or cannot unwrap with it; nothing is left of it.
+        TokenError: The token cannot generate such a key, or cannot unwrap with it. The key is destroyed.
     """
     label = f"{_PREFIX} {nonce[:16]} {expires}"
     private = {name: name == "UNWRAP" for name in _PRIVATE_USES}
@@ -142,6 +147,7 @@ def make_one_time_key(session: Any, nonce: str, expires: str) -> tuple[bytes, st
 
 
 def _check_one_time_key(handles: tuple[Any, Any]) -> tuple[bytes, str]:
+    """Check a new ephemeral key's attributes, and return its public key and an OAEP hash with which it unwraps."""
     public_handle, private_handle = handles
     public = objects.read(public_handle)
     private = objects.read(private_handle, public.public_key)
@@ -166,10 +172,10 @@ def _check_one_time_key(handles: tuple[Any, Any]) -> tuple[bytes, str]:
 
 
 def find_one_time_key(token_objects: Iterable[TokenObject], public_key: bytes) -> TokenObject:
-    """The private half of a request's one-time key.
+    """Return the ephemeral private key of a recovery request, given its public key.
 
     Raises:
-        StateError: it is not there.
+        StateError: The token does not have the key.
     """
     for item in token_objects:
         if item.kind == "private_key" and item.public_key == public_key and item.label.startswith(_PREFIX):
@@ -183,10 +189,10 @@ def find_one_time_key(token_objects: Iterable[TokenObject], public_key: bytes) -
 def remove_one_time_keys(
     token_objects: Collection[TokenObject], now: datetime.datetime, public_key: bytes | None = None
 ) -> None:
-    """Destroy the one-time keys of requests whose time is over, those that are not whole, and the one with this key.
+    """Destroy the ephemeral keys of recovery requests that have expired, are incomplete, or have this public key.
 
     Raises:
-        TokenError: the token refuses.
+        TokenError: The token refuses.
     """
     labels_to_remove = set()
     for item in token_objects:
@@ -199,6 +205,7 @@ def remove_one_time_keys(
 
 
 def _is_over(label: str, now: datetime.datetime) -> bool:
+    """Return whether the expiry time at the end of an ephemeral key's label has passed."""
     try:
         return now >= times.parse(label.rsplit(" ", 1)[-1])
     except FormatError:
@@ -206,13 +213,13 @@ def _is_over(label: str, now: datetime.datetime) -> bool:
 
 
 def unwrap_session_key(ephemeral_key: Any, ciphertext: bytes, oaep_hash: str) -> Any:
-    """K in the token, for unwrapping only.
+    """Unwrap an AES session key into the token with RSA-OAEP, and return its handle. The key can only unwrap.
 
     Args:
-        one_time: the handle of the one-time key.
+        ephemeral_key: The handle of the recovery request's ephemeral private key.
 
     Raises:
-        OpenError: it does not unwrap.
+        OpenError: The session key cannot be unwrapped.
     """
     template = {
         Attribute.TOKEN: False,
@@ -238,10 +245,10 @@ def unwrap_session_key(ephemeral_key: Any, ciphertext: bytes, oaep_hash: str) ->
 
 
 def unwrap_for_a_trial(session_key: Any, envelope: Envelope, new: NewKey) -> TokenObject:
-    """The private key as an object of the session only, to see whether it is the right one.
+    """Unwrap a private key as a temporary session object, so that the caller can check that it is the expected key.
 
     Raises:
-        OpenError: it does not unwrap, or the token cannot unwrap it.
+        OpenError: The wrapped key is invalid, or the token cannot unwrap it.
     """
     handle = _unwrap(session_key, envelope, new, store=False)
     return objects.read(handle, new.public_key)
@@ -250,15 +257,17 @@ def unwrap_for_a_trial(session_key: Any, envelope: Envelope, new: NewKey) -> Tok
 def restore(
     session: Any, session_key: Any, envelope: Envelope, new: NewKey, check: Callable[[TokenObject], None]
 ) -> None:
-    """Make the private key and its public half objects of the token, as the usage wants them.
+    """Store a wrapped private key and its public key on the token, with the attributes that the usage requires.
+
+    After any of the errors below, the new objects are destroyed.
 
     Args:
-        check: raises RecoveryError unless the key that was made is the right one.
+        check: A function that raises RecoveryError unless the stored key is the expected one.
 
     Raises:
-        TokenMisbehaved: the token made it otherwise; it is not there any more.
-        TokenError: it cannot write it, or is full; nothing is left.
-        KeyUnreadable, RecoveryError: what it wrote is not the key, or a part of it; nothing is left.
+        TokenMisbehaved: The token created the key with other attributes.
+        TokenError: The token cannot write the key, or is full.
+        KeyUnreadable, RecoveryError: The stored key is incomplete, or is another key.
     """
     leftovers.remove_unwritten(session)
     public_handle = _make_public(session, new)
@@ -277,14 +286,16 @@ def restore(
 
 
 def _unwrap_to_token(session_key: Any, envelope: Envelope, new: NewKey) -> Any:
+    """Unwrap a private key as a permanent token object, and return its handle."""
     try:
         return _unwrap(session_key, envelope, new, store=True)
     except OpenError as error:
-        # The same has been an object of the session a moment ago: what fails is the writing.
+        # The same key has just been unwrapped as a session object, so it is the writing that fails.
         raise TokenError(f"writing the key {new.label!r}: {error}{PERHAPS_FULL}") from error
 
 
 def _unwrap(session_key: Any, envelope: Envelope, new: NewKey, store: bool) -> Any:
+    """Unwrap a private key with the first mechanism that works, as a token object (``store``) or a session object."""
     template = {getattr(Attribute, name): DEFAULT for name in _FOREIGN}
     template.update(templates.make_private_template(new.usage, new.extractable))
     template[Attribute.TOKEN] = store
@@ -318,6 +329,7 @@ def _unwrap(session_key: Any, envelope: Envelope, new: NewKey, store: bool) -> A
 
 
 def _make_public(session: Any, new: NewKey) -> Any:
+    """Create the public key object on the token and return its handle."""
     template = {
         Attribute.CLASS: ObjectClass.PUBLIC_KEY,
         Attribute.LABEL: new.label,
@@ -334,7 +346,7 @@ def _make_public(session: Any, new: NewKey) -> Any:
 
 
 def _make_numbers(new: NewKey) -> dict[Any, Any]:
-    """The public attributes by which the token knows the key (PKCS#11 sections 6.1.2 and 6.3.3)."""
+    """Return the attributes that hold the public key's type and values (PKCS#11 sections 6.1.2 and 6.3.3)."""
     public_key: Any = load_der_public_key(new.public_key)
     if isinstance(public_key, rsa.RSAPublicKey):
         numbers = public_key.public_numbers()
@@ -355,4 +367,5 @@ def _make_numbers(new: NewKey) -> dict[Any, Any]:
 
 
 def _make_template(attributes: dict[str, Any], omitted: tuple[str, ...]) -> dict[Any, Any]:
+    """Return a python-pkcs11 template from attributes by name, without the omitted ones."""
     return {getattr(Attribute, name): value for name, value in attributes.items() if name not in omitted}

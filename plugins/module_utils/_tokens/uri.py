@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""PKCS#11 URIs (RFC 7512): text from the user to ``TokenUri``.
+"""Parse and build PKCS#11 URIs (RFC 7512).
 
-Strict where the RFC is lenient: an attribute that is not known is refused, since ignoring one would widen what the URI
-names. A PIN never stands in a URI (``pin-value``, which shows in logs), and no program is ever started for one
-(``pin-source=|command``). No message repeats the URI.
+The parser is stricter than the RFC. It refuses an unknown attribute, since ignoring one would widen what the URI
+matches. It also refuses ``pin-value``, which would show in logs, and never starts a program to get a PIN
+(``pin-source=|command``). No error message repeats the URI.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 
 SCHEME = "pkcs11:"
 
-#: RFC 7512 section 2.3: what names a token, and what names an object on it.
+#: The path attributes that identify a token, and an object on it (RFC 7512 section 2.3).
 _TOKEN = ("token", "manufacturer", "model", "serial")
 _OBJECT = ("object", "id", "type")
 _OTHER = {
@@ -40,13 +40,13 @@ _ENCODED = re.compile(r"(?:[A-Za-z0-9\-._~:\[\]@!$'()*+,=&/?|]|%[0-9A-Fa-f]{2})*
 
 @dataclass(frozen=True)
 class TokenUri:
-    """What a PKCS#11 URI names; None where it says nothing.
+    """The attributes of a PKCS#11 URI; None for those that it does not have.
 
     Attributes:
-        token, manufacturer, model, serial: of the token, without the padding that tokens put behind.
-        label, object_id: of the object (``object`` and ``id``).
-        module_path: absolute path of the PKCS#11 library.
-        pin_file: absolute path of the file that holds the user PIN.
+        token, manufacturer, model, serial: The token's label and identity, without trailing padding.
+        label, object_id: The attributes ``object`` and ``id``.
+        module_path: The absolute path of the PKCS#11 library.
+        pin_file: The absolute path of the file that holds the user PIN.
     """
 
     token: str | None = None
@@ -60,10 +60,10 @@ class TokenUri:
 
 
 def parse(text: str) -> TokenUri:
-    """The URI that ``text`` is.
+    """Parse a PKCS#11 URI.
 
     Raises:
-        KeyReferenceError: it is malformed, or names something in a way that this collection refuses.
+        KeyReferenceError: The URI is malformed, or has an attribute that this collection refuses.
     """
     if not text.lower().startswith(SCHEME):
         raise KeyReferenceError("key: a PKCS#11 URI must begin with pkcs11:")
@@ -89,7 +89,7 @@ def parse(text: str) -> TokenUri:
 
 
 def text_of(library: str, serial: str, token: str, label: str, object_id: str) -> str:
-    """The URI of a private key that was found on a token; it can be parsed here. ``object_id`` is hex, or empty."""
+    """Return the PKCS#11 URI of a private key, in a form that ``parse`` accepts. ``object_id`` is hex, or empty."""
     attributes = {"token": token, "serial": serial, "object": label}
     parts = [f"{name}={quote(value, safe='')}" for name, value in attributes.items() if value]
     if object_id:
@@ -99,7 +99,7 @@ def text_of(library: str, serial: str, token: str, label: str, object_id: str) -
 
 
 def rename(text: str, label: str) -> str:
-    """The same URI with another ``object``; it must have one."""
+    """Return the PKCS#11 URI with this label in its ``object`` attribute, which it must already have."""
     path, separator, query = text.partition("?")
     parts = path[len(SCHEME) :].split(";")
     for index, part in enumerate(parts):
@@ -109,6 +109,7 @@ def rename(text: str, label: str) -> str:
 
 
 def _read_attributes(text: str, separator: str, known: tuple[str, ...], refused: dict[str, str]) -> dict[str, bytes]:
+    """Return the percent-decoded attributes of a URI's path or query. ``refused`` maps names to remedies."""
     if not text:
         return {}
 
@@ -131,6 +132,7 @@ def _read_attributes(text: str, separator: str, known: tuple[str, ...], refused:
 
 
 def _read_text(name: str, value: bytes) -> str:
+    """Decode an attribute's value, which must be one non-empty line of UTF-8."""
     try:
         text = value.decode("utf-8")
     except UnicodeDecodeError as error:
@@ -147,6 +149,7 @@ def _read_absolute(name: str, path: str | None) -> str | None:
 
 
 def _read_pin_file(source: str | None) -> str | None:
+    """Return the absolute path that a pin-source attribute names."""
     if source is None:
         return None
     if source.startswith("|"):

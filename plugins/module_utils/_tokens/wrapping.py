@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Give a private key out of a token, wrapped, and never in the clear (docs/formats.md, "Keys from a token").
+"""Export a private key from a token, wrapped and never in plaintext (docs/formats.md, "Keys from a token").
 
-The token makes a session key K (AES-256), wraps the private key under K and K to each agent's certificate, and makes an
-AES-CMAC with K. All four happen inside: neither K nor the private key is ever a value of this process. K is a session
-object, so it is gone when the session ends.
+The token generates a session key K (AES-256), wraps the private key under K, wraps K to each agent's certificate, and
+computes an AES-CMAC with K. All four steps happen inside the token, so this process never sees K or the private key.
+K is a session object, and is destroyed with the session.
 
-What a token can do differs, and tokens misname it (SoftHSM's AES_KEY_WRAP_PAD is RFC 5649). So each way is tried with
-a throwaway key, whose wrapped size tells which format it is, and what was really used is handed on.
+Tokens support different mechanisms, and misname them (SoftHSM's AES_KEY_WRAP_PAD is RFC 5649). So each mechanism is
+tried with a test key, whose wrapped size shows the format, and the format that was really used is reported.
 """
 
 from __future__ import annotations
@@ -32,8 +32,7 @@ with suppress(ImportError):  # library.load reports that python-pkcs11 is missin
     from pkcs11 import Attribute, KeyType, MechanismFlag, ObjectClass, PKCS11Error
     from pkcs11.mechanisms import MGF, Mechanism
 
-#: The ways to wrap a private key, the best first: name in the formats, PKCS#11 mechanism, and what a wrapped 32-byte
-#: key measures in this format.
+#: In order of preference: the format's name, the PKCS#11 mechanism, and the size of a wrapped 32-byte key.
 _WAYS = (
     ("aes-kwp", "AES_KEY_WRAP_KWP", 40),
     ("aes-kwp", "AES_KEY_WRAP_PAD", 40),
@@ -47,12 +46,12 @@ _IV_SIZE = 16
 
 @dataclass(frozen=True)
 class Wrapped:
-    """A private key under a session key.
+    """A private key that is wrapped under an AES session key.
 
     Attributes:
-        wrapping: how, as the formats call it.
-        blob: ciphertext; for ``aes-cbc-pad`` with the initialisation vector in front.
-        session_key: the handle of K.
+        wrapping: The name of the wrapping format.
+        blob: The ciphertext; for ``aes-cbc-pad``, preceded by the initialization vector.
+        session_key: The handle of the session key.
     """
 
     wrapping: str
@@ -61,16 +60,13 @@ class Wrapped:
 
 
 class Wrapper:
-    """What one token does to give keys out; learnt once, for all keys of a session."""
+    """The key wrapping of one token, whose mechanisms are detected once for all keys of a session."""
 
     def __init__(self, session: Any, label: str) -> None:
-        """
-        Args:
-            session: logged in.
-            label: of the token, for messages.
+        """Detect the wrapping mechanisms in a logged-in session; ``label`` names the token in messages.
 
         Raises:
-            NotWrappable: the token makes no AES keys, wraps nothing with them, or makes no AES-CMAC.
+            NotWrappable: The token cannot generate AES keys, wrap with them, or compute an AES-CMAC.
         """
         self._session = session
         self._label = label
@@ -81,14 +77,10 @@ class Wrapper:
         self._hash = ""
 
     def wrap(self, handle: Any, name: str) -> Wrapped:
-        """A private key under a fresh K.
-
-        Args:
-            handle: of the private key.
-            name: of the key, for messages.
+        """Wrap a private key under a new AES session key; ``name`` names the private key in messages.
 
         Raises:
-            NotWrappable: in none of the ways that the token has.
+            NotWrappable: None of the token's mechanisms wraps this key.
         """
         session_key = self._make_session_key()
         failures = {}
@@ -106,10 +98,10 @@ class Wrapper:
         )
 
     def wrap_to(self, session_key: Any, public_key: bytes) -> tuple[str, bytes]:
-        """The OAEP hash that the token can do best, and K to an RSA key (DER SubjectPublicKeyInfo).
+        """Wrap the session key to an RSA key (DER SubjectPublicKeyInfo); return the OAEP hash and the ciphertext.
 
         Raises:
-            NotWrappable: the token wraps no keys with RSA-OAEP.
+            NotWrappable: The token cannot wrap keys with RSA-OAEP.
         """
         recipient = self._read_recipient(public_key)
         hash_names = (self._hash,) if self._hash else ("sha256", "sha1")
@@ -124,17 +116,14 @@ class Wrapper:
         raise self._cannot(f"cannot wrap a key with RSA-OAEP ({', '.join(failures)})")
 
     def prove(self, session_key: Any, statement: bytes) -> str:
-        """AES-CMAC under K, in hex.
-
-        Raises:
-            NotWrappable: the token makes none.
-        """
+        """Return the AES-CMAC of the statement under the session key, in hex, or raise NotWrappable."""
         try:
             return bytes(session_key.sign(statement, mechanism=Mechanism.AES_CMAC)).hex()
         except PKCS11Error as error:
             raise self._cannot(f"cannot compute an AES-CMAC ({name_of(error)})") from error
 
     def _list_ways(self) -> list[tuple[str, Any]]:
+        """Return the wrapping formats that the token supports, each with its mechanism, by wrapping a test key."""
         session_key = self._make_session_key()
         test_key = self._make_session_key()
         supported = []
@@ -171,6 +160,7 @@ class Wrapper:
             raise self._cannot(f"cannot generate an AES-256 key that wraps and signs ({name_of(error)})") from error
 
     def _read_recipient(self, public_key: bytes) -> Any:
+        """Import an RSA public key as a session object, once, and return its handle."""
         if public_key not in self._recipients:
             numbers: Any = load_der_public_key(public_key).public_numbers()  # type: ignore[union-attr]
             template = {
@@ -194,31 +184,32 @@ class Wrapper:
 
 
 def _wrap(session_key: Any, handle: Any, mechanism: Any) -> bytes:
+    """Wrap a key with one mechanism, and return the initialization vector, if any, and the ciphertext."""
     iv = os.urandom(_IV_SIZE) if mechanism.name == "AES_CBC_PAD" else b""
     return iv + bytes(session_key.wrap_key(handle, mechanism=mechanism, mechanism_param=iv or None))
 
 
 def require_wrappable(session: Any, label: str, handle: Any, name: str) -> None:
-    """Raise NotWrappable unless this key could be archived from this token: found out by wrapping it, for nobody."""
+    """Raise NotWrappable unless the token can wrap this key for archiving. The wrapped key is discarded."""
     Wrapper(session, label).wrap(handle, name)
 
 
 def make_oaep(hash_name: str) -> dict[str, Any]:
-    """RSA-OAEP with this hash for both parts, without a label, as python-pkcs11 takes it."""
+    """Return the python-pkcs11 arguments for RSA-OAEP without a label, with this hash also in MGF1."""
     by_name = {"sha256": (Mechanism.SHA256, MGF.SHA256), "sha1": (Mechanism.SHA_1, MGF.SHA1)}
     hash_mechanism, mask = by_name[hash_name]
     return {"mechanism": Mechanism.RSA_PKCS_OAEP, "mechanism_param": (hash_mechanism, mask, None)}
 
 
 def mechanisms_of(wrapping: str) -> Iterator[Any]:
-    """The PKCS#11 mechanisms that may open what was wrapped in this way."""
+    """Yield the PKCS#11 mechanisms that may unwrap a key in this wrapping format."""
     for name, mechanism, _size in _WAYS:
         if name == wrapping and hasattr(Mechanism, mechanism):
             yield getattr(Mechanism, mechanism)
 
 
 def unwrap_parameters(wrapping: str, blob: bytes) -> tuple[bytes | None, bytes]:
-    """The mechanism's parameter, and what is to be unwrapped."""
+    """Split a wrapped key into its initialization vector, or None, and its ciphertext."""
     if wrapping == "aes-cbc-pad":
         return blob[:_IV_SIZE], blob[_IV_SIZE:]
     return None, blob
