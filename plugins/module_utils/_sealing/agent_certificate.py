@@ -84,8 +84,13 @@ def read_certificates(texts: Iterable[pem.Text], option: str) -> list[bytes]:
 
 def require_unexpired(certificates: Mapping[str, x509.Certificate], now: datetime.datetime) -> None:
     """Raise OptionError, naming every path, if an agent's own certificates have expired."""
-    expiry = {path: read_moment(certificate, "not_valid_after") for path, certificate in certificates.items()}
-    if expired := [f"{path} expired on {moment:%Y-%m-%d}" for path, moment in expiry.items() if now > moment]:
+    expired = []
+    for path, certificate in certificates.items():
+        expiry = read_moment(certificate, "not_valid_after")
+        if now > expiry:
+            expired.append(f"{path} expired on {expiry:%Y-%m-%d}")
+
+    if expired:
         raise OptionError(
             f"{'; '.join(expired)}. No key can be archived to this agent. Keep the keys, move the expired certificates "
             "away (or replace them with new ones from your CA), run enrol again, and send the new agent.yml to the "
@@ -96,10 +101,10 @@ def require_unexpired(certificates: Mapping[str, x509.Certificate], now: datetim
 def check_encrypts(certificate: bytes, option: str) -> None:
     """Raise OptionError unless shares can be sealed to the DER certificate, and its key usage allows it."""
     try:
-        to = cms_parts.read_certificate_recipient(certificate)
+        recipient = cms_parts.read_certificate_recipient(certificate)
     except FormatError as error:
         raise OptionError(f"{option}: {error}") from error
-    check_usage(certificate, option, "key_encipherment" if to.is_rsa else "key_agreement")
+    check_usage(certificate, option, "key_encipherment" if recipient.is_rsa else "key_agreement")
 
 
 def check_usage(certificate: bytes, option: str, name: str) -> None:
@@ -112,8 +117,8 @@ def check_usage(certificate: bytes, option: str, name: str) -> None:
 
 def check_encapsulates(certificate: bytes, option: str) -> None:
     """Raise OptionError unless the DER certificate's key usage, if it has one, is that of ML-KEM keys (RFC 9935)."""
-    only = x509.KeyUsage(False, False, True, False, False, False, False, False, False)
-    if _read_key_usage(certificate, option) not in (None, only):
+    key_encipherment_only = x509.KeyUsage(False, False, True, False, False, False, False, False, False)
+    if _read_key_usage(certificate, option) not in (None, key_encipherment_only):
         raise OptionError(f"{option}: its key usage must be keyEncipherment alone; give the ML-KEM certificate")
 
 
@@ -128,10 +133,10 @@ def check_signs(certificate: bytes, option: str) -> None:
     """Raise OptionError unless the DER certificate's key can sign statements (dsse.py), and its key usage allows it."""
     key = public_keys.load_of_certificate(certificate)
     algorithm = _algorithms.find_by_key(key, "Public")
-    fits = algorithm is not None and algorithm.for_agents and bool(algorithm.signature_scheme)
+    can_sign = algorithm is not None and algorithm.for_agents and bool(algorithm.signature_scheme)
     if algorithm is _algorithms.RSA and key.key_size < cms_parts.MINIMUM_RSA_BITS:
-        fits = False
-    if not fits:
+        can_sign = False
+    if not can_sign:
         raise OptionError(
             f"{option}: its key cannot sign statements; use RSA of at least 2048 bits, P-256, P-384, P-521, Ed25519 or "
             "Ed448"
@@ -144,7 +149,7 @@ def check_signs(certificate: bytes, option: str) -> None:
         )
 
 
-def _read_key_usage(certificate: bytes, option: str) -> Any:
+def _read_key_usage(certificate: bytes, option: str) -> x509.KeyUsage | None:
     try:
         return x509.load_der_x509_certificate(certificate).extensions.get_extension_for_class(x509.KeyUsage).value
     except x509.ExtensionNotFound:

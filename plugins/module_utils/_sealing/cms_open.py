@@ -61,11 +61,13 @@ def open_with_kek(message: bytes, kek_id: str, kek: bytes, content_type: bytes =
         OpenError: for any other form, an identifier that the message does not have, a wrong KEK, an altered message.
     """
     envelope = take_apart(message, content_type)
-    recipients = [_read_kek_parts(info) for info in envelope.recipients]
-    wrapped = dict(recipients).get(kek_id)
-    if len(dict(recipients)) != len(recipients) or wrapped is None:
+    wrapped_keys = dict(_read_kek_parts(info) for info in envelope.recipients)
+    has_duplicates = len(wrapped_keys) != len(envelope.recipients)
+    if has_duplicates or kek_id not in wrapped_keys:
         raise OpenError(f"the sealed key must have exactly one recipient with the KEK identifier {kek_id}")
-    return decrypt(envelope, unwrap_key(kek, wrapped))
+
+    content_key = unwrap_key(kek, wrapped_keys[kek_id])
+    return decrypt(envelope, content_key)
 
 
 def open_with_key(message: bytes, private_key: Any, recipient: bytes) -> bytes:
@@ -79,15 +81,19 @@ def open_with_key(message: bytes, private_key: Any, recipient: bytes) -> bytes:
     Raises:
         OpenError: for any other form, another recipient, another private key, an altered message.
     """
-    to = _read_recipient(recipient, private_key)
+    parsed_recipient = _read_recipient(recipient, private_key)
     envelope = take_apart(message)
     if len(envelope.recipients) != 1:
         raise OpenError("a sealed share must have exactly one recipient")
-    open_recipient = _open_transport if to.is_rsa else _open_agreement
-    return decrypt(envelope, open_recipient(envelope.recipients[0], private_key, to))
+
+    if parsed_recipient.is_rsa:
+        content_key = _open_transport(envelope.recipients[0], private_key, parsed_recipient)
+    else:
+        content_key = _open_agreement(envelope.recipients[0], private_key, parsed_recipient)
+    return decrypt(envelope, content_key)
 
 
-# --- the form --------------------------------------------------------------------------------------------------------
+# --- parsing ---------------------------------------------------------------------------------------------------------
 
 
 def take_apart(message: bytes, content_type: bytes = cms_parts.DATA) -> Envelope:
@@ -104,21 +110,25 @@ def take_apart(message: bytes, content_type: bytes = cms_parts.DATA) -> Envelope
         recipients = tuple(info.whole for info in infos.children())
     except FormatError as error:
         raise explain_other_form() from error
+
     if len(nonce.body) != cms_parts.NONCE_SIZE or len(tag.body) != cms_parts.TAG_SIZE or not recipients:
         raise explain_other_form()
-    if cms_parts.encode_message(list(recipients), nonce.body, ciphertext.body, tag.body, content_type) != message:
+
+    reencoded = cms_parts.encode_message(list(recipients), nonce.body, ciphertext.body, tag.body, content_type)
+    if reencoded != message:
         raise explain_other_form()
     return Envelope(recipients, nonce.body, ciphertext.body, tag.body)
 
 
 def _read_kek_parts(info: bytes) -> tuple[str, bytes]:
     try:
-        _version, name, _method, wrapped = cms_parts.read_fields(
+        _version, identifier, _algorithm, wrapped = cms_parts.read_fields(
             der.read(info).expect(0xA2), der.INTEGER, der.SEQUENCE, der.SEQUENCE, der.OCTET_STRING
         )
-        (kek_id,) = cms_parts.read_fields(name, der.OCTET_STRING)
+        (kek_id,) = cms_parts.read_fields(identifier, der.OCTET_STRING)
     except FormatError as error:
         raise explain_other_form() from error
+
     if len(kek_id.body) != cms_parts.KEK_ID_SIZE or cms_parts.encode_kek_recipient(kek_id.body, wrapped.body) != info:
         raise explain_other_form()
     return kek_id.body.hex(), wrapped.body
@@ -130,53 +140,66 @@ def explain_other_form() -> OpenError:
 
 def _read_recipient(data: bytes, private_key: Any) -> cms_parts.Recipient:
     try:
-        to = cms_parts.read_recipient(data)
+        recipient = cms_parts.read_recipient(data)
     except FormatError as error:
         raise OpenError(f"the recipient cannot be used: {error}") from error
-    form = (serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
-    if private_key.public_key().public_bytes(*form) != to.spki:
+
+    public_key = private_key.public_key()
+    spki = public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+    if spki != recipient.spki:
         raise OpenError("the private key does not belong to the recipient's certificate or public key")
-    return to
+    return recipient
 
 
 # --- the content key -------------------------------------------------------------------------------------------------
 
 
-def _open_transport(info: bytes, private_key: Any, to: cms_parts.Recipient) -> bytes:
+def _open_transport(info: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
     try:
         encrypted = der.read_sequence(info)[-1].body
     except (FormatError, IndexError) as error:
         raise explain_other_form() from error
-    accepted = [cms_parts.encode_transport_recipient(to, encrypted, form) for form in cms_parts.OAEP_ALGORITHMS]
-    if info not in accepted:
-        raise _explain_not_for(to)
+
+    accepted_encodings = [
+        cms_parts.encode_transport_recipient(recipient, encrypted, algorithm) for algorithm in cms_parts.OAEP_ALGORITHMS
+    ]
+    if info not in accepted_encodings:
+        raise _explain_not_for(recipient)
+
     try:
-        key = private_key.decrypt(encrypted, cms_parts.make_oaep())
+        content_key = private_key.decrypt(encrypted, cms_parts.make_oaep())
     except ValueError:
-        key = b""
-    return _choose_key_or_random(key)
+        content_key = b""
+    return _choose_key_or_random(content_key)
 
 
-def _open_agreement(info: bytes, private_key: Any, to: cms_parts.Recipient) -> bytes:
+def _open_agreement(info: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
     try:
-        _version, explicit, _method, keys = cms_parts.read_fields(
+        _version, originator, _method, encrypted_keys = cms_parts.read_fields(
             der.read(info).expect(0xA1), der.INTEGER, 0xA0, der.SEQUENCE, der.SEQUENCE
         )
-        _algorithm, bits = cms_parts.read_fields(explicit.children()[0], der.SEQUENCE, der.BIT_STRING)
+        _algorithm, bits = cms_parts.read_fields(originator.children()[0], der.SEQUENCE, der.BIT_STRING)
         point = bits.bits()
-        wrapped = keys.children()[0].children()[-1].body
+        wrapped = encrypted_keys.children()[0].children()[-1].body
     except (FormatError, IndexError) as error:
         raise explain_other_form() from error
-    accepted = [cms_parts.encode_agreement_recipient(to, point, wrapped, a) for a in cms_parts.ORIGINATOR_ALGORITHMS]
-    if info not in accepted:
-        raise _explain_not_for(to)
-    return unwrap_key(cms_parts.derive_wrapping_key(_agree_on_secret(point, private_key, to)), wrapped)
+
+    accepted_encodings = [
+        cms_parts.encode_agreement_recipient(recipient, point, wrapped, algorithm)
+        for algorithm in cms_parts.ORIGINATOR_ALGORITHMS
+    ]
+    if info not in accepted_encodings:
+        raise _explain_not_for(recipient)
+
+    shared_secret = _agree_on_secret(point, private_key, recipient)
+    wrapping_key = cms_parts.derive_wrapping_key(shared_secret)
+    return unwrap_key(wrapping_key, wrapped)
 
 
-def _agree_on_secret(point: bytes, private_key: Any, to: cms_parts.Recipient) -> bytes:
+def _agree_on_secret(point: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
     try:
-        # Refuses points that are not on the curve, or the answers would reveal the private key.
-        ephemeral = ec.EllipticCurvePublicKey.from_encoded_point(to.public_key.curve, point)
+        # This rejects points that are not on the curve. The results for such points would reveal the private key.
+        ephemeral = ec.EllipticCurvePublicKey.from_encoded_point(recipient.public_key.curve, point)
         if cms_parts.point_of(ephemeral) != point:
             raise explain_other_form()
         return private_key.exchange(ec.ECDH(), ephemeral)
@@ -184,9 +207,9 @@ def _agree_on_secret(point: bytes, private_key: Any, to: cms_parts.Recipient) ->
         raise explain_other_form() from error
 
 
-def _explain_not_for(to: cms_parts.Recipient) -> OpenError:
-    wanted = "RSA-OAEP with SHA-256" if to.is_rsa else "ECDH with SHA-256 KDF and AES-256 key wrap"
-    return OpenError(f"the sealed message is not for this recipient, or not sealed with {wanted}")
+def _explain_not_for(recipient: cms_parts.Recipient) -> OpenError:
+    expected = "RSA-OAEP with SHA-256" if recipient.is_rsa else "ECDH with SHA-256 KDF and AES-256 key wrap"
+    return OpenError(f"the sealed message is not for this recipient, or not sealed with {expected}")
 
 
 def unwrap_key(key: bytes, wrapped: bytes) -> bytes:

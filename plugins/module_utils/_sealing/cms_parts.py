@@ -73,9 +73,9 @@ _WRAP_ALGORITHM = _encode_sequence(_AES256_WRAP)
 
 def _encode_oaep_algorithm(*hash_parameters: bytes) -> bytes:
     sha256 = _encode_sequence(_SHA256, *hash_parameters)
-    return _encode_sequence(
-        _OAEP, _encode_sequence(der.write(0xA0, sha256), der.write(0xA1, _encode_sequence(_MGF1, sha256)))
-    )
+    mgf1 = _encode_sequence(_MGF1, sha256)
+    parameters = _encode_sequence(der.write(0xA0, sha256), der.write(0xA1, mgf1))
+    return _encode_sequence(_OAEP, parameters)
 
 
 #: Written: parameters of SHA-256 and of id-ecPublicKey absent, as OpenSSL does. NULL means the same (RFC 4055 section
@@ -124,25 +124,28 @@ def read_certificate_parts(certificate: bytes) -> tuple[bytes, bytes, bytes]:
         FormatError: when it is no certificate.
     """
     parts = der.read_sequence(certificate)
-    signed = parts[0].children() if parts else []
-    if signed and signed[0].tag == 0xA0:  # version; absent in version 1
-        signed = signed[1:]
-    if [child.tag for child in signed[:6]] != [der.INTEGER, *[der.SEQUENCE] * 5]:
+    tbs_fields = parts[0].children() if parts else []
+    if tbs_fields and tbs_fields[0].tag == 0xA0:  # version; absent in version 1
+        tbs_fields = tbs_fields[1:]
+
+    expected_tags = [der.INTEGER] + [der.SEQUENCE] * 5
+    if [child.tag for child in tbs_fields[:6]] != expected_tags:
         raise FormatError("not a certificate")
-    serial, _signature, issuer, _validity, _subject, spki = (child.whole for child in signed[:6])
-    return issuer, serial, spki
+    serial, _signature, issuer, _validity, _subject, spki = tbs_fields[:6]
+    return issuer.whole, serial.whole, spki.whole
 
 
-@lru_cache(maxsize=256)  # the same few agents for every key of a batch; public facts only
+@lru_cache(maxsize=256)  # every key of a batch has the same few agents; nothing cached is secret
 def read_certificate_recipient(data: bytes) -> Recipient:
     """The recipient that a DER certificate names; see read_recipient()."""
-    issuer, serial, written = read_certificate_parts(data)
+    issuer, serial, original_spki = read_certificate_parts(data)
     try:
         public_key = public_keys.load_of_certificate(data)
     except FormatError as error:
         raise FormatError("the recipient's certificate cannot be read") from error
     identifier = _encode_sequence(issuer, serial)
-    return Recipient(public_key, _check(public_key, identity.name_curve(written)), 0, identifier, identifier)
+    spki = _check(public_key, identity.name_curve(original_spki))
+    return Recipient(public_key, spki, 0, identifier, identifier)
 
 
 def read_key_recipient(data: bytes) -> Recipient:
@@ -152,20 +155,23 @@ def read_key_recipient(data: bytes) -> Recipient:
     except FormatError as error:
         raise FormatError("the recipient's public key cannot be read") from error
     spki = _check(public_key, data)
-    name = bytes.fromhex(canonical.hash_bytes(spki))
-    return Recipient(public_key, spki, 2, der.write(0x80, name), der.write(0xA0, _encode_octets(name)))
+    key_id = bytes.fromhex(canonical.hash_bytes(spki))
+    transport_id = der.write(0x80, key_id)
+    agreement_id = der.write(0xA0, _encode_octets(key_id))
+    return Recipient(public_key, spki, 2, transport_id, agreement_id)
 
 
-def _check(public_key: Any, written: bytes) -> bytes:
+def _check(public_key: Any, original_spki: bytes) -> bytes:
     """The normal SubjectPublicKeyInfo of a key that can be sealed to; ``written`` is how it stood in the input."""
     if isinstance(public_key, rsa.RSAPublicKey):
-        fits = public_key.key_size >= MINIMUM_RSA_BITS
+        is_supported = public_key.key_size >= MINIMUM_RSA_BITS
     else:
-        fits = isinstance(public_key, ec.EllipticCurvePublicKey) and public_key.curve.name in CURVES
+        is_supported = isinstance(public_key, ec.EllipticCurvePublicKey) and public_key.curve.name in CURVES
+
     spki = public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
-    # A difference means RSASSA-PSS (a signing key that cryptography may show as plain RSA) or a compressed point: both
-    # refused, so one key has one key ID.
-    if not fits or spki != written:
+    # A difference means RSASSA-PSS (a signing key that cryptography may show as plain RSA) or a compressed point. Both
+    # are rejected, so that one key has one key ID.
+    if not is_supported or spki != original_spki:
         raise FormatError(
             "a recipient's key must be RSA (rsaEncryption) of at least 2048 bits, or on P-256, P-384 or P-521"
         )
@@ -191,18 +197,17 @@ def encode_kek_recipient(kek_id: bytes, wrapped: bytes) -> bytes:
     )
 
 
-def encode_transport_recipient(to: Recipient, encrypted: bytes, algorithm: bytes) -> bytes:
+def encode_transport_recipient(recipient: Recipient, encrypted: bytes, algorithm: bytes) -> bytes:
     """KeyTransRecipientInfo (RFC 5652 section 6.2.1); ``algorithm`` is one of OAEP_ALGORITHMS."""
-    return _encode_sequence(
-        der.write_integer(to.transport_version), to.transport_id, algorithm, _encode_octets(encrypted)
-    )
+    version = der.write_integer(recipient.transport_version)
+    return _encode_sequence(version, recipient.transport_id, algorithm, _encode_octets(encrypted))
 
 
-def encode_agreement_recipient(to: Recipient, point: bytes, wrapped: bytes, algorithm: bytes) -> bytes:
+def encode_agreement_recipient(recipient: Recipient, point: bytes, wrapped: bytes, algorithm: bytes) -> bytes:
     """KeyAgreeRecipientInfo (RFC 5753 section 3.1) with the tag [1]; ``algorithm`` is one of ORIGINATOR_ALGORITHMS."""
     originator = der.write(0xA0, der.write(0xA1, algorithm, der.write_bits(point)))
     method = _encode_sequence(_ECDH_SHA256_KDF, _WRAP_ALGORITHM)
-    keys = _encode_sequence(_encode_sequence(to.agreement_id, _encode_octets(wrapped)))
+    keys = _encode_sequence(_encode_sequence(recipient.agreement_id, _encode_octets(wrapped)))
     return der.write(0xA1, der.write_integer(3), originator, method, keys)
 
 
@@ -213,7 +218,8 @@ def make_oaep() -> Any:
 
 def derive_wrapping_key(shared_secret: bytes) -> bytes:
     """The AES-256 wrapping key of a key agreement: X9.63 KDF over ECC-CMS-SharedInfo (RFC 5753 section 7.2)."""
-    info = _encode_sequence(_WRAP_ALGORITHM, der.write(0xA2, _encode_octets((KEY_SIZE * 8).to_bytes(4, "big"))))
+    key_bits = (KEY_SIZE * 8).to_bytes(4, "big")
+    info = _encode_sequence(_WRAP_ALGORITHM, der.write(0xA2, _encode_octets(key_bits)))
     return X963KDF(algorithm=hashes.SHA256(), length=KEY_SIZE, sharedinfo=info).derive(shared_secret)
 
 

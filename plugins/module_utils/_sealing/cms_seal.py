@@ -35,15 +35,18 @@ def seal_with_keks(content: bytes, keks: list[tuple[str, bytes]], content_type: 
     Raises:
         FormatError: when there is no KEK, a size is wrong, or two identifiers are equal (OpenSSL would try one only).
     """
-    names = [bytes.fromhex(kek_id) for kek_id, _kek in keks]
-    if not keks or len(set(names)) != len(names):
+    keks_by_id = {bytes.fromhex(kek_id): kek for kek_id, kek in keks}
+    if not keks or len(keks_by_id) != len(keks):
         raise FormatError("a sealed key needs one or more key-encryption keys with different identifiers")
-    if any(len(name) != cms_parts.KEK_ID_SIZE for name in names) or any(len(k) != cms_parts.KEY_SIZE for _n, k in keks):
-        raise FormatError("a KEK must have 32 bytes, and its identifier 16")
-    key = os.urandom(cms_parts.KEY_SIZE)
-    pairs = zip(names, (kek for _kek_id, kek in keks))
-    recipients = [cms_parts.encode_kek_recipient(name, aes_key_wrap(kek, key)) for name, kek in pairs]
-    return _encode_message(content, key, recipients, content_type)
+    for identifier, kek in keks_by_id.items():
+        if len(identifier) != cms_parts.KEK_ID_SIZE or len(kek) != cms_parts.KEY_SIZE:
+            raise FormatError("a KEK must have 32 bytes, and its identifier 16")
+
+    content_key = os.urandom(cms_parts.KEY_SIZE)
+    recipients = []
+    for identifier, kek in keks_by_id.items():
+        recipients.append(cms_parts.encode_kek_recipient(identifier, aes_key_wrap(kek, content_key)))
+    return _encode_message(content, content_key, recipients, content_type)
 
 
 def seal_to_certificate(content: bytes, certificate: bytes) -> bytes:
@@ -73,24 +76,26 @@ def seal_to(content: bytes, recipient: bytes) -> bytes:
     return _seal_to(content, cms_parts.read_recipient(recipient))
 
 
-def _seal_to(content: bytes, to: cms_parts.Recipient) -> bytes:
-    key = os.urandom(cms_parts.KEY_SIZE)
-    info = _encode_transport(key, to) if to.is_rsa else encode_agreement(key, to)
-    return _encode_message(content, key, [info])
+def _seal_to(content: bytes, recipient: cms_parts.Recipient) -> bytes:
+    content_key = os.urandom(cms_parts.KEY_SIZE)
+    encode_recipient = _encode_transport if recipient.is_rsa else encode_agreement
+    info = encode_recipient(content_key, recipient)
+    return _encode_message(content, content_key, [info])
 
 
-def _encode_transport(key: bytes, to: cms_parts.Recipient) -> bytes:
-    encrypted = to.public_key.encrypt(key, cms_parts.make_oaep())
-    return cms_parts.encode_transport_recipient(to, encrypted, cms_parts.OAEP_ALGORITHMS[0])
+def _encode_transport(content_key: bytes, recipient: cms_parts.Recipient) -> bytes:
+    encrypted = recipient.public_key.encrypt(content_key, cms_parts.make_oaep())
+    return cms_parts.encode_transport_recipient(recipient, encrypted, cms_parts.OAEP_ALGORITHMS[0])
 
 
-def encode_agreement(key: bytes, to: cms_parts.Recipient) -> bytes:
+def encode_agreement(content_key: bytes, recipient: cms_parts.Recipient) -> bytes:
     """DER KeyAgreeRecipientInfo with a content key for a key on a curve."""
-    ephemeral = ec.generate_private_key(to.public_key.curve)
-    wrapping_key = cms_parts.derive_wrapping_key(ephemeral.exchange(ec.ECDH(), to.public_key))
+    ephemeral = ec.generate_private_key(recipient.public_key.curve)
+    shared_secret = ephemeral.exchange(ec.ECDH(), recipient.public_key)
+    wrapping_key = cms_parts.derive_wrapping_key(shared_secret)
     point = cms_parts.point_of(ephemeral.public_key())
-    wrapped = aes_key_wrap(wrapping_key, key)
-    return cms_parts.encode_agreement_recipient(to, point, wrapped, cms_parts.ORIGINATOR_ALGORITHMS[0])
+    wrapped = aes_key_wrap(wrapping_key, content_key)
+    return cms_parts.encode_agreement_recipient(recipient, point, wrapped, cms_parts.ORIGINATOR_ALGORITHMS[0])
 
 
 def _encode_message(content: bytes, key: bytes, recipients: list[bytes], content_type: bytes = cms_parts.DATA) -> bytes:

@@ -54,10 +54,11 @@ def parse_groups(
         raise RecoveryGroupError("recovery_groups: at least one group is required to recover the key")
     if minimum_threshold < 1:
         raise RecoveryGroupError("minimum_threshold: must be 1 or more")
+
     groups = tuple(_read_group(option, minimum_threshold, now) for option in options)
-    twice = _find_first_twice([group.name for group in groups])
-    if twice is not None:
-        raise RecoveryGroupError(f"recovery_groups: the name {twice!r} is used twice; give every group a unique name")
+    name = _find_first_twice([group.name for group in groups])
+    if name is not None:
+        raise RecoveryGroupError(f"recovery_groups: the name {name!r} is used twice; give every group a unique name")
     return groups
 
 
@@ -70,15 +71,16 @@ def _read_group(option: GroupOption, minimum_threshold: int, now: datetime.datet
     except (FormatError, OptionError) as error:
         raise RecoveryGroupError(str(error)) from error
     _check_distinct(where, agents)
-    read_lost(option)
+    read_lost(option)  # rejects unknown names
     return RecoveryGroup(option["name"], option["threshold"], agents)
 
 
 def list_lost_names(option: Mapping[str, Any]) -> frozenset[str]:
     """Return the names in a group's ``lost``, those of former agents included."""
-    given = option.get("lost") or ()
-    names = given if isinstance(given, (list, tuple)) else str(given).split(",")
-    return frozenset(str(name).strip() for name in names)
+    lost = option.get("lost") or ()
+    if not isinstance(lost, (list, tuple)):
+        lost = str(lost).split(",")
+    return frozenset(str(name).strip() for name in lost)
 
 
 def read_lost(option: Mapping[str, Any]) -> frozenset[str]:
@@ -87,15 +89,18 @@ def read_lost(option: Mapping[str, Any]) -> frozenset[str]:
     Raises:
         RecoveryGroupError: one of them is not an agent of the group.
     """
-    lost = list_lost_names(option).difference(map(str, option.get("successors") or ()))
+    replaced = {str(name) for name in option.get("successors") or ()}
+    lost = list_lost_names(option) - replaced
     agents = [str(agent.get("name")) for agent in option.get("agents") or ()]
-    if unknown := sorted(lost.difference(agents)):
+    unknown = sorted(lost.difference(agents))
+    if unknown:
         import difflib  # imported here: few inventories have this mistake
 
-        nearest = "".join(f" (did you mean {name}?)" for name in difflib.get_close_matches(unknown[0], agents, n=1))
+        matches = difflib.get_close_matches(unknown[0], agents, n=1)
+        hint = f" (did you mean {matches[0]}?)" if matches else ""
         raise RecoveryGroupError(
             f"recovery_groups: group {option.get('name')!r}: lost: {unknown[0]!r} is not an agent of the group"
-            f"{nearest}; correct the name, or name their successor in successors"
+            f"{hint}; correct the name, or name their successor in successors"
         )
     return lost
 
@@ -164,11 +169,11 @@ def _read_wrapping(where: str, option: AgentOption, now: datetime.datetime | Non
 def require_wrapping(groups: tuple[RecoveryGroup, ...]) -> None:
     """Raise RecoveryGroupError unless every agent has a wrapping certificate, which keys on tokens need."""
     for group in groups:
-        without = [agent.name for agent in group.agents if not agent.wrapping_certificate]
-        if without:
+        missing = [agent.name for agent in group.agents if not agent.wrapping_certificate]
+        if missing:
             raise RecoveryGroupError(
                 f"recovery_groups: group {group.name!r}: archiving a key from a token requires a wrapping_certificate "
-                f"(RSA), which is missing for {', '.join(map(repr, without))}; create one with the role agent"
+                f"(RSA), which is missing for {', '.join(map(repr, missing))}; create one with the role agent"
             )
 
 
@@ -176,14 +181,16 @@ def _check_distinct(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
     name = _find_first_twice([agent.name for agent in agents])
     if name is not None:
         raise RecoveryGroupError(f"{where}: two agents are called {name!r}; give every agent a unique name")
-    for what, ids in (("encryption", "agent_id"), ("signing", "signer_id")):
-        twice = _find_first_twice([getattr(agent, ids) for agent in agents])
-        if twice is not None:
-            names = " and ".join(repr(agent.name) for agent in agents if getattr(agent, ids) == twice)
+
+    for purpose, id_field in (("encryption", "agent_id"), ("signing", "signer_id")):
+        key_id = _find_first_twice([getattr(agent, id_field) for agent in agents])
+        if key_id is not None:
+            holders = " and ".join(repr(agent.name) for agent in agents if getattr(agent, id_field) == key_id)
             raise RecoveryGroupError(
-                f"{where}: the agents {names} have the same {what} key, so one person could count twice; every agent "
-                f"needs their own {what} key"
+                f"{where}: the agents {holders} have the same {purpose} key, so one person could count twice; every "
+                f"agent needs their own {purpose} key"
             )
+
     signers = {agent.signer_id: agent.name for agent in agents}
     for agent in agents:
         if agent.agent_id in signers:
@@ -196,17 +203,24 @@ def _check_distinct(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
 
 def _check_wrapping(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
     """A wrapping key decrypts what anybody made, and proves it only afterwards: so it must have no other job."""
-    taken = {key_id for agent in agents for key_id in (agent.agent_id, agent.signer_id)}
+    used_ids = set()
+    for agent in agents:
+        used_ids.add(agent.agent_id)
+        used_ids.add(agent.signer_id)
+
     for agent in agents:
         if agent.wrapping_certificate:
             key_id = key_id_of_certificate(agent.wrapping_certificate)
-            if key_id in taken:
+            if key_id in used_ids:
                 raise RecoveryGroupError(
                     f"{where}, agent {agent.name!r}: the wrapping key is also used as another agent key; every agent "
                     "needs a dedicated wrapping key"
                 )
-            taken.add(key_id)
+            used_ids.add(key_id)
 
 
 def _find_first_twice(items: list[str]) -> str | None:
-    return next((item for place, item in enumerate(items) if item in items[:place]), None)
+    for index, item in enumerate(items):
+        if item in items[:index]:
+            return item
+    return None

@@ -32,8 +32,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 
+#: The attributes on which all shares of a quorum must agree.
 _COMMON = (
-    *("key_id", "key_owner", "usage", "group", "threshold", "agents", "sealed_key", "kek_id", "share_digests"),
+    "key_id",
+    "key_owner",
+    "usage",
+    "group",
+    "threshold",
+    "agents",
+    "sealed_key",
+    "kek_id",
+    "share_digests",
     "wrapping",
 )
 
@@ -57,12 +66,16 @@ def combine_and_open(message: bytes, sealed_key: str, shares: list[Share]) -> by
         raise DigestMismatch(f"the sealed key does not match its digest {sealed_key}")
     for share in shares:
         _check(share, shares[0], sealed_key)
-    # 4. One agent counts once, however many approvals it wrote; and one place, whoever shows its values.
-    by_agent = {share.agent_id: share.values for share in shares}
-    needed = shares[0].threshold if shares else 1
-    if len(by_agent) < needed:
-        raise QuorumNotReached(f"shares of {needed} different agents are needed, but there are {len(by_agent)}")
-    kek = shares_combine.combine(needed, list(by_agent.values()))
+
+    # 4. An agent counts once, however many approvals they wrote. So does a share index, whichever agents present it.
+    values_by_agent = {share.agent_id: share.values for share in shares}
+    threshold = shares[0].threshold if shares else 1
+    if len(values_by_agent) < threshold:
+        raise QuorumNotReached(
+            f"shares of {threshold} different agents are needed, but there are {len(values_by_agent)}"
+        )
+    kek = shares_combine.combine(threshold, list(values_by_agent.values()))
+
     # 5.
     content_type = cms_parts.TOKEN_KEY if shares[0].wrapped else cms_parts.DATA
     return cms_open.open_with_kek(message, shares[0].kek_id, kek, content_type)
@@ -71,13 +84,17 @@ def combine_and_open(message: bytes, sealed_key: str, shares: list[Share]) -> by
 def _check(share: Share, first: Share, sealed_key: str) -> None:
     if share.sealed_key != sealed_key:
         raise ShareMismatch(f"the share of agent {share.agent_id} belongs to another sealed key: {share.sealed_key}")
+
     # 2.
     differing = [name for name in _COMMON if getattr(share, name) != getattr(first, name)]
     if differing:
         raise ShareMismatch(
             f"the shares of agents {share.agent_id} and {first.agent_id} do not agree on {', '.join(differing)}"
         )
-    # 3. For m = 1 there are no places: all values are the KEK, and all digests are equal.
-    place = 0 if share.threshold == 1 else int(share.values[0].split("-")[0]) - 1
-    if not hmac.compare_digest(share_text.hash_values(share.values), share.share_digests[place]):
+
+    # 3. For m = 1 there are no share indexes: all values are the KEK, and all digests are equal.
+    share_index = 1
+    if share.threshold != 1:
+        share_index = int(share.values[0].split("-")[0])
+    if not hmac.compare_digest(share_text.hash_values(share.values), share.share_digests[share_index - 1]):
         raise ShareMismatch(f"the share of agent {share.agent_id} is invalid: it does not match its published digest")

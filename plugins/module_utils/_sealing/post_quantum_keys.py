@@ -53,8 +53,9 @@ KEMS = (
     # CNSA 2.0 asks for SHA-384; OpenSSL writes SHA-256 here, too.
     Kem("ml-kem-1024", "2.16.840.1.101.3.4.4.3", 1568, 1568, (_HKDF_SHA384, _HKDF_SHA256)),
 )
-#: [0] in the private key: the seed.
-_SEED, _SEED_SIZE = 0x80, 64
+#: The tag [0], which marks a private key in seed-only form.
+_SEED = 0x80
+_SEED_SIZE = 64
 
 
 @lru_cache(maxsize=1)
@@ -76,15 +77,16 @@ def import_library() -> Any:
     return mlkem
 
 
-def make(word: str) -> Any:
+def make(algorithm: str) -> Any:
     """A new private key object.
 
     Raises:
         MissingLibrary: this machine's cryptography does not know ML-KEM.
     """
     mlkem = import_library()
-    kinds = {"ml-kem-768": "MLKEM768PrivateKey", "ml-kem-1024": "MLKEM1024PrivateKey"}
-    return getattr(mlkem, kinds[word]).generate()
+    class_names = {"ml-kem-768": "MLKEM768PrivateKey", "ml-kem-1024": "MLKEM1024PrivateKey"}
+    key_class = getattr(mlkem, class_names[algorithm])
+    return key_class.generate()
 
 
 def read_file(content: bytes, passphrase: str | None) -> Any:
@@ -97,7 +99,9 @@ def read_file(content: bytes, passphrase: str | None) -> Any:
     info = key_file.read_parts(content, passphrase)
     if info.kind not in [kem.oid for kem in KEMS]:
         raise KeyUnreadable("it is not an ML-KEM-768 or ML-KEM-1024 key")
-    if info.key[:2] != bytes((_SEED, _SEED_SIZE)) or len(info.key) != _SEED_SIZE + 2:
+
+    seed_header = bytes((_SEED, _SEED_SIZE))
+    if info.key[:2] != seed_header or len(info.key) != _SEED_SIZE + 2:
         raise KeyUnreadable(
             "the ML-KEM key is not in seed-only form. Convert it with OpenSSL 3.5 or later: openssl pkey -in OLD "
             "-out NEW -aes256 -provparam ml-kem.output_formats=seed-only. If it has no seed, generate a new key"
@@ -129,12 +133,12 @@ def dump(private_key: Any) -> bytes:
 
 def encode_public_key(private_key: Any) -> bytes:
     """DER SubjectPublicKeyInfo of a private key object."""
-    form = (serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
-    encoded: bytes = private_key.public_key().public_bytes(*form)
-    return encoded
+    public_key = private_key.public_key()
+    spki: bytes = public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+    return spki
 
 
-@lru_cache(maxsize=256)  # the same few agents for every key of a batch
+@lru_cache(maxsize=256)  # every key of a batch has the same few agents
 def load_public_key(public_key: bytes) -> Any:
     """The public key object of a DER SubjectPublicKeyInfo.
 

@@ -56,7 +56,7 @@ class KemRecipient:
     public_key: bytes = field(repr=False)
 
 
-@lru_cache(maxsize=256)  # the same few agents for every key of a batch; public facts only
+@lru_cache(maxsize=256)  # every key of a batch has the same few agents; nothing cached is secret
 def read_recipient(data: bytes) -> KemRecipient:
     """The recipient that a DER certificate or a DER SubjectPublicKeyInfo names. Needs no library that knows ML-KEM.
 
@@ -69,6 +69,7 @@ def read_recipient(data: bytes) -> KemRecipient:
     else:
         issuer, serial, public_key = cms_parts.read_certificate_parts(data)
         identifier = der.write(der.SEQUENCE, issuer, serial)
+
     algorithm, bits = der.read_sequence(public_key)
     for kem in post_quantum_keys.KEMS:
         if algorithm.whole == _encode_algorithm(kem.oid) and len(bits.bits()) == kem.public_key_size:
@@ -94,29 +95,33 @@ def read_certificate(text: str, where: str, now: datetime.datetime | None) -> by
     return certificate
 
 
-def add_layer(message: bytes, to: KemRecipient) -> bytes:
+def add_layer(message: bytes, recipient: KemRecipient) -> bytes:
     """The sealed message in a layer that the recipient's ML-KEM key takes off.
 
     Raises:
         MissingLibrary: this machine's cryptography does not know ML-KEM.
         FormatError: the public key is no sound one.
     """
-    secret, ciphertext = post_quantum_keys.load_public_key(to.public_key).encapsulate()
-    key = os.urandom(cms_parts.KEY_SIZE)
+    public_key = post_quantum_keys.load_public_key(recipient.public_key)
+    shared_secret, kem_ciphertext = public_key.encapsulate()
+    content_key = os.urandom(cms_parts.KEY_SIZE)
     nonce = os.urandom(cms_parts.NONCE_SIZE)
-    derivation, hash_name = to.kem.derivations[0]
-    wrapped = aes_key_wrap(derive_wrapping_key(hash_name, secret), key)
-    info = encode_recipient(to.kem, derivation, to.identifier, ciphertext, wrapped)
-    sealed = AESGCM(key).encrypt(nonce, message, None)
-    content = sealed[: -cms_parts.TAG_SIZE]
+
+    kdf_oid, hash_name = recipient.kem.derivations[0]
+    wrapping_key = derive_wrapping_key(hash_name, shared_secret)
+    wrapped = aes_key_wrap(wrapping_key, content_key)
+    info = encode_recipient(recipient.kem, kdf_oid, recipient.identifier, kem_ciphertext, wrapped)
+
+    sealed = AESGCM(content_key).encrypt(nonce, message, None)
+    ciphertext = sealed[: -cms_parts.TAG_SIZE]
     tag = sealed[-cms_parts.TAG_SIZE :]
-    return cms_parts.encode_message([info], nonce, content, tag)
+    return cms_parts.encode_message([info], nonce, ciphertext, tag)
 
 
 def derive_wrapping_key(hash_name: str, secret: bytes) -> bytes:
     """What wraps the key of the message."""
-    hashing = getattr(hashes, hash_name)()
-    return HKDF(algorithm=hashing, length=cms_parts.KEY_SIZE, salt=None, info=_INFO).derive(secret)
+    hash_algorithm = getattr(hashes, hash_name)()
+    return HKDF(algorithm=hash_algorithm, length=cms_parts.KEY_SIZE, salt=None, info=_INFO).derive(secret)
 
 
 def _encode_algorithm(dotted: str) -> bytes:

@@ -34,15 +34,20 @@ def remove_layer(layered: bytes, private_key: Any, digest: str) -> bytes:
     envelope = cms_open.take_apart(layered)
     if len(envelope.recipients) != 1:
         raise cms_open.explain_other_form()
-    hash_name, ciphertext, wrapped = _read_recipient_info(envelope.recipients[0])
+
+    hash_name, kem_ciphertext, wrapped = _read_recipient_info(envelope.recipients[0])
     try:
-        secret = private_key.decapsulate(ciphertext)
+        shared_secret = private_key.decapsulate(kem_ciphertext)
     except ValueError as error:
         raise OpenError("the post-quantum layer is for a key of another size") from error
+
     try:
-        message = cms_open.decrypt(envelope, cms_open.unwrap_key(derive_wrapping_key(hash_name, secret), wrapped))
+        wrapping_key = derive_wrapping_key(hash_name, shared_secret)
+        content_key = cms_open.unwrap_key(wrapping_key, wrapped)
+        message = cms_open.decrypt(envelope, content_key)
     except OpenError as error:
         raise OpenError("the post-quantum layer is for a different ML-KEM key, or was altered") from error
+
     if canonical.hash_bytes(message) != digest:
         raise OpenError("the message in the post-quantum layer does not match the digest that identifies it")
     return message
@@ -52,9 +57,10 @@ def is_layer(message: bytes) -> bool:
     """Whether it has the form of the layer; what is inside is not looked at."""
     try:
         (info,) = cms_open.take_apart(message).recipients
-        return bool(_read_recipient_info(info))
+        _read_recipient_info(info)
     except (OpenError, ValueError):
         return False
+    return True
 
 
 def _read_recipient_info(info: bytes) -> tuple[str, bytes, bytes]:
@@ -64,15 +70,18 @@ def _read_recipient_info(info: bytes) -> tuple[str, bytes, bytes]:
         OpenError: for any other form.
     """
     try:
-        _kind, value = cms_parts.read_fields(der.read(info).expect(0xA4), der.OID, der.SEQUENCE)
-        fields = value.children()
+        _kind, kem_info = cms_parts.read_fields(der.read(info).expect(0xA4), der.OID, der.SEQUENCE)
+        fields = kem_info.children()
         identifier = fields[1].whole
-        ciphertext = fields[3].body
+        kem_ciphertext = fields[3].body
         wrapped = fields[7].body
     except (FormatError, IndexError) as error:
         raise cms_open.explain_other_form() from error
-    for kem in (kem for kem in post_quantum_keys.KEMS if kem.ciphertext_size == len(ciphertext)):
-        for derivation, hash_name in kem.derivations:
-            if info == encode_recipient(kem, derivation, identifier, ciphertext, wrapped):
-                return hash_name, ciphertext, wrapped
+
+    for kem in post_quantum_keys.KEMS:
+        if kem.ciphertext_size != len(kem_ciphertext):
+            continue
+        for kdf_oid, hash_name in kem.derivations:
+            if info == encode_recipient(kem, kdf_oid, identifier, kem_ciphertext, wrapped):
+                return hash_name, kem_ciphertext, wrapped
     raise OpenError("the message has no post-quantum layer in the required form (docs/formats.md)")

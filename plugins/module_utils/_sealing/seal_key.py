@@ -46,7 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
     Share,
 )
 
-if TYPE_CHECKING:  # hosts whose keys are in files load nothing of tokens
+if TYPE_CHECKING:  # hosts whose keys are in files load no token code
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import TokenKey, WrappedKey
 
 
@@ -83,10 +83,12 @@ def seal(private_key: PrivateKey, usage: str, key_owner: str, groups: tuple[Reco
         OptionError: when the key owner's name cannot stand in a share text, or there is no group.
         MissingLibrary: for m >= 2 without Cryptodome.
     """
-    # 1. A key from elsewhere gets its usage attribute here, so that what is recovered is bound to its usage.
+    # 1. A key from elsewhere gets its usage attribute here, so that the recovered key is bound to its usage.
     _check_options(key_owner, groups)
     info = _read_nonsigning(private_key, usage)
-    content = pkcs8.compose(pkcs8.bind_usage(info, usage)) if info.usage is None else private_key.pkcs8
+    content = private_key.pkcs8
+    if info.usage is None:
+        content = pkcs8.compose(pkcs8.bind_usage(info, usage))
     return _seal(content, private_key.facts.key_id, usage, key_owner, groups)
 
 
@@ -109,31 +111,35 @@ def _seal(
     # 2. Identifiers in ascending order: DER sorts the recipients by them, so they come in the order of the groups.
     kek_ids = sorted(os.urandom(cms_parts.KEK_ID_SIZE).hex() for _group in groups)
     keks = [(kek_id, os.urandom(cms_parts.KEY_SIZE)) for kek_id in kek_ids]
+
     # 3.
     content_type = cms_parts.DATA if wrapped is None else cms_parts.TOKEN_KEY
     message = cms_seal.seal_with_keks(content, keks, content_type)
     digest = canonical.hash_bytes(message)
+
     # 4.
-    about = _KeyMembers(key_id=key_id, key_owner=key_owner, usage=usage, sealed_key=digest)
-    sealed_groups = tuple(_seal_group(group, *kek, about, wrapped or {}) for group, kek in zip(groups, keks))
-    return SealedKey(key_id, key_owner, usage, digest, sealed_groups, message)
+    key_members = _KeyMembers(key_id=key_id, key_owner=key_owner, usage=usage, sealed_key=digest)
+    sealed_groups = []
+    for group, (kek_id, kek) in zip(groups, keks):
+        sealed_groups.append(_seal_group(group, kek_id, kek, key_members, wrapped or {}))
+    return SealedKey(key_id, key_owner, usage, digest, tuple(sealed_groups), message)
 
 
 def _read_nonsigning(private_key: PrivateKey, usage: str) -> pkcs8.PrivateKeyInfo:
     """The parts of the key; its bytes decide here, not what was noted about them."""
     info = pkcs8.parse(private_key.pkcs8)
-    kind = pkcs8.find_algorithm_word(info, private_key.facts.public_key)
-    _check_usage(f"key {private_key.facts.key_id}", kind, info.usage, usage)
+    algorithm = pkcs8.find_algorithm_word(info, private_key.facts.public_key)
+    _check_usage(f"key {private_key.facts.key_id}", algorithm, info.usage, usage)
     return info
 
 
-def _check_usage(who: str, kind: str, bound: str | None, usage: str) -> None:
+def _check_usage(label: str, algorithm: str, bound_usage: str | None, usage: str) -> None:
     if usage not in NONSIGNING:
-        raise SigningUsageRefused(f"{who}: the usage {usage} is never archived")
-    if bound not in (None, usage):
-        raise UsageConflictRefused(f"{who}: it is bound to {bound}, not to {usage}")
-    if usage not in usages_of(kind):
-        raise UsageAlgorithmRefused(f"{who}: a key of the type {kind} cannot have the usage {usage}")
+        raise SigningUsageRefused(f"{label}: the usage {usage} is never archived")
+    if bound_usage not in (None, usage):
+        raise UsageConflictRefused(f"{label}: it is bound to {bound_usage}, not to {usage}")
+    if usage not in usages_of(algorithm):
+        raise UsageAlgorithmRefused(f"{label}: a key of the type {algorithm} cannot have the usage {usage}")
 
 
 def _check_options(key_owner: str, groups: tuple[RecoveryGroup, ...]) -> None:
@@ -146,27 +152,32 @@ def _check_options(key_owner: str, groups: tuple[RecoveryGroup, ...]) -> None:
 
 
 def _seal_group(
-    group: RecoveryGroup, kek_id: str, kek: bytes, about: _KeyMembers, wrapped: Mapping[tuple[str, str], WrappedKey]
+    group: RecoveryGroup,
+    kek_id: str,
+    kek: bytes,
+    key_members: _KeyMembers,
+    wrapped: Mapping[tuple[str, str], WrappedKey],
 ) -> SealedGroup:
-    values = shares_split.split(kek, group.threshold, len(group.agents))
+    values_per_agent = shares_split.split(kek, group.threshold, len(group.agents))
     common: _GroupMembers = {
-        **about,
+        **key_members,
         "group": group.name,
         "threshold": group.threshold,
         "agents": len(group.agents),
         "kek_id": kek_id,
-        "share_digests": tuple(share_text.hash_values(lines) for lines in values),
+        "share_digests": tuple(share_text.hash_values(values) for values in values_per_agent),
     }
-    shares = tuple(
-        _seal_share(agent, lines, common, wrapped.get((group.name, agent.agent_id)))
-        for agent, lines in zip(group.agents, values)
-    )
-    return SealedGroup(group.name, group.threshold, kek_id, shares)
+
+    shares = []
+    for agent, values in zip(group.agents, values_per_agent):
+        session_key = wrapped.get((group.name, agent.agent_id))
+        shares.append(_seal_share(agent, values, common, session_key))
+    return SealedGroup(group.name, group.threshold, kek_id, tuple(shares))
 
 
 def _seal_share(
     agent: RecoveryAgent, values: tuple[str, ...], common: _GroupMembers, wrapped: WrappedKey | None
 ) -> SealedShare:
-    text = share_text.dump(Share(agent_id=agent.agent_id, values=values, wrapped=wrapped, **common))
-    message = cms_seal.seal_to_certificate(text, agent.encryption_certificate)
+    share = Share(agent_id=agent.agent_id, values=values, wrapped=wrapped, **common)
+    message = cms_seal.seal_to_certificate(share_text.dump(share), agent.encryption_certificate)
     return SealedShare(agent, share_text.hash_values(values), message)

@@ -53,14 +53,17 @@ def parse(data: bytes) -> Share:
         UnknownVersion: when the first line is another version.
         FormatError: for anything but the one text of a share.
     """
-    lines = _split_lines(data)
-    if lines[0] not in (VERSION, SECOND_VERSION):
+    version, *lines = _split_lines(data)
+    if version not in (VERSION, SECOND_VERSION):
         raise UnknownVersion(f"{VERSION} or {SECOND_VERSION} was expected in the first line of a share text")
-    rest = lines[1:]
-    fields = {name: _read_field(rest, place, name) for place, name in enumerate(_FIELDS)}
-    threshold, agents = (_number(fields[name], name) for name in ("threshold", "agents"))
-    first = len(_FIELDS)
-    wrapped, behind = _read_wrapped(lines[0], rest[first + agents :])
+
+    fields = {name: _read_field(lines, index, name) for index, name in enumerate(_FIELDS)}
+    threshold = _number(fields["threshold"], "threshold")
+    agents = _number(fields["agents"], "agents")
+    digests_end = len(_FIELDS) + agents
+    wrapped, value_lines = _read_wrapped(version, lines[digests_end:])
+    digests = tuple(_read_field(lines, index, "share-digest") for index in range(len(_FIELDS), digests_end))
+
     share = Share(
         key_id=fields["key-id"],
         key_owner=fields["key-owner"],
@@ -71,8 +74,8 @@ def parse(data: bytes) -> Share:
         agent_id=fields["agent"],
         sealed_key=fields["sealed-key"],
         kek_id=fields["kek-id"],
-        share_digests=tuple(_read_field(rest, place, "share-digest") for place in range(first, first + agents)),
-        values=tuple(behind),
+        share_digests=digests,
+        values=tuple(value_lines),
         wrapped=wrapped,
     )
     if dump(share) != data:
@@ -81,18 +84,29 @@ def parse(data: bytes) -> Share:
 
 
 def _write(share: Share) -> bytes:
-    values = (
-        *(share.key_id, share.key_owner, share.usage, share.group, str(share.threshold), str(share.agents)),
-        *(share.agent_id, share.sealed_key, share.kek_id),
+    field_values = (
+        share.key_id,
+        share.key_owner,
+        share.usage,
+        share.group,
+        str(share.threshold),
+        str(share.agents),
+        share.agent_id,
+        share.sealed_key,
+        share.kek_id,
     )
-    version = SECOND_VERSION if share.wrapped else VERSION
-    lines = [version, *(f"{name}: {value}" for name, value in zip(_FIELDS, values))]
-    lines += [f"share-digest: {digest}" for digest in share.share_digests]
+    lines = [SECOND_VERSION if share.wrapped else VERSION]
+    for name, value in zip(_FIELDS, field_values):
+        lines.append(f"{name}: {value}")
+    for digest in share.share_digests:
+        lines.append(f"share-digest: {digest}")
+
     if share.wrapped:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key
 
-        lines += wrapped_key.dump(share.wrapped)
-    return "".join(f"{line}\n" for line in (*lines, *share.values)).encode("utf-8")
+        lines.extend(wrapped_key.dump(share.wrapped))
+    lines.extend(share.values)
+    return "".join(f"{line}\n" for line in lines).encode("utf-8")
 
 
 def _read_wrapped(version: str, lines: list[str]) -> tuple[Any, list[str]]:
@@ -114,11 +128,11 @@ def _split_lines(data: bytes) -> list[str]:
     return text.split("\n")[:-1] or [""]
 
 
-def _read_field(lines: list[str], place: int, name: str) -> str:
+def _read_field(lines: list[str], index: int, name: str) -> str:
     label = f"{name}: "
-    if place >= len(lines) or not lines[place].startswith(label):
-        raise FormatError(f"share text: line {place + 2} must be {name}")
-    return lines[place][len(label) :]
+    if index >= len(lines) or not lines[index].startswith(label):
+        raise FormatError(f"share text: line {index + 2} must be {name}")
+    return lines[index][len(label) :]
 
 
 def _number(text: str, name: str) -> int:
@@ -144,10 +158,10 @@ def _check(share: Share) -> None:
 
 def _check_values(share: Share) -> None:
     if share.threshold == 1:
-        fits = len(share.values) == 1 and bool(_DIGEST.fullmatch(share.values[0]))
+        is_valid = len(share.values) == 1 and bool(_DIGEST.fullmatch(share.values[0]))
     else:
         matches = [_SHAMIR_VALUE.fullmatch(value) for value in share.values]
-        places = {int(match.group(1)) for match in matches if match}
-        fits = len(matches) == 2 and all(matches) and len(places) == 1 and max(places) <= share.agents
-    if not fits:
+        indexes = {int(match.group(1)) for match in matches if match}
+        is_valid = len(matches) == 2 and all(matches) and len(indexes) == 1 and max(indexes) <= share.agents
+    if not is_valid:
         raise FormatError("share text: the value lines are malformed")

@@ -33,17 +33,31 @@ def combine(threshold: int, values: list[tuple[str, ...]]) -> bytes:
     """
     if threshold == 1 and values:
         return _unhex(values[0][0], 32)
-    points = [tuple(_read_point(line) for line in lines) for lines in values]
-    different = {lines[0][0]: lines for lines in points if len(lines) == 2 and lines[0][0] == lines[1][0]}
-    if len(different) < max(threshold, 1):
-        raise QuorumNotReached(f"{threshold} shares of different agents are needed, but there are {len(different)}")
+
+    # A share has two points with the same index: one for each 16-byte block of the KEK.
+    points_by_index = {}
+    for lines in values:
+        points = [_read_point(line) for line in lines]
+        indexes = [index for index, _value in points]
+        if len(points) == 2 and indexes[0] == indexes[1]:
+            points_by_index[indexes[0]] = points
+
+    if len(points_by_index) < max(threshold, 1):
+        raise QuorumNotReached(
+            f"{threshold} shares of different agents are needed, but there are {len(points_by_index)}"
+        )
     if Shamir is None:
         raise MissingLibrary(["Cryptodome"])
-    chosen = [different[place] for place in sorted(different)][:threshold]
-    return b"".join(Shamir.combine([lines[half] for lines in chosen], ssss=True) for half in (0, 1))
+
+    chosen_indexes = sorted(points_by_index)[:threshold]
+    kek = b""
+    for block in (0, 1):
+        block_points = [points_by_index[index][block] for index in chosen_indexes]
+        kek += Shamir.combine(block_points, ssss=True)
+    return kek
 
 
-def work_out(threshold: int, values: list[tuple[str, ...]], place: int) -> tuple[str, ...]:
+def work_out(threshold: int, values: list[tuple[str, ...]], share_index: int) -> tuple[str, ...]:
     """The value lines of the agent at a place of the group, from those of m others.
 
     A share is the value of a polynomial at the agent's place. Moved by that place, the polynomial is of the same kind,
@@ -54,19 +68,21 @@ def work_out(threshold: int, values: list[tuple[str, ...]], place: int) -> tuple
     """
     if threshold == 1:
         return values[0]
-    moved = []
+
+    shifted = []
     for lines in values:
         points = [_read_point(line) for line in lines]
-        moved.append(tuple(f"{number ^ place}-{value.hex()}" for number, value in points))
-    secret = combine(threshold, moved)
-    return tuple(f"{place}-{half.hex()}" for half in (secret[:16], secret[16:]))
+        shifted.append(tuple(f"{index ^ share_index}-{value.hex()}" for index, value in points))
+
+    secret = combine(threshold, shifted)
+    return f"{share_index}-{secret[:16].hex()}", f"{share_index}-{secret[16:].hex()}"
 
 
 def _read_point(line: str) -> tuple[int, bytes]:
-    place, _dash, value = line.partition("-")
-    if not place.isascii() or not place.isdigit():
+    index, _dash, value = line.partition("-")
+    if not index.isascii() or not index.isdigit():
         raise FormatError("a share's value line is malformed")
-    return int(place), _unhex(value, 16)
+    return int(index), _unhex(value, 16)
 
 
 def _unhex(text: str, size: int) -> bytes:

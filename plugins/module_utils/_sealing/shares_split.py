@@ -39,5 +39,10 @@ def split(kek: bytes, threshold: int, agents: int) -> tuple[tuple[str, ...], ...
         return ((kek.hex(),),) * agents
     if Shamir is None:
         raise MissingLibrary(["Cryptodome"])
-    halves = [dict(Shamir.split(threshold, agents, half, ssss=True)) for half in (kek[:HALF], kek[HALF:])]
-    return tuple(tuple(f"{place}-{half[place].hex()}" for half in halves) for place in range(1, agents + 1))
+
+    first = dict(Shamir.split(threshold, agents, kek[:HALF], ssss=True))
+    second = dict(Shamir.split(threshold, agents, kek[HALF:], ssss=True))
+    shares = []
+    for index in range(1, agents + 1):
+        shares.append((f"{index}-{first[index].hex()}", f"{index}-{second[index].hex()}"))
+    return tuple(shares)

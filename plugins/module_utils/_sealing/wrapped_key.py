@@ -82,10 +82,8 @@ def dump(wrapped: WrappedKey) -> list[str]:
         FormatError: when a field cannot stand in one.
     """
     _check(wrapped)
-    values = (
-        *(wrapped.wrapping, wrapped.wrapping_key, wrapped.oaep_hash),
-        *(canonical.encode(wrapped.ciphertext), wrapped.mac),
-    )
+    ciphertext = canonical.encode(wrapped.ciphertext)
+    values = (wrapped.wrapping, wrapped.wrapping_key, wrapped.oaep_hash, ciphertext, wrapped.mac)
     return [f"{name}: {value}" for name, value in zip(_LINES, values)]
 
 
@@ -101,8 +99,10 @@ def parse(lines: Sequence[str]) -> WrappedKey:
     for line, name in zip(lines, _LINES):
         if not line.startswith(f"{name}: "):
             raise FormatError(f"share text: a line must be {name}")
+
     values = [line.split(": ", 1)[1] for line in lines]
-    return WrappedKey(values[0], values[1], values[2], canonical.decode(values[3]), values[4])
+    wrapping, wrapping_key, oaep_hash, ciphertext, mac = values
+    return WrappedKey(wrapping, wrapping_key, oaep_hash, canonical.decode(ciphertext), mac)
 
 
 #: How many lines of a share text it takes.

@@ -55,8 +55,9 @@ WRITABLE = ("aes-kwp", "aes-kw-pkcs7", "aes-cbc-pad")
 
 def make_oaep(name: str) -> Any:
     """RSAES-OAEP with this hash (of wrapped_key.HASHES) for both parts, without a label."""
-    chosen = {"sha256": hashes.SHA256, "sha1": hashes.SHA1}[name]  # SHA-1 is sound in OAEP: no collision matters there
-    return rsa_padding.OAEP(mgf=rsa_padding.MGF1(chosen()), algorithm=chosen(), label=None)
+    # SHA-1 is safe in OAEP, which does not rely on collision resistance.
+    hash_class = {"sha256": hashes.SHA256, "sha1": hashes.SHA1}[name]
+    return rsa_padding.OAEP(mgf=rsa_padding.MGF1(hash_class()), algorithm=hash_class(), label=None)
 
 
 def open_proven(share: Share, wrapping_key: Any) -> bytes:
@@ -74,32 +75,34 @@ def open_proven(share: Share, wrapping_key: Any) -> bytes:
     wrapped = share.wrapped
     if wrapping_key is None:
         raise AgentUnknown("the key is from a token, and this share needs the agent's wrapping key: give wrapping_key")
-    spki = wrapping_key.public_key().public_bytes(
-        serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
-    )
+
+    public_key = wrapping_key.public_key()
+    spki = public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
     if canonical.hash_bytes(spki) != wrapped.wrapping_key:  # 1
         raise AgentUnknown(
             f"the share requires the wrapping key {wrapped.wrapping_key}, but wrapping_key is a different key"
         )
+
     try:
-        key = wrapping_key.decrypt(wrapped.ciphertext, make_oaep(wrapped.oaep_hash))
+        session_key = wrapping_key.decrypt(wrapped.ciphertext, make_oaep(wrapped.oaep_hash))
     except ValueError:
-        key = b""
-    if len(key) != wrapped_key.SIZE:  # 2
-        key = os.urandom(wrapped_key.SIZE)
-    check = CMAC(algorithms.AES(key))
-    check.update(wrapped_key.write_statement(share.key_id, share.key_owner, share.group, share.agent_id))
+        session_key = b""
+    if len(session_key) != wrapped_key.SIZE:  # 2
+        session_key = os.urandom(wrapped_key.SIZE)
+
+    cmac = CMAC(algorithms.AES(session_key))
+    cmac.update(wrapped_key.write_statement(share.key_id, share.key_owner, share.group, share.agent_id))
     try:
-        check.verify(bytes.fromhex(wrapped.mac))  # 3
+        cmac.verify(bytes.fromhex(wrapped.mac))  # 3
     except InvalidSignature:
         raise WrappedKeyNotProven(
             f"the share of agent {share.agent_id} lacks proof that its creator knew the wrapped key, which may have "
             "been copied from somebody else's message: nothing is released. Find out who wrote this record"
         ) from None
-    return key
+    return session_key
 
 
-def readdress(share: Share, key: bytes, agent_id: str, wrapping_certificate: bytes) -> Share:
+def readdress(share: Share, session_key: bytes, agent_id: str, wrapping_certificate: bytes) -> Share:
     """The same share for another agent, with K wrapped to that agent's wrapping certificate.
 
     Args:
@@ -112,22 +115,23 @@ def readdress(share: Share, key: bytes, agent_id: str, wrapping_certificate: byt
     """
     if not wrapping_certificate:
         raise AgentUnknown("the key is from a token, and the successor has no wrapping_certificate: create one (enrol)")
-    to = cms_parts.read_certificate_recipient(wrapping_certificate)
-    if not to.is_rsa:
+    recipient = cms_parts.read_certificate_recipient(wrapping_certificate)
+    if not recipient.is_rsa:
         raise FormatError("the successor's wrapping certificate is not RSA")
-    proof = CMAC(algorithms.AES(key))
-    proof.update(wrapped_key.write_statement(share.key_id, share.key_owner, share.group, agent_id))
+
+    cmac = CMAC(algorithms.AES(session_key))
+    cmac.update(wrapped_key.write_statement(share.key_id, share.key_owner, share.group, agent_id))
     wrapped = wrapped_key.WrappedKey(
         wrapping=share.wrapped.wrapping,
         wrapping_key=key_id_of_certificate(wrapping_certificate),
         oaep_hash=share.wrapped.oaep_hash,
-        ciphertext=bytes(to.public_key.encrypt(key, make_oaep(share.wrapped.oaep_hash))),
-        mac=proof.finalize().hex(),
+        ciphertext=bytes(recipient.public_key.encrypt(session_key, make_oaep(share.wrapped.oaep_hash))),
+        mac=cmac.finalize().hex(),
     )
     return replace(share, agent_id=agent_id, wrapped=wrapped)
 
 
-def encrypt_to_token(key: bytes, token_key: bytes, oaep_hash: str) -> bytes:
+def encrypt_to_token(session_key: bytes, token_key: bytes, oaep_hash: str) -> bytes:
     """K for a request's one-time key in a token.
 
     Args:
@@ -137,10 +141,10 @@ def encrypt_to_token(key: bytes, token_key: bytes, oaep_hash: str) -> bytes:
     Raises:
         FormatError: it is no RSA key of at least 2048 bits.
     """
-    to = cms_parts.read_key_recipient(token_key)
-    if not to.is_rsa:
+    recipient = cms_parts.read_key_recipient(token_key)
+    if not recipient.is_rsa:
         raise FormatError("the request's ephemeral key for the token is not RSA")
-    return bytes(to.public_key.encrypt(key, make_oaep(oaep_hash)))
+    return bytes(recipient.public_key.encrypt(session_key, make_oaep(oaep_hash)))
 
 
 def unwrap(key: bytes, wrapping: str, blob: bytes) -> bytes:
@@ -150,7 +154,8 @@ def unwrap(key: bytes, wrapping: str, blob: bytes) -> bytes:
         OpenError: it does not unwrap.
     """
     try:
-        return _cut(_UNWRAP[wrapping](key, blob))
+        content = _UNWRAP[wrapping](key, blob)
+        return _cut(content)
     except (InvalidUnwrap, ValueError, FormatError, KeyError) as error:
         raise OpenError("the token's wrapped key cannot be unwrapped with this key, or is not a private key") from error
 
@@ -161,9 +166,11 @@ def wrap(key: bytes, wrapping: str, content: bytes) -> bytes:
         return bytes(aes_key_wrap_with_padding(key, content))
     if wrapping == "aes-kw-pkcs7":
         return bytes(aes_key_wrap(key, _pad(content, 64)))
-    vector = os.urandom(16)
-    encryptor = Cipher(algorithms.AES(key), modes.CBC(vector)).encryptor()
-    return vector + bytes(encryptor.update(_pad(content, 128)) + encryptor.finalize())
+
+    iv = os.urandom(16)
+    encryptor = Cipher(algorithms.AES(key), modes.CBC(iv)).encryptor()
+    ciphertext = encryptor.update(_pad(content, 128)) + encryptor.finalize()
+    return iv + bytes(ciphertext)
 
 
 def _pad(content: bytes, bits: int) -> bytes:
@@ -173,10 +180,11 @@ def _pad(content: bytes, bits: int) -> bytes:
 
 def _cut(content: bytes) -> bytes:
     """Without the zeros that SoftHSM puts behind the DER before it wraps."""
-    first = der.read_first(content).whole
-    if content[len(first) :].strip(b"\0"):
+    private_key_info = der.read_first(content).whole
+    trailer = content[len(private_key_info) :]
+    if trailer.strip(b"\0"):
         raise FormatError("non-zero bytes follow the private key")
-    return first
+    return private_key_info
 
 
 def _unpad(content: bytes, bits: int) -> bytes:
@@ -185,8 +193,10 @@ def _unpad(content: bytes, bits: int) -> bytes:
 
 
 def _open_cbc(key: bytes, blob: bytes) -> bytes:
-    decryptor = Cipher(algorithms.AES(key), modes.CBC(blob[:16])).decryptor()
-    return _unpad(decryptor.update(blob[16:]) + decryptor.finalize(), 128)
+    iv = blob[:16]
+    decryptor = Cipher(algorithms.AES(key), modes.CBC(iv)).decryptor()
+    padded = decryptor.update(blob[16:]) + decryptor.finalize()
+    return _unpad(padded, 128)
 
 
 def _open_kwp(key: bytes, blob: bytes) -> bytes:
@@ -197,9 +207,13 @@ def _open_kw(key: bytes, blob: bytes) -> bytes:
     return aes_key_unwrap(key, blob)
 
 
+def _unwrap_aes_kw_pkcs7(key: bytes, blob: bytes) -> bytes:
+    return _unpad(aes_key_unwrap(key, blob), 64)
+
+
 _UNWRAP = {
     "aes-kwp": _open_kwp,
     "aes-kw": _open_kw,
-    "aes-kw-pkcs7": lambda key, blob: _unpad(aes_key_unwrap(key, blob), 64),
+    "aes-kw-pkcs7": _unwrap_aes_kw_pkcs7,
     "aes-cbc-pad": _open_cbc,
 }

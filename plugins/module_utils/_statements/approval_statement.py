@@ -77,7 +77,9 @@ class Approval(Statement):
         return 2 if any(share.wrapped_key for share in self.shares) else 1
 
     def validate(self, version: int) -> None:
-        for share in self.shares if version == 3 else ():
+        if version != 3:
+            return
+        for share in self.shares:
             check_digest(share.message_digest)
             if bool(share.wrapped_key_digest) != bool(share.wrapped_key):
                 raise FormatError("released share: a wrapped key and its digest must both be present or both be absent")
@@ -85,5 +87,6 @@ class Approval(Statement):
 
 def make_poll(request_id: str, request: RecoveryRequest, key_id: str, approvals: Mapping[str, Sequence[bytes]]) -> Poll:
     """Whether one key of a request may be recovered. The requester has no vote."""
-    requester = key_id_of_certificate(request.requester_certificate)
-    return Poll(Approval, {"request_id": request_id, "key_id": key_id}, excluded={requester}, envelopes=approvals)
+    requester_id = key_id_of_certificate(request.requester_certificate)
+    purpose = {"request_id": request_id, "key_id": key_id}
+    return Poll(Approval, purpose, excluded={requester_id}, envelopes=approvals)

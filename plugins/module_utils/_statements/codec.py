@@ -37,8 +37,13 @@ def check_reason(reason: str) -> None:
     check_name(reason, "reason", longest=500)
 
 
+def _check_optional_digest(text: str) -> None:
+    if text:
+        check_digest(text)
+
+
 Digest = Annotated[str, check_digest]
-DigestOrEmpty = Annotated[str, lambda text: text and check_digest(text)]
+DigestOrEmpty = Annotated[str, _check_optional_digest]
 Nonce = Annotated[str, lambda text: check_digest(text, 32)]
 Time = Annotated[str, times.parse]
 Label = Annotated[str, lambda text: check_name(text, "a name")]
@@ -84,14 +89,17 @@ class Document:
     @classmethod
     def parse(cls: type[_Parsed], data: bytes) -> _Parsed:
         """Parse canonical bytes; raises UnknownVersion or another FormatError."""
-        value = canonical.loads(data)
+        members = canonical.loads(data)
         known = [f"keyops-{cls.FORMAT}/{version + 1}" for version in range(cls.LATEST)]
-        if not isinstance(value, dict):
+        if not isinstance(members, dict):
             raise FormatError(f"{known[0]}: not an object")
-        if (named := value.pop("format", None)) not in known:
-            raise UnknownVersion(f"{' or '.join(known)} was expected, but the object's format is {str(named)[:40]!r}")
-        version = known.index(named) + 1
-        document = make_codec(cls, version).load(value)
+
+        stated = members.pop("format", None)
+        if stated not in known:
+            raise UnknownVersion(f"{' or '.join(known)} was expected, but the object's format is {str(stated)[:40]!r}")
+
+        version = known.index(stated) + 1
+        document = make_codec(cls, version).load(members)
         document.validate(version)
         return document
 
@@ -107,10 +115,11 @@ class Statement(Document):
 
     def require(self, expected: Mapping[str, object]) -> None:
         """Raise ApprovalMismatch unless these members have these values."""
-        for name, wanted in expected.items():
-            if (value := getattr(self, name)) != wanted:
-                what = name.removesuffix("_id")
-                raise ApprovalMismatch(f"the {self.FORMAT} was given for the {what} {value}, not for {wanted}")
+        for name, expected_value in expected.items():
+            value = getattr(self, name)
+            if value != expected_value:
+                label = name.removesuffix("_id")
+                raise ApprovalMismatch(f"the {self.FORMAT} was given for the {label} {value}, not for {expected_value}")
 
     @classmethod
     def verify(cls: type[_Self], envelope: bytes, signer: Any, **expected: object) -> _Self:
@@ -120,7 +129,8 @@ class Statement(Document):
             SignatureInvalid, ApprovalMismatch, FormatError
         """
         verify = public_keys.verify if isinstance(signer, bytes) else dsse.verify_with_key
-        statement = cls.parse(verify(envelope, cls.PAYLOAD_TYPE, signer))
+        payload = verify(envelope, cls.PAYLOAD_TYPE, signer)
+        statement = cls.parse(payload)
         statement.require(expected)
         return statement
 
@@ -189,18 +199,26 @@ def _make_list_codec(item: Codec) -> Codec:
             raise FormatError("an item of a list has the wrong type")
         return tuple(map(item.load, values))
 
-    return Codec(list, load, lambda values: list(map(item.dump, values)))
+    def dump(values: Iterable[Any]) -> list[Any]:
+        return list(map(item.dump, values))
+
+    return Codec(list, load, dump)
 
 
 def _make_object_codec(kind: Any, version: int) -> Codec:
     hints = get_type_hints(kind, include_extras=True)
-    stored = [each for each in fields(kind) if each.metadata.get("stored", True)]
-    names = [each.name for each in stored if each.metadata.get("since", 1) <= version]
-    members = {name: _make_codec(hints[name], version) for name in names}
+    members = {}
+    for member in fields(kind):
+        if member.metadata.get("stored", True) and member.metadata.get("since", 1) <= version:
+            members[member.name] = _make_codec(hints[member.name], version)
     json_types = {name: codec.json_type for name, codec in members.items()}
 
     def load(value: Any) -> Any:
         canonical.check_fields(value, json_types, kind.__name__)
-        return kind(**{name: codec.load(value[name]) for name, codec in members.items()})
+        arguments = {name: codec.load(value[name]) for name, codec in members.items()}
+        return kind(**arguments)
 
-    return Codec(dict, load, lambda value: {name: codec.dump(getattr(value, name)) for name, codec in members.items()})
+    def dump(value: Any) -> dict[str, Any]:
+        return {name: codec.dump(getattr(value, name)) for name, codec in members.items()}
+
+    return Codec(dict, load, dump)

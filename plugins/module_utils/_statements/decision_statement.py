@@ -39,8 +39,9 @@ RETIRE_REVISION = "retire_revision"
 PURPOSES = ("destroy", "lift_hold", "protect", "retire", RETIRE_REVISION)
 #: Those that destroy shares which nobody needs, and no key.
 SHARE_PURPOSES = ("protect", "retire")
-#: Keys in one page, and digests: it fits any vault.
-_KEYS, _DIGESTS = 1000, 5000
+#: The limits for one page of targets, which keep it small enough for any vault.
+_KEYS = 1000
+_DIGESTS = 5000
 
 
 @dataclass(frozen=True)
@@ -107,24 +108,25 @@ class DecisionApproval(Statement):
 def make_poll(decision_id: str, decision: Decision, approvals: Mapping[str, Sequence[bytes]]) -> Poll:
     """Whether a decision is approved. The requester has no vote."""
     purpose = {"decision_id": decision_id, "purpose": decision.purpose}
-    requester = key_id_of_certificate(decision.requester_certificate)
-    return Poll(DecisionApproval, purpose, excluded={requester}, envelopes=approvals)
+    requester_id = key_id_of_certificate(decision.requester_certificate)
+    return Poll(DecisionApproval, purpose, excluded={requester_id}, envelopes=approvals)
 
 
 def write_pages(targets: Sequence[Target]) -> list[bytes]:
     """The pages of these targets, sorted by key ID."""
-    return [_Page(tuple(page)).dump() for page in _split(sorted(targets, key=lambda target: target.key_id))]
+    sorted_targets = sorted(targets, key=lambda target: target.key_id)
+    return [_Page(tuple(page)).dump() for page in _split(sorted_targets)]
 
 
 def _split(targets: Iterable[Target]) -> Iterator[list[Target]]:
     page: list[Target] = []
-    digests = 0
+    digest_count = 0
     for target in targets:
-        digests += len(target.sealed_keys)
-        if len(page) == _KEYS or (page and digests > _DIGESTS):
+        digest_count += len(target.sealed_keys)
+        if len(page) == _KEYS or (page and digest_count > _DIGESTS):
             yield page
             page = []
-            digests = len(target.sealed_keys)
+            digest_count = len(target.sealed_keys)
         page.append(target)
     if page:
         yield page
@@ -145,9 +147,18 @@ def read_page(data: bytes, digest: str) -> list[Target]:
 def make(purpose: str, targets: Sequence[Target], reason: str, expires: str, certificate: bytes) -> Decision:
     """A new decision."""
     check_reason(reason)
-    pages = tuple(canonical.hash_bytes(page) for page in write_pages(targets))
+    page_digests = tuple(canonical.hash_bytes(page) for page in write_pages(targets))
     created = times.write_time(times.now())
-    return Decision(purpose, os.urandom(16).hex(), len(targets), pages, reason, created, expires, certificate)
+    return Decision(
+        purpose=purpose,
+        nonce=os.urandom(16).hex(),
+        keys=len(targets),
+        pages=page_digests,
+        reason=reason,
+        created=created,
+        expires=expires,
+        requester_certificate=certificate,
+    )
 
 
 def verify(envelope: bytes, decision_id: str) -> Decision:
@@ -163,7 +174,9 @@ def verify(envelope: bytes, decision_id: str) -> Decision:
         raise RequestMismatch(
             f"the decision in the vault does not have the ID {decision_id}: ask the requester for the ID"
         )
-    return Decision.verify(envelope, Decision.parse(payload).requester_certificate)
+
+    certificate = Decision.parse(payload).requester_certificate
+    return Decision.verify(envelope, certificate)
 
 
 def require_open(decision: Decision) -> None:

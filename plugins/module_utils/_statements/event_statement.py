@@ -23,10 +23,21 @@ ZEROS = "0" * 64
 def _load_keys(items: list[Any]) -> tuple[tuple[str, str], ...]:
     for item in items:
         canonical.check_fields(item, {"key_id": str, "detail": str}, "event key")
-    return tuple((item["key_id"] and check_digest(item["key_id"]), item["detail"]) for item in items)
+
+    pairs = []
+    for item in items:
+        if item["key_id"]:
+            check_digest(item["key_id"])
+        pairs.append((item["key_id"], item["detail"]))
+    return tuple(pairs)
 
 
-_KEYS = Codec(list, _load_keys, lambda pairs: [{"key_id": key_id, "detail": detail} for key_id, detail in pairs])
+def _dump_keys(pairs: Iterable[tuple[str, str]]) -> list[dict[str, str]]:
+    """Convert pairs of key ID and detail to the JSON member ``keys`` of an event."""
+    return [{"key_id": key_id, "detail": detail} for key_id, detail in pairs]
+
+
+_KEYS = Codec(list, _load_keys, _dump_keys)
 
 
 @dataclass(frozen=True)
@@ -73,9 +84,11 @@ def parse(content: bytes, signing_certificates: Sequence[bytes] = ()) -> Event:
         if signing_certificates:
             raise SignatureInvalid("it is not signed")
         return Event.parse(content)
+
     payload = dsse.payload_of(content, Event.PAYLOAD_TYPE)
     event = _verify(content, signing_certificates) if signing_certificates else Event.parse(payload)
-    return replace(event, signed_by=check_digest(canonical.loads(content)["signatures"][0]["keyid"]))
+    signature = canonical.loads(content)["signatures"][0]
+    return replace(event, signed_by=check_digest(signature["keyid"]))
 
 
 def _verify(envelope: bytes, certificates: Sequence[bytes]) -> Event:
@@ -87,6 +100,7 @@ def _verify(envelope: bytes, certificates: Sequence[bytes]) -> Event:
 
 def parse_all(contents: Iterable[bytes | None]) -> Iterator[Event]:
     """The events among these objects, unverified. The verification of the log reports the others."""
-    for content in filter(None, contents):
-        with contextlib.suppress(FormatError):
-            yield parse(content)
+    for content in contents:
+        if content:
+            with contextlib.suppress(FormatError):
+                yield parse(content)

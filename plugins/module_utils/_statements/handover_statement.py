@@ -31,11 +31,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 
 #: Bytes of the shares in one statement: it fits any vault, in base64 twice.
 _LARGEST = 300_000
-_SUCCESSOR = Codec(
-    dict,
-    load=lambda value: make_codec(NewGroup if "agents" in value else Successor, 1).load(value),
-    dump=lambda successor: make_codec(type(successor), 1).dump(successor),
-)
+#: The allowance for the members of a share other than its message, in bytes.
+_SHARE_OVERHEAD = 400
+
+
+def _load_successor(value: dict[str, Any]) -> Successor | NewGroup:
+    """Convert a handover's JSON member ``successor`` to a single agent or a new recovery group."""
+    kind = NewGroup if "agents" in value else Successor
+    return make_codec(kind, 1).load(value)
+
+
+def _dump_successor(successor: Successor | NewGroup) -> dict[str, Any]:
+    """Convert a single agent or a new recovery group to a handover's JSON member ``successor``."""
+    return make_codec(type(successor), 1).dump(successor)
+
+
+_SUCCESSOR = Codec(dict, load=_load_successor, dump=_dump_successor)
 
 
 @dataclass(frozen=True)
@@ -90,23 +101,29 @@ class Handover(Statement):
     def choose_version(self) -> int:
         if isinstance(self.successor, NewGroup):
             return 3
-        return 2 if self.is_layered or any(share.message_digest for share in self.shares) else 1
+        if self.is_layered or any(share.message_digest for share in self.shares):
+            return 2
+        return 1
 
     def validate(self, version: int) -> None:
         if version == 2 and not all(share.message_digest for share in self.shares):
             raise FormatError("handover: a share lacks its digest")
         if isinstance(self.successor, NewGroup) != (version == 3):
             raise FormatError("handover: a new group is required in version 3 and forbidden in other versions")
-        if isinstance(new := self.successor, NewGroup):
-            ids = {agent.agent_id for agent in new.agents}
-            if not 1 <= new.threshold <= len(ids) == len(new.agents) <= MOST_AGENTS:
-                raise FormatError(
-                    "new group: the threshold is invalid for the number of agents, or an agent is listed twice"
-                )
-            if new.prover_id not in ids:
-                raise FormatError("new group: the prover must be a member of the new group")
-            if self.agent_id != new.agent_id:
-                raise FormatError("handover: the group ID does not match the new group")
+        if not isinstance(self.successor, NewGroup):
+            return
+
+        group = self.successor
+        agent_ids = {agent.agent_id for agent in group.agents}
+        has_duplicates = len(agent_ids) != len(group.agents)
+        if has_duplicates or not 1 <= group.threshold <= len(group.agents) <= MOST_AGENTS:
+            raise FormatError(
+                "new group: the threshold is invalid for the number of agents, or an agent is listed twice"
+            )
+        if group.prover_id not in agent_ids:
+            raise FormatError("new group: the prover must be a member of the new group")
+        if self.agent_id != group.agent_id:
+            raise FormatError("handover: the group ID does not match the new group")
 
 
 def sign_handover(
@@ -118,20 +135,27 @@ def sign_handover(
 ) -> list[bytes]:
     """Envelopes, signed by an agent's cryptography key object: the first without a share, then what they take."""
     is_layered = any(share.message_digest for share in shares)
-    empty = Handover(agent_id, successor, recipient_id, times.write_time(times.now()), (), is_layered)
-    parts = [[], *_split(shares)] if shares else []
-    return [replace(empty, shares=tuple(part)).sign(signing_key) for part in parts]
+    created = times.write_time(times.now())
+    header = Handover(agent_id, successor, recipient_id, created, (), is_layered)
+    if not shares:
+        return []
+
+    envelopes = [header.sign(signing_key)]
+    for batch in _split(shares):
+        handover = replace(header, shares=tuple(batch))
+        envelopes.append(handover.sign(signing_key))
+    return envelopes
 
 
 def _split(shares: Sequence[HandedShare]) -> Iterator[list[HandedShare]]:
-    part: list[HandedShare] = []
+    batch: list[HandedShare] = []
     size = 0
     for share in shares:
-        if part and size + len(share.message) > _LARGEST:
-            yield part
-            part = []
+        if batch and size + len(share.message) > _LARGEST:
+            yield batch
+            batch = []
             size = 0
-        part.append(share)
-        size += len(share.message) + 400
-    if part:
-        yield part
+        batch.append(share)
+        size += len(share.message) + _SHARE_OVERHEAD
+    if batch:
+        yield batch

@@ -116,7 +116,8 @@ class Letter(Document):
 
     def make_file_name(self) -> str:
         """Without an ending."""
-        return "-".join([re.sub(r"\W+", "-", self.to.name).strip("-")[:40], self.step.name, self.make_id()[:12]])
+        agent_name = re.sub(r"\W+", "-", self.to.name).strip("-")
+        return f"{agent_name[:40]}-{self.step.name}-{self.make_id()[:12]}"
 
     def validate(self, version: int) -> None:
         if self.step.name not in STEPS:

@@ -88,7 +88,9 @@ def count_votes(
             except (FormatError, RecoveryError) as error:
                 report(agent, error)
                 continue
-            if (vote := accept(agent, statement)) is not None:
+
+            vote = accept(agent, statement)
+            if vote is not None:
                 return vote
         return None
 
@@ -100,21 +102,27 @@ def count_votes(
             continue
         if signer in votes:  # 4
             continue
-        if (vote := agent in granted or find_vote(agent)) is None:
+
+        vote = True if agent in granted else find_vote(agent)
+        if vote is None:
             awaited.append(agent)
         else:
-            votes[signer] = agent, vote
-    return Tally(dict(votes.values()), tuple(awaited), max(group.threshold - len(votes), 0))  # 5
+            votes[signer] = (agent, vote)
+
+    missing = max(group.threshold - len(votes), 0)  # 5
+    return Tally(dict(votes.values()), tuple(awaited), missing)
 
 
 def has_voted(agent: RecordedAgent, poll: Poll) -> bool:
     """Whether this agent has cast a vote that counts."""
-    return bool(count_votes(RecordedGroup("", 1, "", (agent,)), poll).votes)
+    group_of_one = RecordedGroup("", 1, "", (agent,))
+    return bool(count_votes(group_of_one, poll).votes)
 
 
 def could_agree(group: RecordedGroup, agents: Collection[RecordedAgent]) -> bool:
     """Whether the votes of these agents would be a quorum."""
-    return count_votes(group, Poll(Statement, {}, (), {}), granted=agents).has_quorum
+    empty_poll = Poll(Statement, purpose={}, excluded=(), envelopes={})
+    return count_votes(group, empty_poll, granted=agents).has_quorum
 
 
 def _verify(kind: Any, envelope: bytes, certificate: bytes) -> Statement:

@@ -82,7 +82,8 @@ class RecoveryRequest(Statement):
 
     def place_of(self, key_id: str) -> str:
         """The key reference that this key goes to, or an empty text."""
-        return dict(zip(self.key_ids, self.places)).get(key_id, "")
+        locations = dict(zip(self.key_ids, self.places))
+        return locations.get(key_id, "")
 
     def into_token(self, key_id: str) -> bool:
         """Whether this key goes into a token; everything else is a file."""
@@ -94,13 +95,17 @@ class RecoveryRequest(Statement):
         return 2 if self.places else 1
 
     def dump(self) -> bytes:
-        is_padded = self.post_quantum_key and not self.places
-        return Statement.dump(replace(self, places=("",) * len(self.key_ids)) if is_padded else self)
+        request = self
+        if self.post_quantum_key and not self.places:
+            request = replace(self, places=("",) * len(self.key_ids))
+        return Statement.dump(request)
 
     @classmethod
     def parse(cls, data: bytes) -> RecoveryRequest:
         request = super().parse(data)
-        return replace(request, places=()) if request.post_quantum_key and not any(request.places) else request
+        if request.post_quantum_key and not any(request.places):
+            return replace(request, places=())
+        return request
 
     def validate(self, version: int) -> None:
         if not self.key_ids or list(self.key_ids) != sorted(set(self.key_ids)):
@@ -108,16 +113,22 @@ class RecoveryRequest(Statement):
         check_shown(self.reason, self.host)
         if times.parse(self.created) >= times.parse(self.expires):
             raise FormatError("request: it expires before it was created")
+
         if version > 1 and len(self.places) != len(self.key_ids):
             raise FormatError("request: there must be a key location, or an empty string, for every key ID")
-        for place in filter(None, self.places):
-            check_name(place, "a key location", longest=1000)
-        if any(place.startswith("pkcs11:") for place in self.places) != bool(self.token_key):
+        for location in self.places:
+            if location:
+                check_name(location, "a key location", longest=1000)
+
+        uses_token = any(location.startswith("pkcs11:") for location in self.places)
+        if uses_token != bool(self.token_key):
             raise FormatError(
                 "request: a token's ephemeral key is required for recovery to a token, and forbidden otherwise"
             )
-        if self.token_key_hash not in (_HASHES if self.token_key else ("",)):
+        allowed_hashes = _HASHES if self.token_key else ("",)
+        if self.token_key_hash not in allowed_hashes:
             raise FormatError("request: the token's OAEP hash is unknown")
+
         if version == 3 and not self.post_quantum_key:
             raise FormatError("request: its version requires an ML-KEM key, but the key is empty")
 
@@ -153,6 +164,7 @@ def verify(envelope: bytes, request_id: str) -> RecoveryRequest:
             f"the request in the vault has the ID {actual_id}, not {request_id}: it was altered or is a different "
             "request. Ask the requester for the ID that the owner's host shows"
         )
+
     certificate = RecoveryRequest.parse(payload).requester_certificate
     try:
         return RecoveryRequest.verify(envelope, certificate)

@@ -32,9 +32,12 @@ class Successor:
 
     def is_agent(self, agent: RecordedAgent) -> bool:
         """Whether an agent of a record is this successor, with these certificates."""
-        own = (self.name, self.encryption_certificate, self.signing_certificate)
-        same = (agent.name, agent.encryption_certificate, agent.signing_certificate) == own
-        return same and agent.wrapping_certificate in (b"", self.wrapping_certificate)
+        return (
+            agent.name == self.name
+            and agent.encryption_certificate == self.encryption_certificate
+            and agent.signing_certificate == self.signing_certificate
+            and agent.wrapping_certificate in (b"", self.wrapping_certificate)
+        )
 
 
 @dataclass(frozen=True)
@@ -66,10 +69,15 @@ class NewGroup:
 
     def is_group(self, group: RecordedGroup) -> bool:
         """Whether a group of a record has this name, threshold and these agents, in whatever order."""
-        if (group.name, group.threshold, len(group.agents)) != (self.name, self.threshold, len(self.agents)):
+        if group.name != self.name or group.threshold != self.threshold or len(group.agents) != len(self.agents):
             return False
-        own = {agent.name: agent for agent in self.agents}
-        return all(agent.name in own and own[agent.name].is_agent(agent) for agent in group.agents)
+
+        successors = {agent.name: agent for agent in self.agents}
+        for agent in group.agents:
+            successor = successors.get(agent.name)
+            if successor is None or not successor.is_agent(agent):
+                return False
+        return True
 
 
 def make_group_id(name: str, threshold: int, agent_ids: Iterable[str]) -> str:

@@ -62,7 +62,8 @@ class Takeover(Statement):
 
 def sign_takeover(agent_id: str, predecessor_id: str, shares: Sequence[TakenShare], signing_key: Any) -> bytes:
     """The envelope of a takeover that happens now."""
-    return Takeover(agent_id, predecessor_id, times.write_time(times.now()), tuple(shares)).sign(signing_key)
+    created = times.write_time(times.now())
+    return Takeover(agent_id, predecessor_id, created, tuple(shares)).sign(signing_key)
 
 
 def list_verified_shares(
