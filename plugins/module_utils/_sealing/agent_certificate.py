@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The certificates of recovery agents and requesters, as options give them: PEM texts.
+"""Parse and check the PEM certificates of recovery agents and requesters.
 
-They are not checked against a certification authority: whoever writes the option says whom to trust. What is checked is
-that the certificate is exactly one, valid now, and able to do its job, because a wrong one is otherwise found out when
-the key is gone. A private key that was pasted along is refused without being shown.
+They are not validated against a CA: the operator who sets the option decides whom to trust. Each option must hold
+exactly one certificate that is valid now and suits its purpose, because otherwise a mistake would surface only after
+the key is lost. A private key that was pasted along is rejected and never shown.
 """
 
 from __future__ import annotations
@@ -32,16 +32,15 @@ except ImportError as error:
 
 
 def read_certificate(text: pem.Text, option: str, now: datetime.datetime | None, loads_key: bool = True) -> bytes:
-    """DER of the one certificate in a PEM text; text around it is allowed, other PEM blocks are not.
+    """Return the only certificate in a PEM text as DER. Surrounding text is allowed, other PEM blocks are not.
 
     Args:
-        text: the option's value, or the content of its file.
-        option: what messages call it.
-        now: aware time; the certificate must be valid then. None: whenever it is valid.
-        loads_key: False for a key that this machine's library need not know.
+        option: The option's name, for error messages.
+        now: The timezone-aware time at which the certificate must be valid. None skips this check.
+        loads_key: False if the installed cryptography need not support the key type.
 
     Raises:
-        OptionError: naming the option and the remedy.
+        OptionError: The certificate is unusable.
     """
     if pem.names_private_key(text):
         raise OptionError(
@@ -66,10 +65,10 @@ def read_certificate(text: pem.Text, option: str, now: datetime.datetime | None,
 
 
 def read_certificates(texts: Iterable[pem.Text], option: str) -> list[bytes]:
-    """DER of every certificate in a list of PEM texts, some of them bundles; whenever they are valid.
+    """Return all certificates in PEM texts or bundles as DER, without checking their validity periods.
 
     Raises:
-        OptionError: a text has none, or one that cannot be read.
+        OptionError: A text has no certificate, or an unreadable one.
     """
     certificates: list[bytes] = []
     for number, text in enumerate(texts):
@@ -99,7 +98,7 @@ def require_unexpired(certificates: Mapping[str, x509.Certificate], now: datetim
 
 
 def check_encrypts(certificate: bytes, option: str) -> None:
-    """Raise OptionError unless shares can be sealed to the DER certificate, and its key usage allows it."""
+    """Raise OptionError unless the DER certificate's key type and key usage allow encryption to it."""
     try:
         recipient = cms_parts.read_certificate_recipient(certificate)
     except FormatError as error:
@@ -108,7 +107,7 @@ def check_encrypts(certificate: bytes, option: str) -> None:
 
 
 def check_usage(certificate: bytes, option: str, name: str) -> None:
-    """Raise OptionError unless the DER certificate's key usage, if it has one, allows this (``key_agreement``)."""
+    """Raise OptionError if the DER certificate has a key usage extension without the bit ``name``."""
     usage = _read_key_usage(certificate, option)
     if usage is not None and not getattr(usage, name):
         needed = {"key_encipherment": "keyEncipherment", "key_agreement": "keyAgreement"}[name]
@@ -123,14 +122,14 @@ def check_encapsulates(certificate: bytes, option: str) -> None:
 
 
 def check_wraps(certificate: bytes, option: str) -> None:
-    """Raise OptionError unless tokens can wrap keys to the DER certificate: RSA, and its key usage allows it."""
+    """Raise OptionError unless the DER certificate is an RSA encryption certificate, to which tokens can wrap keys."""
     check_encrypts(certificate, option)
     if not cms_parts.read_certificate_recipient(certificate).is_rsa:
         raise OptionError(f"{option}: its key must be RSA, because tokens wrap only to RSA keys")
 
 
 def check_signs(certificate: bytes, option: str) -> None:
-    """Raise OptionError unless the DER certificate's key can sign statements (dsse.py), and its key usage allows it."""
+    """Raise OptionError unless the DER certificate's key type and key usage allow signing DSSE statements."""
     key = public_keys.load_of_certificate(certificate)
     algorithm = _algorithms.find_by_key(key, "Public")
     can_sign = algorithm is not None and algorithm.for_agents and bool(algorithm.signature_scheme)
@@ -159,9 +158,9 @@ def _read_key_usage(certificate: bytes, option: str) -> x509.KeyUsage | None:
 
 
 def read_moment(certificate: Any, name: str) -> datetime.datetime:
-    """``not_valid_before`` or ``not_valid_after`` of a certificate, as an aware time.
+    """Return a certificate's ``not_valid_before`` or ``not_valid_after`` as a timezone-aware time.
 
-    cryptography 42 and later have aware times; the naive ones before are UTC, and asking for them warns there.
+    Before cryptography 42, these times are naive and in UTC. Later versions warn when the naive ones are read.
     """
     if hasattr(certificate, f"{name}_utc"):
         return getattr(certificate, f"{name}_utc")

@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Open sealed messages, and only those of exactly the form of docs/formats.md.
+"""Decrypt CMS messages, and accept only those of exactly the form in docs/formats.md.
 
-1. The message is taken apart and built again from its parts; it must be the same bytes. So no other cipher, no shorter
-   tag, no attribute, no second recipient in a share and no second encoding of anything is ever worked on.
+1. The message is parsed and encoded again from its parts, and the bytes must be the same. This rejects any other
+   cipher, a shorter tag, attributes, a second recipient in a share, and every alternative encoding.
 2. The recipient must be the one that the caller names: a message is never tried with a key that it is not for.
-3. A content key that does not unwrap (RSA-OAEP or AES key wrap) is replaced by a random one, so that every kind of
-   tampering ends in the same place, at the tag, with the same OpenError: a caller who reports it is no oracle
+3. A content key that fails to unwrap (RSA-OAEP or AES key wrap) is replaced by a random one, so that every kind of
+   tampering fails at the GCM tag, with the same OpenError. A caller that reports the error is therefore not an oracle
    (compare RFC 3218 section 2.3.2).
 
-Agents' workstations and a recovering owner's host load this file; hosts that only archive never do.
+Agents' workstations and hosts that recover a key load this file; hosts that only archive never do.
 """
 
 from __future__ import annotations
@@ -49,16 +49,16 @@ class Envelope:
 
 
 def open_with_kek(message: bytes, kek_id: str, kek: bytes, content_type: bytes = cms_parts.DATA) -> bytes:
-    """The content of a sealed key.
+    """Decrypt a CMS message with a key-encryption key (KEK), and return the content.
 
     Args:
-        message: DER ContentInfo, all of whose recipients are key-encryption keys.
-        kek_id: hex of the 16-byte identifier of the KEK.
-        kek: 32 bytes.
-        content_type: the one that is expected: ``cms_parts.DATA`` or ``cms_parts.TOKEN_KEY``.
+        message: A DER ContentInfo that has only KEK recipients.
+        kek_id: The 16-byte KEK identifier, in hex.
+        kek: The 32-byte KEK.
+        content_type: The expected content type, ``cms_parts.DATA`` or ``cms_parts.TOKEN_KEY``.
 
     Raises:
-        OpenError: for any other form, an identifier that the message does not have, a wrong KEK, an altered message.
+        OpenError: The message has another form, lacks this identifier or was altered, or the KEK is wrong.
     """
     envelope = take_apart(message, content_type)
     wrapped_keys = dict(_read_kek_parts(info) for info in envelope.recipients)
@@ -71,15 +71,15 @@ def open_with_kek(message: bytes, kek_id: str, kek: bytes, content_type: bytes =
 
 
 def open_with_key(message: bytes, private_key: Any, recipient: bytes) -> bytes:
-    """The content of a message to one agent or one-time key.
+    """Decrypt a CMS message with the private key of its only recipient, and return the content.
 
     Args:
-        message: DER ContentInfo with exactly one recipient.
-        private_key: cryptography private key object (or what has its ``public_key`` and ``decrypt`` or ``exchange``).
-        recipient: DER of the agent's certificate, or of the one-time key's SubjectPublicKeyInfo.
+        message: A DER ContentInfo.
+        private_key: A cryptography private key, or an object with ``public_key`` and ``decrypt`` or ``exchange``.
+        recipient: The agent's DER certificate, or the DER SubjectPublicKeyInfo of an ephemeral key.
 
     Raises:
-        OpenError: for any other form, another recipient, another private key, an altered message.
+        OpenError: The message has another form or recipient or was altered, or the private key is wrong.
     """
     parsed_recipient = _read_recipient(recipient, private_key)
     envelope = take_apart(message)
@@ -97,10 +97,11 @@ def open_with_key(message: bytes, private_key: Any, recipient: bytes) -> bytes:
 
 
 def take_apart(message: bytes, content_type: bytes = cms_parts.DATA) -> Envelope:
+    """Parse a CMS AuthEnvelopedData message, and raise OpenError unless it has exactly the required encoding."""
     try:
         _kind, explicit = cms_parts.read_fields(der.read(message).expect(der.SEQUENCE), der.OID, 0xA0)
         (envelope,) = cms_parts.read_fields(explicit, der.SEQUENCE)
-        # Only these four: originatorInfo would be a 0xA0, authAttrs a 0xA1, unauthAttrs a 0xA2.
+        # Only these four fields are allowed: originatorInfo would have the tag 0xA0, authAttrs 0xA1, unauthAttrs 0xA2.
         _version, infos, content, tag = cms_parts.read_fields(
             envelope, der.INTEGER, der.SET, der.SEQUENCE, der.OCTET_STRING
         )
@@ -121,6 +122,7 @@ def take_apart(message: bytes, content_type: bytes = cms_parts.DATA) -> Envelope
 
 
 def _read_kek_parts(info: bytes) -> tuple[str, bytes]:
+    """Return the KEK identifier, in hex, and the wrapped content key of a KEKRecipientInfo."""
     try:
         _version, identifier, _algorithm, wrapped = cms_parts.read_fields(
             der.read(info).expect(0xA2), der.INTEGER, der.SEQUENCE, der.SEQUENCE, der.OCTET_STRING
@@ -135,10 +137,12 @@ def _read_kek_parts(info: bytes) -> tuple[str, bytes]:
 
 
 def explain_other_form() -> OpenError:
+    """Return the error for a CMS message that is not in the required form."""
     return OpenError("the sealed message is not in the required form: AES-256-GCM, 16-byte tag, no attributes, DER")
 
 
 def _read_recipient(data: bytes, private_key: Any) -> cms_parts.Recipient:
+    """Parse a DER certificate or SubjectPublicKeyInfo, and raise OpenError unless it matches the private key."""
     try:
         recipient = cms_parts.read_recipient(data)
     except FormatError as error:
@@ -155,6 +159,7 @@ def _read_recipient(data: bytes, private_key: Any) -> cms_parts.Recipient:
 
 
 def _open_transport(info: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
+    """Return the content key of a KeyTransRecipientInfo, or a random key if RSA-OAEP decryption fails."""
     try:
         encrypted = der.read_sequence(info)[-1].body
     except (FormatError, IndexError) as error:
@@ -174,6 +179,7 @@ def _open_transport(info: bytes, private_key: Any, recipient: cms_parts.Recipien
 
 
 def _open_agreement(info: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
+    """Return the content key of a KeyAgreeRecipientInfo, or a random key if unwrapping fails."""
     try:
         _version, originator, _method, encrypted_keys = cms_parts.read_fields(
             der.read(info).expect(0xA1), der.INTEGER, 0xA0, der.SEQUENCE, der.SEQUENCE
@@ -197,6 +203,7 @@ def _open_agreement(info: bytes, private_key: Any, recipient: cms_parts.Recipien
 
 
 def _agree_on_secret(point: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
+    """Return the ECDH shared secret for the sender's ephemeral public key, which must be an uncompressed point."""
     try:
         # This rejects points that are not on the curve. The results for such points would reveal the private key.
         ephemeral = ec.EllipticCurvePublicKey.from_encoded_point(recipient.public_key.curve, point)
@@ -208,11 +215,13 @@ def _agree_on_secret(point: bytes, private_key: Any, recipient: cms_parts.Recipi
 
 
 def _explain_not_for(recipient: cms_parts.Recipient) -> OpenError:
+    """Return the error for a CMS message with another recipient or key encryption algorithm."""
     expected = "RSA-OAEP with SHA-256" if recipient.is_rsa else "ECDH with SHA-256 KDF and AES-256 key wrap"
     return OpenError(f"the sealed message is not for this recipient, or not sealed with {expected}")
 
 
 def unwrap_key(key: bytes, wrapped: bytes) -> bytes:
+    """Unwrap a content key with AES key wrap. On failure, return a random key, so that there is no oracle."""
     try:
         return _choose_key_or_random(aes_key_unwrap(key, wrapped))
     except (InvalidUnwrap, ValueError):
@@ -220,10 +229,12 @@ def unwrap_key(key: bytes, wrapped: bytes) -> bytes:
 
 
 def _choose_key_or_random(key: bytes) -> bytes:
+    """Return the key if it has the size of an AES-256 key, and otherwise a random key."""
     return key if len(key) == cms_parts.KEY_SIZE else os.urandom(cms_parts.KEY_SIZE)
 
 
 def decrypt(envelope: Envelope, key: bytes) -> bytes:
+    """Decrypt a parsed CMS message with its AES-GCM content key, and raise OpenError if the tag does not verify."""
     try:
         return AESGCM(key).decrypt(envelope.nonce, envelope.ciphertext + envelope.tag, None)
     except InvalidTag as error:

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What writer and reader of sealed messages share: the structures of docs/formats.md, built from their variable parts.
+"""The CMS structures of docs/formats.md, shared by the writer (cms_seal) and the reader (cms_open).
 
-A message is CMS AuthEnvelopedData (RFC 5083) with AES-256-GCM (RFC 5084), and nothing here can express another cipher,
-another tag length or an attribute. The reader (cms_open) takes a message apart, builds it again with these functions
-and compares. Nothing here opens anything: ordinary hosts load this file with cms_seal.
+A message is AuthEnvelopedData (RFC 5083) with AES-256-GCM (RFC 5084). Nothing here can express another cipher, another
+tag length or an attribute, so the reader checks a message by encoding it again. Nothing here decrypts, because hosts
+that only archive load this file.
 """
 
 from __future__ import annotations
@@ -44,11 +44,7 @@ def _encode_octets(data: bytes) -> bytes:
 
 
 def read_fields(element: der.Element, *tags: int) -> list[der.Element]:
-    """The children of an element, which must have exactly these tags in this order.
-
-    Raises:
-        FormatError: when they differ.
-    """
+    """Return the children of a DER element, or raise FormatError unless they have exactly these tags in this order."""
     children = element.children()
     if [child.tag for child in children] != list(tags):
         raise FormatError("DER: unexpected elements")
@@ -56,7 +52,7 @@ def read_fields(element: der.Element, *tags: int) -> list[der.Element]:
 
 
 _AUTH_ENVELOPED_DATA = der.oid("1.2.840.113549.1.9.16.1.23")
-#: Content types: bytes as they are, and the private key of a token as the token wrapped it (docs/formats.md).
+#: Content types: plain bytes, and a private key that a token has wrapped (docs/formats.md).
 DATA = der.oid("1.2.840.113549.1.7.1")
 TOKEN_KEY = der.oid("2.25.329186103678508685445288299680873544523")
 _AES256_GCM = der.oid("2.16.840.1.101.3.4.1.46")
@@ -78,21 +74,21 @@ def _encode_oaep_algorithm(*hash_parameters: bytes) -> bytes:
     return _encode_sequence(_OAEP, parameters)
 
 
-#: Written: parameters of SHA-256 and of id-ecPublicKey absent, as OpenSSL does. NULL means the same (RFC 4055 section
-#: 2.1, RFC 5753 section 7.1.2) and is read too.
+#: The writer omits the parameters of SHA-256 and id-ecPublicKey, as OpenSSL does. The reader also accepts NULL, which
+#: is equivalent (RFC 4055 section 2.1, RFC 5753 section 7.1.2).
 OAEP_ALGORITHMS = (_encode_oaep_algorithm(), _encode_oaep_algorithm(_NULL))
 ORIGINATOR_ALGORITHMS = (_encode_sequence(_EC_PUBLIC_KEY), _encode_sequence(_EC_PUBLIC_KEY, _NULL))
 
 
 @dataclass(frozen=True)
 class Recipient:
-    """Whom a message with one recipient is for.
+    """The only recipient of a CMS message.
 
     Attributes:
-        public_key: cryptography object: RSA of at least 2048 bits, or on one of CURVES.
-        spki: its DER SubjectPublicKeyInfo; key IDs are the SHA-256 of this.
-        transport_version: of a KeyTransRecipientInfo: 0 with a certificate, 2 without.
-        transport_id, agreement_id: DER of the recipient identifier in a KeyTransRecipientInfo, KeyAgreeRecipientInfo.
+        public_key: An RSA key of at least 2048 bits, or an EC key on one of ``CURVES``.
+        spki: The DER SubjectPublicKeyInfo, whose SHA-256 is the key ID.
+        transport_version: The version of a KeyTransRecipientInfo: 0 with a certificate, 2 without.
+        transport_id, agreement_id: The DER recipient identifier in a KeyTransRecipientInfo and a KeyAgreeRecipientInfo.
     """
 
     public_key: Any
@@ -107,10 +103,10 @@ class Recipient:
 
 
 def read_recipient(data: bytes) -> Recipient:
-    """The recipient that a DER certificate or a DER SubjectPublicKeyInfo names.
+    """Return the CMS recipient for a DER certificate or SubjectPublicKeyInfo.
 
     Raises:
-        FormatError: when it is neither, or its key cannot be sealed to.
+        FormatError: The data is neither, or the key is unsupported.
     """
     if [child.tag for child in der.read_sequence(data)] == [der.SEQUENCE, der.BIT_STRING]:
         return read_key_recipient(data)
@@ -118,11 +114,7 @@ def read_recipient(data: bytes) -> Recipient:
 
 
 def read_certificate_parts(certificate: bytes) -> tuple[bytes, bytes, bytes]:
-    """DER of issuer, serial number and SubjectPublicKeyInfo of a DER certificate, byte by byte as they stand there.
-
-    Raises:
-        FormatError: when it is no certificate.
-    """
+    """Return a DER certificate's issuer, serial number and SubjectPublicKeyInfo verbatim, or raise FormatError."""
     parts = der.read_sequence(certificate)
     tbs_fields = parts[0].children() if parts else []
     if tbs_fields and tbs_fields[0].tag == 0xA0:  # version; absent in version 1
@@ -137,7 +129,7 @@ def read_certificate_parts(certificate: bytes) -> tuple[bytes, bytes, bytes]:
 
 @lru_cache(maxsize=256)  # every key of a batch has the same few agents; nothing cached is secret
 def read_certificate_recipient(data: bytes) -> Recipient:
-    """The recipient that a DER certificate names; see read_recipient()."""
+    """Return the CMS recipient for a DER certificate, identified by issuer and serial number."""
     issuer, serial, original_spki = read_certificate_parts(data)
     try:
         public_key = public_keys.load_of_certificate(data)
@@ -149,7 +141,7 @@ def read_certificate_recipient(data: bytes) -> Recipient:
 
 
 def read_key_recipient(data: bytes) -> Recipient:
-    """The recipient that a DER SubjectPublicKeyInfo names; see read_recipient()."""
+    """Return the CMS recipient for a DER SubjectPublicKeyInfo, identified by key ID."""
     try:
         public_key = public_keys.load(data)
     except FormatError as error:
@@ -162,7 +154,7 @@ def read_key_recipient(data: bytes) -> Recipient:
 
 
 def _check(public_key: Any, original_spki: bytes) -> bytes:
-    """The normal SubjectPublicKeyInfo of a key that can be sealed to; ``written`` is how it stood in the input."""
+    """Return the key's SubjectPublicKeyInfo, or raise FormatError if its type or original encoding is unsupported."""
     if isinstance(public_key, rsa.RSAPublicKey):
         is_supported = public_key.key_size >= MINIMUM_RSA_BITS
     else:
@@ -181,7 +173,7 @@ def _check(public_key: Any, original_spki: bytes) -> bytes:
 def encode_message(
     recipients: list[bytes], nonce: bytes, ciphertext: bytes, tag: bytes, content_type: bytes = DATA
 ) -> bytes:
-    """DER ContentInfo. The RecipientInfos are a SET OF, so DER sorts them by their encoding."""
+    """Encode AuthEnvelopedData as a DER ContentInfo. The RecipientInfos are a SET OF, so they are sorted."""
     cipher = _encode_sequence(_AES256_GCM, _encode_sequence(_encode_octets(nonce), der.write_integer(TAG_SIZE)))
     content = _encode_sequence(content_type, cipher, der.write(0x80, ciphertext))
     envelope = _encode_sequence(
@@ -191,20 +183,20 @@ def encode_message(
 
 
 def encode_kek_recipient(kek_id: bytes, wrapped: bytes) -> bytes:
-    """KEKRecipientInfo (RFC 5652 section 6.2.3), an alternative with the tag [2]."""
+    """Encode a KEKRecipientInfo (RFC 5652 section 6.2.3) with the tag [2]."""
     return der.write(
         0xA2, der.write_integer(4), _encode_sequence(_encode_octets(kek_id)), _WRAP_ALGORITHM, _encode_octets(wrapped)
     )
 
 
 def encode_transport_recipient(recipient: Recipient, encrypted: bytes, algorithm: bytes) -> bytes:
-    """KeyTransRecipientInfo (RFC 5652 section 6.2.1); ``algorithm`` is one of OAEP_ALGORITHMS."""
+    """Encode a KeyTransRecipientInfo (RFC 5652 section 6.2.1) with one of ``OAEP_ALGORITHMS``."""
     version = der.write_integer(recipient.transport_version)
     return _encode_sequence(version, recipient.transport_id, algorithm, _encode_octets(encrypted))
 
 
 def encode_agreement_recipient(recipient: Recipient, point: bytes, wrapped: bytes, algorithm: bytes) -> bytes:
-    """KeyAgreeRecipientInfo (RFC 5753 section 3.1) with the tag [1]; ``algorithm`` is one of ORIGINATOR_ALGORITHMS."""
+    """Encode a KeyAgreeRecipientInfo (RFC 5753 section 3.1) with the tag [1] and one of ``ORIGINATOR_ALGORITHMS``."""
     originator = der.write(0xA0, der.write(0xA1, algorithm, der.write_bits(point)))
     method = _encode_sequence(_ECDH_SHA256_KDF, _WRAP_ALGORITHM)
     keys = _encode_sequence(_encode_sequence(recipient.agreement_id, _encode_octets(wrapped)))
@@ -212,17 +204,17 @@ def encode_agreement_recipient(recipient: Recipient, point: bytes, wrapped: byte
 
 
 def make_oaep() -> Any:
-    """RSAES-OAEP with SHA-256, MGF1 with SHA-256 and no label."""
+    """Return RSAES-OAEP padding with SHA-256, MGF1 with SHA-256 and no label."""
     return padding.OAEP(mgf=padding.MGF1(hashes.SHA256()), algorithm=hashes.SHA256(), label=None)
 
 
 def derive_wrapping_key(shared_secret: bytes) -> bytes:
-    """The AES-256 wrapping key of a key agreement: X9.63 KDF over ECC-CMS-SharedInfo (RFC 5753 section 7.2)."""
+    """Derive the AES-256 wrapping key from an ECDH secret: X9.63 KDF over ECC-CMS-SharedInfo (RFC 5753 section 7.2)."""
     key_bits = (KEY_SIZE * 8).to_bytes(4, "big")
     info = _encode_sequence(_WRAP_ALGORITHM, der.write(0xA2, _encode_octets(key_bits)))
     return X963KDF(algorithm=hashes.SHA256(), length=KEY_SIZE, sharedinfo=info).derive(shared_secret)
 
 
 def point_of(public_key: Any) -> bytes:
-    """The uncompressed point of an EC public key."""
+    """Encode an EC public key as an uncompressed point."""
     return public_key.public_bytes(serialization.Encoding.X962, serialization.PublicFormat.UncompressedPoint)

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Seal: to key-encryption keys, to an agent's certificate, or to a request's one-time public key (docs/formats.md).
+"""Encrypt CMS messages to key-encryption keys, to a certificate or to an ephemeral public key (docs/formats.md).
 
-Every message has its own random content key and nonce, so a nonce can never repeat under a key. Nothing here opens
-a message, and nothing here imports what does: a host that only archives never gets opening code.
+Every message has its own random content key and nonce, so a nonce never repeats under a key. This file neither contains
+nor imports decryption code, so a host that only archives never receives any.
 """
 
 from __future__ import annotations
@@ -24,16 +24,14 @@ except ImportError as error:
 
 
 def seal_with_keks(content: bytes, keks: list[tuple[str, bytes]], content_type: bytes = cms_parts.DATA) -> bytes:
-    """DER ContentInfo that any one of the key-encryption keys opens.
+    """Encrypt content as a DER CMS message that any one of the key-encryption keys (KEKs) can decrypt.
 
     Args:
-        content: what is sealed.
-        keks: hex of the 16-byte KEK identifier, and the 32-byte KEK, for every recipient. DER sorts the recipients by
-            identifier.
+        keks: Pairs of a 16-byte identifier in hex and a 32-byte KEK. DER sorts the recipients by identifier.
         content_type: ``cms_parts.DATA`` or ``cms_parts.TOKEN_KEY``.
 
     Raises:
-        FormatError: when there is no KEK, a size is wrong, or two identifiers are equal (OpenSSL would try one only).
+        FormatError: There is no KEK, a size is wrong, or two identifiers are equal (OpenSSL would try only one).
     """
     keks_by_id = {bytes.fromhex(kek_id): kek for kek_id, kek in keks}
     if not keks or len(keks_by_id) != len(keks):
@@ -50,29 +48,21 @@ def seal_with_keks(content: bytes, keks: list[tuple[str, bytes]], content_type: 
 
 
 def seal_to_certificate(content: bytes, certificate: bytes) -> bytes:
-    """DER ContentInfo that the private key of a DER certificate opens.
+    """Encrypt content as a DER CMS message to a DER certificate.
 
     Raises:
-        FormatError: when it is no certificate, or its key is no RSA >= 2048 bits and not on P-256, P-384 or P-521.
+        FormatError: The certificate is malformed, or its key is not RSA of at least 2048 bits, P-256, P-384 or P-521.
     """
     return _seal_to(content, cms_parts.read_certificate_recipient(certificate))
 
 
 def seal_to_public_key(content: bytes, public_key: bytes) -> bytes:
-    """DER ContentInfo that the private key of a DER SubjectPublicKeyInfo opens (one-time keys of requests).
-
-    Raises:
-        FormatError: as seal_to_certificate.
-    """
+    """Encrypt content as a DER CMS message to a DER SubjectPublicKeyInfo, or raise FormatError."""
     return _seal_to(content, cms_parts.read_key_recipient(public_key))
 
 
 def seal_to(content: bytes, recipient: bytes) -> bytes:
-    """DER ContentInfo for a recipient that is either a DER certificate or a DER SubjectPublicKeyInfo.
-
-    Raises:
-        FormatError: as seal_to_certificate.
-    """
+    """Encrypt content as a DER CMS message to a DER certificate or SubjectPublicKeyInfo, or raise FormatError."""
     return _seal_to(content, cms_parts.read_recipient(recipient))
 
 
@@ -84,12 +74,13 @@ def _seal_to(content: bytes, recipient: cms_parts.Recipient) -> bytes:
 
 
 def _encode_transport(content_key: bytes, recipient: cms_parts.Recipient) -> bytes:
+    """Encrypt a content key to an RSA key, and return the DER KeyTransRecipientInfo."""
     encrypted = recipient.public_key.encrypt(content_key, cms_parts.make_oaep())
     return cms_parts.encode_transport_recipient(recipient, encrypted, cms_parts.OAEP_ALGORITHMS[0])
 
 
 def encode_agreement(content_key: bytes, recipient: cms_parts.Recipient) -> bytes:
-    """DER KeyAgreeRecipientInfo with a content key for a key on a curve."""
+    """Wrap a content key for an EC key with ephemeral ECDH, and return the DER KeyAgreeRecipientInfo."""
     ephemeral = ec.generate_private_key(recipient.public_key.curve)
     shared_secret = ephemeral.exchange(ec.ECDH(), recipient.public_key)
     wrapping_key = cms_parts.derive_wrapping_key(shared_secret)
@@ -99,6 +90,7 @@ def encode_agreement(content_key: bytes, recipient: cms_parts.Recipient) -> byte
 
 
 def _encode_message(content: bytes, key: bytes, recipients: list[bytes], content_type: bytes = cms_parts.DATA) -> bytes:
+    """Encrypt content with AES-GCM, and return the DER CMS message with these RecipientInfos."""
     nonce = os.urandom(cms_parts.NONCE_SIZE)
     sealed = AESGCM(key).encrypt(nonce, content, None)
     ciphertext = sealed[: -cms_parts.TAG_SIZE]

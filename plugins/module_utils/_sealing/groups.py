@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Recovery groups from the option ``recovery_groups``: what cannot work, or could not be opened later, is refused here.
+"""Parse the option ``recovery_groups``, and reject groups that could not recover a key.
 
-A wrong group is found out years later, when the key is gone. So before anything is sealed:
+A mistake in a group would surface years later, after the key is lost. So these rules are checked before sealing:
 
-1. every name and threshold can stand in a share text, and a threshold below the minimum needs ``minimum_threshold``;
-2. every certificate is exactly one, valid now, and of a type and key usage that can do its job;
-3. nobody counts twice: no two agents of a group share a key, and no key has two of the jobs: opening shares, signing
-   approvals, opening what tokens wrap.
+1. Every name and threshold is valid in a share text, and the threshold is at least ``minimum_threshold``.
+2. Every certificate option holds exactly one certificate, which is valid now and has a suitable key type and usage.
+3. No person counts twice: no two agents of a group share a key, and no key has more than one purpose (decrypting
+   shares, signing approvals, unwrapping keys from tokens).
 """
 
 from __future__ import annotations
@@ -39,16 +39,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 def parse_groups(
     options: Sequence[GroupOption] | None, minimum_threshold: int, now: datetime.datetime | None
 ) -> tuple[RecoveryGroup, ...]:
-    """The recovery groups of the option.
+    """Validate the option ``recovery_groups``, and return the groups.
 
     Args:
-        options: ``[{name, threshold, agents: [{name, encryption_certificate, signing_certificate,
-            wrapping_certificate}]}]``, PEM texts, as the argument spec leaves them (_options.RECOVERY_GROUPS).
-        minimum_threshold: the smallest threshold that is allowed; 2 unless the user says otherwise.
-        now: aware time, to check the certificates against; None accepts expired ones.
+        options: The option's value, after validation against _options.RECOVERY_GROUPS.
+        minimum_threshold: The smallest allowed threshold; 2 unless the user overrides it.
+        now: The timezone-aware time at which the certificates must be valid. None accepts expired ones.
 
     Raises:
-        RecoveryGroupError: naming the group, the agent and the remedy.
+        RecoveryGroupError: A group or agent is invalid.
     """
     if not options:
         raise RecoveryGroupError("recovery_groups: at least one group is required to recover the key")
@@ -76,7 +75,7 @@ def _read_group(option: GroupOption, minimum_threshold: int, now: datetime.datet
 
 
 def list_lost_names(option: Mapping[str, Any]) -> frozenset[str]:
-    """Return the names in a group's ``lost``, those of former agents included."""
+    """Return the agent names that a group's option ``lost`` lists, including those of former agents."""
     lost = option.get("lost") or ()
     if not isinstance(lost, (list, tuple)):
         lost = str(lost).split(",")
@@ -84,10 +83,10 @@ def list_lost_names(option: Mapping[str, Any]) -> frozenset[str]:
 
 
 def read_lost(option: Mapping[str, Any]) -> frozenset[str]:
-    """The agents of a group who are in its ``lost``. A name that is also in ``successors`` is a predecessor's.
+    """Return the names of a group's current agents who are declared lost, without those replaced in ``successors``.
 
     Raises:
-        RecoveryGroupError: one of them is not an agent of the group.
+        RecoveryGroupError: A name is not that of an agent of the group.
     """
     replaced = {str(name) for name in option.get("successors") or ()}
     lost = list_lost_names(option) - replaced
@@ -132,10 +131,10 @@ def _check_numbers(where: str, threshold: int, count: int, minimum_threshold: in
 
 
 def read_agent(where: str, option: AgentOption, now: datetime.datetime | None) -> RecoveryAgent:
-    """One agent of the option.
+    """Validate the name and certificates of a recovery agent, and return the agent. ``where`` prefixes error messages.
 
     Raises:
-        FormatError, OptionError: naming the agent and the remedy.
+        FormatError, OptionError: The name or a certificate is invalid.
     """
     where = f"{where}, agent {option['name'][:200]!r}"
     names.check_name(option["name"], f"{where}: its name")
@@ -156,7 +155,7 @@ def read_agent(where: str, option: AgentOption, now: datetime.datetime | None) -
 
 
 def _read_wrapping(where: str, option: AgentOption, now: datetime.datetime | None) -> bytes:
-    """The DER wrapping certificate, or nothing."""
+    """Validate and return an agent's DER wrapping certificate, or empty bytes if there is none."""
     pem = option.get("wrapping_certificate")
     where = f"{where}: wrapping_certificate"
     if not pem:
@@ -178,6 +177,7 @@ def require_wrapping(groups: tuple[RecoveryGroup, ...]) -> None:
 
 
 def _check_distinct(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
+    """Raise RecoveryGroupError if two agents share a name or a key, or a key has two purposes."""
     name = _find_first_twice([agent.name for agent in agents])
     if name is not None:
         raise RecoveryGroupError(f"{where}: two agents are called {name!r}; give every agent a unique name")
@@ -202,7 +202,7 @@ def _check_distinct(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
 
 
 def _check_wrapping(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
-    """A wrapping key decrypts what anybody made, and proves it only afterwards: so it must have no other job."""
+    """Raise RecoveryGroupError if a wrapping key has another use, since it decrypts input before authenticating it."""
     used_ids = set()
     for agent in agents:
         used_ids.add(agent.agent_id)

@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Put a quorum's shares together and open a sealed key with them. The order of the checks, numbered at each step:
+"""Combine a quorum's shares, and decrypt a sealed key with them. The checks are numbered at each step:
 
-1. The sealed key has the digest that names it, and every share says that it is for this one.
-2. The shares agree with each other on key, group, threshold, KEK and the digests of all shares.
-3. Every share's values have the digest at their place of that list; a share that has not is named.
-4. There are m shares of different agents, at different places.
-5. The sealed key opens: AES-GCM says that it is what was sealed.
+1. The sealed key matches its digest, and every share names that digest.
+2. The shares agree on the key, group, threshold, key-encryption key (KEK) identifier and list of share digests.
+3. Every share's values match the digest at their share index in that list. The error names a share that does not.
+4. There are m shares from different agents, with different share indexes.
+5. The sealed key decrypts, and AES-GCM confirms that the content is unchanged.
 
-That the shares are those which the *record* promises is checked before (_recovery/revisions.py), and whether it is
-the right key after, by the caller who knows the key ID that was asked for (WrongKeyRecovered).
+_recovery/revisions.py checks beforehand that the shares are those which the *archive record* lists. The caller, which
+knows the requested key ID, checks afterwards that the result is the right key (WrongKeyRecovered).
 """
 
 from __future__ import annotations
@@ -48,18 +48,21 @@ _COMMON = (
 
 
 def combine_and_open(message: bytes, sealed_key: str, shares: list[Share]) -> bytes:
-    """What is in a sealed key: a DER PrivateKeyInfo, or, where the shares say ``wrapping``, what a token wrapped.
+    """Combine Shamir shares into a key-encryption key, and decrypt the archived key with it.
 
     Args:
-        message: DER of the sealed key.
-        sealed_key: the digest that names it (SHA-256 hex), as the record says it.
-        shares: parsed, of one group; the same agent's share twice counts once; more than m are all checked.
+        message: The sealed key, a DER CMS message.
+        sealed_key: The SHA-256 of the message in hex, from the archive record.
+        shares: Shares of one recovery group. Two from the same agent count once. All are checked, even surplus ones.
+
+    Returns:
+        A DER PrivateKeyInfo or, for a key from a token, the private key as the token wrapped it.
 
     Raises:
-        DigestMismatch: the message is not the sealed key of that name.
-        ShareMismatch: a share was made for something else or was altered; names the agent.
-        QuorumNotReached: fewer than m different agents.
-        OpenError: the sealed key does not open with what the shares give.
+        DigestMismatch: The message does not match its digest.
+        ShareMismatch: A share belongs to something else, or was altered. The message names the agent.
+        QuorumNotReached: There are shares from fewer than m different agents.
+        OpenError: The combined shares do not decrypt the message.
     """
     # 1.
     if canonical.hash_bytes(message) != sealed_key:
@@ -82,6 +85,7 @@ def combine_and_open(message: bytes, sealed_key: str, shares: list[Share]) -> by
 
 
 def _check(share: Share, first: Share, sealed_key: str) -> None:
+    """Raise ShareMismatch unless a share is for this sealed key, agrees with the first share and matches its digest."""
     if share.sealed_key != sealed_key:
         raise ShareMismatch(f"the share of agent {share.agent_id} belongs to another sealed key: {share.sealed_key}")
 

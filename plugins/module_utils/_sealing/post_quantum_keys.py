@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""ML-KEM keys (FIPS 203): made, read from key files, written.
+"""Generate, load and serialize ML-KEM keys (FIPS 203).
 
-A key file holds the key as its seed (RFC 9935), which every library with ML-KEM reads. OpenSSL writes another form
-unless it is told not to. Only the functions that say so need a library with ML-KEM.
+A key file holds the key as its seed (RFC 9935), which every library with ML-KEM can read. OpenSSL writes another form
+by default. Only the functions that raise MissingLibrary need a library with ML-KEM.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class Kem:
     """A parameter set of ML-KEM (FIPS 203).
 
     Attributes:
-        derivations: OID and hash of each HKDF (RFC 8619) that is read; the first is written.
+        derivations: The OID and hash name of each accepted HKDF (RFC 8619). The first is used for new messages.
     """
 
     word: str
@@ -50,7 +50,7 @@ _HKDF_SHA256 = ("1.2.840.113549.1.9.16.3.28", "SHA256")
 _HKDF_SHA384 = ("1.2.840.113549.1.9.16.3.29", "SHA384")
 KEMS = (
     Kem("ml-kem-768", "2.16.840.1.101.3.4.4.2", 1184, 1088, (_HKDF_SHA256,)),
-    # CNSA 2.0 asks for SHA-384; OpenSSL writes SHA-256 here, too.
+    # CNSA 2.0 requires SHA-384, but OpenSSL writes SHA-256 for this parameter set too.
     Kem("ml-kem-1024", "2.16.840.1.101.3.4.4.3", 1568, 1568, (_HKDF_SHA384, _HKDF_SHA256)),
 )
 #: The tag [0], which marks a private key in seed-only form.
@@ -60,10 +60,10 @@ _SEED_SIZE = 64
 
 @lru_cache(maxsize=1)
 def import_library() -> Any:
-    """cryptography's module for ML-KEM, which works.
+    """Import cryptography's ML-KEM module, check that it works, and return it.
 
     Raises:
-        MissingLibrary: this machine's has none, or the OpenSSL behind it does not know ML-KEM.
+        MissingLibrary: The installed cryptography, or the OpenSSL that it uses, does not support ML-KEM.
     """
     try:
         from cryptography.hazmat.primitives.asymmetric import mlkem
@@ -78,10 +78,10 @@ def import_library() -> Any:
 
 
 def make(algorithm: str) -> Any:
-    """A new private key object.
+    """Generate an ``ml-kem-768`` or ``ml-kem-1024`` private key.
 
     Raises:
-        MissingLibrary: this machine's cryptography does not know ML-KEM.
+        MissingLibrary: The installed cryptography does not support ML-KEM.
     """
     mlkem = import_library()
     class_names = {"ml-kem-768": "MLKEM768PrivateKey", "ml-kem-1024": "MLKEM1024PrivateKey"}
@@ -90,11 +90,12 @@ def make(algorithm: str) -> Any:
 
 
 def read_file(content: bytes, passphrase: str | None) -> Any:
-    """The private key object of a key file's content.
+    """Load an ML-KEM private key from the content of a key file.
 
     Raises:
-        WrongPassphrase, KeyUnreadable: it is no key file with an ML-KEM key as its seed.
-        MissingLibrary: as ``make``.
+        WrongPassphrase: The passphrase does not decrypt the file.
+        KeyUnreadable: The content is not an ML-KEM key in seed-only form.
+        MissingLibrary: The installed cryptography does not support ML-KEM.
     """
     info = key_file.read_parts(content, passphrase)
     if info.kind not in [kem.oid for kem in KEMS]:
@@ -110,11 +111,11 @@ def read_file(content: bytes, passphrase: str | None) -> Any:
 
 
 def load(private_key_info: bytes) -> Any:
-    """The private key object of a DER PrivateKeyInfo with a seed.
+    """Load an ML-KEM private key from a DER PrivateKeyInfo in seed-only form. The key type is not checked.
 
     Raises:
-        MissingLibrary: as ``make``.
-        FormatError: it is another key.
+        MissingLibrary: The installed cryptography does not support ML-KEM.
+        FormatError: The key cannot be loaded.
     """
     import_library()
     try:
@@ -124,7 +125,7 @@ def load(private_key_info: bytes) -> Any:
 
 
 def dump(private_key: Any) -> bytes:
-    """DER PrivateKeyInfo of a private key object, with its seed."""
+    """Serialize an ML-KEM private key as an unencrypted DER PrivateKeyInfo in seed-only form."""
     encoding = serialization.Encoding.DER
     form = serialization.PrivateFormat.PKCS8
     encoded: bytes = private_key.private_bytes(encoding, form, serialization.NoEncryption())
@@ -132,7 +133,7 @@ def dump(private_key: Any) -> bytes:
 
 
 def encode_public_key(private_key: Any) -> bytes:
-    """DER SubjectPublicKeyInfo of a private key object."""
+    """Return the DER SubjectPublicKeyInfo of a private key."""
     public_key = private_key.public_key()
     spki: bytes = public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
     return spki
@@ -140,11 +141,11 @@ def encode_public_key(private_key: Any) -> bytes:
 
 @lru_cache(maxsize=256)  # every key of a batch has the same few agents
 def load_public_key(public_key: bytes) -> Any:
-    """The public key object of a DER SubjectPublicKeyInfo.
+    """Load an ML-KEM public key from a DER SubjectPublicKeyInfo.
 
     Raises:
-        MissingLibrary: as ``make``.
-        FormatError: it is no sound key.
+        MissingLibrary: The installed cryptography does not support ML-KEM.
+        FormatError: The key is invalid.
     """
     import_library()
     try:

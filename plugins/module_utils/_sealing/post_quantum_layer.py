@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The post-quantum layer around a sealed message: CMS with one KEMRecipientInfo for ML-KEM (docs/formats.md).
+"""Add the post-quantum layer: an outer CMS message with one KEMRecipientInfo for ML-KEM (docs/formats.md).
 
-What is inside is ciphertext already. So whoever adds the layer learns nothing, and whoever wants the content has to
-break both. Hosts load none of this: their libraries need not know ML-KEM.
+The inner message is already encrypted. The machine that adds the layer therefore learns nothing, and an attacker must
+break both encryptions. Hosts do not load this file, so their libraries need not support ML-KEM.
 
-post_quantum_layer_open.py takes it off.
+post_quantum_layer_open.py removes the layer.
 """
 
 from __future__ import annotations
@@ -44,11 +44,11 @@ _INFO = der.write(der.SEQUENCE, _WRAP, _KEY_SIZE)
 
 @dataclass(frozen=True)
 class KemRecipient:
-    """Whom the layer is for.
+    """The recipient of a post-quantum layer.
 
     Attributes:
-        identifier: DER RecipientIdentifier: issuer and serial number of a certificate, or the key ID of a key alone.
-        public_key: DER SubjectPublicKeyInfo.
+        identifier: The DER RecipientIdentifier: a certificate's issuer and serial number, or a bare key's key ID.
+        public_key: The DER SubjectPublicKeyInfo.
     """
 
     kem: post_quantum_keys.Kem
@@ -58,10 +58,10 @@ class KemRecipient:
 
 @lru_cache(maxsize=256)  # every key of a batch has the same few agents; nothing cached is secret
 def read_recipient(data: bytes) -> KemRecipient:
-    """The recipient that a DER certificate or a DER SubjectPublicKeyInfo names. Needs no library that knows ML-KEM.
+    """Return the ML-KEM recipient for a DER certificate or SubjectPublicKeyInfo. This needs no library with ML-KEM.
 
     Raises:
-        FormatError: it is neither, or its key is another one.
+        FormatError: The data is neither, or the key is not ML-KEM-768 or ML-KEM-1024.
     """
     if [child.tag for child in der.read_sequence(data)] == [der.SEQUENCE, der.BIT_STRING]:
         public_key = data
@@ -78,12 +78,12 @@ def read_recipient(data: bytes) -> KemRecipient:
 
 
 def read_certificate(text: str, where: str, now: datetime.datetime | None) -> bytes:
-    """DER of an agent's ML-KEM certificate, which is valid now.
+    """Validate an agent's PEM ML-KEM certificate, and return it as DER. ``where`` prefixes error messages.
 
     Raises:
-        OptionError: it is none, or does not fit.
+        OptionError: The certificate is unreadable, is not valid at ``now``, or has the wrong key type or usage.
     """
-    # Not at the top: whoever takes a layer off reads none.
+    # Imported here, because code that only removes a layer reads no certificates.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 
     certificate = agent_certificate.read_certificate(text, where, now, loads_key=False)
@@ -96,11 +96,11 @@ def read_certificate(text: str, where: str, now: datetime.datetime | None) -> by
 
 
 def add_layer(message: bytes, recipient: KemRecipient) -> bytes:
-    """The sealed message in a layer that the recipient's ML-KEM key takes off.
+    """Encrypt a CMS message a second time, to the recipient's ML-KEM key, and return the outer CMS message.
 
     Raises:
-        MissingLibrary: this machine's cryptography does not know ML-KEM.
-        FormatError: the public key is no sound one.
+        MissingLibrary: The installed cryptography does not support ML-KEM.
+        FormatError: The public key is invalid.
     """
     public_key = post_quantum_keys.load_public_key(recipient.public_key)
     shared_secret, kem_ciphertext = public_key.encapsulate()
@@ -119,19 +119,20 @@ def add_layer(message: bytes, recipient: KemRecipient) -> bytes:
 
 
 def derive_wrapping_key(hash_name: str, secret: bytes) -> bytes:
-    """What wraps the key of the message."""
+    """Derive the AES-256 key that wraps the content key from an ML-KEM shared secret, with HKDF."""
     hash_algorithm = getattr(hashes, hash_name)()
     return HKDF(algorithm=hash_algorithm, length=cms_parts.KEY_SIZE, salt=None, info=_INFO).derive(secret)
 
 
 def _encode_algorithm(dotted: str) -> bytes:
+    """Encode a dotted OID as a DER AlgorithmIdentifier without parameters."""
     return der.write(der.SEQUENCE, der.oid(dotted))
 
 
 def encode_recipient(
     kem: post_quantum_keys.Kem, derivation: str, identifier: bytes, ciphertext: bytes, wrapped: bytes
 ) -> bytes:
-    """OtherRecipientInfo (tag [4]) with a KEMRecipientInfo (RFC 9629 section 3)."""
+    """Encode a KEMRecipientInfo (RFC 9629 section 3) inside an OtherRecipientInfo with the tag [4]."""
     info = der.write(
         der.SEQUENCE,
         der.write_integer(0),

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A sealed message out of its post-quantum layer (post_quantum_layer.py).
+"""Remove the post-quantum layer (post_quantum_layer.py) from a CMS message.
 
-The reader builds the message again from its parts and compares the bytes, as cms_open.py does. The layer says nothing
-of who sealed the inner message, so it comes off only together with a check of the digest that names that message.
+Like cms_open.py, the reader encodes the message again from its parts and compares the bytes. The layer does not
+authenticate the sender of the inner message, so it is removed only together with a check of that message's digest.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_qua
 
 
 def remove_layer(layered: bytes, private_key: Any, digest: str) -> bytes:
-    """The inner message, which is the one of this digest.
+    """Decrypt the outer CMS message with an ML-KEM private key, and return the inner message.
 
     Args:
-        private_key: cryptography's ML-KEM key object.
+        digest: The expected SHA-256 of the inner message, in hex.
 
     Raises:
-        OpenError: for any other form, another key, another inner message.
+        OpenError: The outer message has another form or is for another key, or the inner one has another digest.
     """
     envelope = cms_open.take_apart(layered)
     if len(envelope.recipients) != 1:
@@ -54,7 +54,7 @@ def remove_layer(layered: bytes, private_key: Any, digest: str) -> bytes:
 
 
 def is_layer(message: bytes) -> bool:
-    """Whether it has the form of the layer; what is inside is not looked at."""
+    """Return whether a CMS message is well-formed and encrypted to one ML-KEM key. The content is not inspected."""
     try:
         (info,) = cms_open.take_apart(message).recipients
         _read_recipient_info(info)
@@ -64,10 +64,10 @@ def is_layer(message: bytes) -> bool:
 
 
 def _read_recipient_info(info: bytes) -> tuple[str, bytes, bytes]:
-    """The hash of the key derivation, the ciphertext and the wrapped key.
+    """Return the name of the HKDF hash, the KEM ciphertext and the wrapped content key of a KEMRecipientInfo.
 
     Raises:
-        OpenError: for any other form.
+        OpenError: The RecipientInfo does not have exactly the required encoding.
     """
     try:
         _kind, kem_info = cms_parts.read_fields(der.read(info).expect(0xA4), der.OID, der.SEQUENCE)

@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Seal a private key on its host, so that a quorum of any one of its recovery groups can open it.
+"""Encrypt a private key on its host, so that a quorum of any one of its recovery groups can decrypt it.
 
-1. Only nonsigning keys get here: _usage/eligibility.py has judged the evidence. What may never be sealed is refused
-   again, from the key itself: another usage, another bound usage, a type that cannot have the usage.
-2. Every group gets a key-encryption key of its own, and an identifier; both random.
-3. The key with its usage inside is sealed to all of these; then the sealed key has its name, its digest.
-4. Every KEK is split, and each share text, which names the sealed key, is sealed to its agent.
+1. Only nonsigning keys get here: _usage/eligibility.py has evaluated the evidence. The key itself is checked again, and
+   is refused if its usage is not a nonsigning one, if it is bound to another usage, or if its type cannot have it.
+2. Every group gets its own random key-encryption key (KEK), with a random identifier.
+3. The key, with its usage inside, is encrypted to all KEKs. The digest of the result identifies the sealed key.
+4. Every KEK is split into shares. Each share text names the sealed key, and is encrypted to its agent.
 
-The plaintext and the KEKs live in this process's memory only and go nowhere else.
+The plaintext and the KEKs never leave this process's memory.
 """
 
 from __future__ import annotations
@@ -70,18 +70,16 @@ class _GroupMembers(_KeyMembers):
 
 
 def seal(private_key: PrivateKey, usage: str, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
-    """The sealed key with a sealed share for every agent.
+    """Encrypt a private key for archiving, and return it with an encrypted share for every recovery agent.
 
     Args:
-        private_key: fully checked, eligible.
+        private_key: A fully validated key that is eligible for archiving.
         usage: ``key_transport`` or ``key_agreement``.
-        key_owner: a name as docs/formats.md allows it.
-        groups: as groups.parse_groups returned them.
 
     Raises:
-        ArchiveRefusal: one of its classes, for what may never be sealed.
-        OptionError: when the key owner's name cannot stand in a share text, or there is no group.
-        MissingLibrary: for m >= 2 without Cryptodome.
+        ArchiveRefusal: The key must never be archived.
+        OptionError: The key owner's name is invalid, or there is no group.
+        MissingLibrary: A threshold is 2 or more, and Cryptodome is missing.
     """
     # 1. A key from elsewhere gets its usage attribute here, so that the recovered key is bound to its usage.
     _check_options(key_owner, groups)
@@ -93,7 +91,7 @@ def seal(private_key: PrivateKey, usage: str, key_owner: str, groups: tuple[Reco
 
 
 def seal_token_key(key: TokenKey, usage: str, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
-    """The sealed key of an eligible key that its token wrapped under a session key."""
+    """Encrypt for archiving an eligible key that its token has already wrapped under a session key."""
     _check_options(key_owner, groups)
     _check_usage(f"key {key.facts.key_id}", key.facts.algorithm, key.facts.bound_usage, usage)
     sealed = _seal(key.blob, key.facts.key_id, usage, key_owner, groups, key.keys)
@@ -108,7 +106,8 @@ def _seal(
     groups: tuple[RecoveryGroup, ...],
     wrapped: Mapping[tuple[str, str], WrappedKey] | None = None,
 ) -> SealedKey:
-    # 2. Identifiers in ascending order: DER sorts the recipients by them, so they come in the order of the groups.
+    """Encrypt content to a new key-encryption key per group, and split each among the group's agents."""
+    # 2. DER sorts the recipients by identifier, so ascending identifiers keep them in the order of the groups.
     kek_ids = sorted(os.urandom(cms_parts.KEK_ID_SIZE).hex() for _group in groups)
     keks = [(kek_id, os.urandom(cms_parts.KEY_SIZE)) for kek_id in kek_ids]
 
@@ -126,7 +125,7 @@ def _seal(
 
 
 def _read_nonsigning(private_key: PrivateKey, usage: str) -> pkcs8.PrivateKeyInfo:
-    """The parts of the key; its bytes decide here, not what was noted about them."""
+    """Parse a key, and check from its own bytes, not its recorded facts, that it may be archived with this usage."""
     info = pkcs8.parse(private_key.pkcs8)
     algorithm = pkcs8.find_algorithm_word(info, private_key.facts.public_key)
     _check_usage(f"key {private_key.facts.key_id}", algorithm, info.usage, usage)
@@ -134,6 +133,7 @@ def _read_nonsigning(private_key: PrivateKey, usage: str) -> pkcs8.PrivateKeyInf
 
 
 def _check_usage(label: str, algorithm: str, bound_usage: str | None, usage: str) -> None:
+    """Raise an ArchiveRefusal unless the usage is a nonsigning one that the key's type and bound usage allow."""
     if usage not in NONSIGNING:
         raise SigningUsageRefused(f"{label}: the usage {usage} is never archived")
     if bound_usage not in (None, usage):
@@ -158,6 +158,7 @@ def _seal_group(
     key_members: _KeyMembers,
     wrapped: Mapping[tuple[str, str], WrappedKey],
 ) -> SealedGroup:
+    """Split a key-encryption key into shares, and encrypt each share to its agent."""
     values_per_agent = shares_split.split(kek, group.threshold, len(group.agents))
     common: _GroupMembers = {
         **key_members,

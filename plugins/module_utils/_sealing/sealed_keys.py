@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The frozen dataclasses of sealing: agents, groups, shares and sealed keys.
+"""The dataclasses of sealing: agents, groups, shares and sealed keys.
 
-Only a ``Share`` has a secret, which its repr does not show.
+Only a ``Share`` holds a secret, which its repr does not show. Digests are SHA-256 in hex.
 """
 
 from __future__ import annotations
@@ -15,15 +15,14 @@ from typing import Any
 
 @dataclass(frozen=True)
 class RecoveryAgent:
-    """A trusted administrator.
+    """A trusted person who holds shares. The certificates are DER.
 
     Attributes:
-        name: as the group's definition calls it.
-        agent_id: key ID of the encryption certificate's public key.
-        signer_id: key ID of the signing certificate's public key.
-        encryption_certificate: DER; opens the agent's shares.
-        signing_certificate: DER; signs the agent's approvals.
-        wrapping_certificate: DER (RSA), to which tokens wrap their session keys; empty where the agent has none.
+        agent_id: The key ID of the encryption certificate.
+        signer_id: The key ID of the signing certificate.
+        encryption_certificate: Shares are encrypted to this certificate.
+        signing_certificate: Approvals are verified with this certificate.
+        wrapping_certificate: Tokens wrap their session keys to this RSA certificate. Empty if the agent has none.
     """
 
     name: str
@@ -36,7 +35,7 @@ class RecoveryAgent:
 
 @dataclass(frozen=True)
 class RecoveryGroup:
-    """Agents and a threshold m of n."""
+    """A group of n recovery agents, any m (``threshold``) of whom can recover a key."""
 
     name: str
     threshold: int
@@ -45,17 +44,15 @@ class RecoveryGroup:
 
 @dataclass(frozen=True)
 class Share:
-    """One agent's share of one KEK, as the share text says it (docs/formats.md). ``values`` is secret.
+    """One agent's share of a key-encryption key (KEK), with the fields of the share text (docs/formats.md).
 
     Attributes:
-        key_id, key_owner, usage: of the sealed key.
-        group, threshold, agents: name, m and n of the group.
-        agent_id: whose share it is.
-        sealed_key: SHA-256 hex of the sealed key's DER.
-        kek_id: hex of the 16-byte KEK identifier of the group's recipient in the sealed key.
-        share_digests: SHA-256 hex of every agent's share values, in the order of the group's agents.
-        values: ``("<x>-<32 hex>", "<x>-<32 hex>")`` (high and low half of the KEK) for m >= 2, or ``("<64 hex>",)``.
-        wrapped: of a key from a token, its session key for this agent (``wrapped_key.WrappedKey``); else None.
+        group, threshold, agents: The group's name, m and n.
+        sealed_key: The digest of the sealed key.
+        kek_id: The 16-byte identifier of the group's KEK in the sealed key, in hex.
+        share_digests: The digest of every agent's share values, in the order of the group's agents.
+        values: The secret: ``"<x>-<32 hex>"`` for the KEK's first and last 16 bytes, or one ``"<64 hex>"`` for m = 1.
+        wrapped: For a key from a token, the session key for this agent (``wrapped_key.WrappedKey``); otherwise None.
     """
 
     key_id: str
@@ -73,18 +70,17 @@ class Share:
 
     @property
     def wrapping(self) -> str:
-        """How the key was wrapped in its token (wrapped_key.py); empty for a key from a file."""
+        """The mechanism with which the token wrapped the key (wrapped_key.py); empty for a key from a file."""
         return self.wrapped.wrapping if self.wrapped else ""
 
 
 @dataclass(frozen=True)
 class SealedShare:
-    """A share as its own CMS message to one agent.
+    """A share, encrypted to one agent.
 
     Attributes:
-        agent: whose it is.
-        share_digest: SHA-256 hex of the share's values (public: names a bad share).
-        message: DER ContentInfo; its name in the vault is its SHA-256.
+        share_digest: The digest of the share's values. It is public, and identifies a bad share.
+        message: The DER CMS message. The vault stores it under its digest.
     """
 
     agent: RecoveryAgent
@@ -94,7 +90,7 @@ class SealedShare:
 
 @dataclass(frozen=True)
 class SealedGroup:
-    """What one recovery group needs to open one sealed key."""
+    """The encrypted shares of one recovery group for one sealed key."""
 
     name: str
     threshold: int
@@ -104,13 +100,13 @@ class SealedGroup:
 
 @dataclass(frozen=True)
 class SealedKey:
-    """A private key that only a quorum of one of its groups can open.
+    """A private key that only a quorum of one of its groups can decrypt.
 
     Attributes:
-        message: DER ContentInfo (AuthEnvelopedData, AES-256-GCM).
-        digest: SHA-256 hex of ``message``: its name everywhere.
-        groups: per recovery group, in the order of the recipients.
-        wrapping: how the key was wrapped in its token (wrapped_key.py); empty for a key from a file.
+        message: The DER CMS message (AuthEnvelopedData, AES-256-GCM).
+        digest: The digest of ``message``, which identifies the sealed key everywhere.
+        groups: The recovery groups, in the order of the recipients.
+        wrapping: The mechanism with which the token wrapped the key (wrapped_key.py); empty for a key from a file.
     """
 
     key_id: str

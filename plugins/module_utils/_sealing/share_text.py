@@ -2,11 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The share text (docs/formats.md): one share, one text, byte for byte. ``keyops-share/1`` for a key from a file;
-``keyops-share/2`` for a key from a token, with the lines of its wrapped session key before the value lines.
+"""Serialize and parse the share text (docs/formats.md), which is secret.
 
-The text of a share is secret. ``parse`` reads the fields and then writes them again: whatever would not come out
-as the same bytes is refused. So there is no second spelling, no reordering and no additional line.
+``keyops-share/1`` is for a key from a file. ``keyops-share/2`` is for a key from a token, and has the lines of the
+wrapped session key before the value lines.
+
+A share has exactly one text. ``parse`` writes the fields again and requires the same bytes, which rejects other
+spellings, reordering and additional lines.
 """
 
 from __future__ import annotations
@@ -32,26 +34,26 @@ _SHAMIR_VALUE = re.compile(r"([1-9][0-9]{0,2})-[0-9a-f]{32}")
 
 
 def hash_values(values: tuple[str, ...]) -> str:
-    """SHA-256 hex of a share's value lines: its public name. It reveals nothing of them, they are random."""
+    """Return the SHA-256 of a share's value lines in hex. It can be public, because the values are random."""
     return canonical.hash_bytes("\n".join(values).encode("ascii"))
 
 
 def dump(share: Share) -> bytes:
-    """The one text of ``share``, UTF-8.
+    """Validate a share, and return its canonical text in UTF-8.
 
     Raises:
-        FormatError: when a field cannot stand in a share text. The message never shows a value line.
+        FormatError: A field is invalid. The message never shows a value line.
     """
     _check(share)
     return _write(share)
 
 
 def parse(data: bytes) -> Share:
-    """The share of a text. Whether its values have the digest that it names is checked elsewhere (open_key).
+    """Parse a share text. open_key.py checks whether the values match their digest.
 
     Raises:
-        UnknownVersion: when the first line is another version.
-        FormatError: for anything but the one text of a share.
+        UnknownVersion: The first line is not a known version.
+        FormatError: The data is not the canonical text of a share.
     """
     version, *lines = _split_lines(data)
     if version not in (VERSION, SECOND_VERSION):
@@ -110,10 +112,10 @@ def _write(share: Share) -> bytes:
 
 
 def _read_wrapped(version: str, lines: list[str]) -> tuple[Any, list[str]]:
-    """The wrapped key in front of the value lines, or None; and the value lines."""
+    """Return the wrapped session key at the start of the lines (None in version 1), and the remaining value lines."""
     if version == VERSION:
         return None, lines
-    # Not at the top: keys from files are most keys, and their hosts load nothing of tokens.
+    # Imported here, because hosts whose keys are in files load no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key
 
     return wrapped_key.parse(lines[: wrapped_key.LINES]), lines[wrapped_key.LINES :]
@@ -129,6 +131,7 @@ def _split_lines(data: bytes) -> list[str]:
 
 
 def _read_field(lines: list[str], index: int, name: str) -> str:
+    """Return the value of the ``name: value`` line at this index, counted from the line after the version."""
     label = f"{name}: "
     if index >= len(lines) or not lines[index].startswith(label):
         raise FormatError(f"share text: line {index + 2} must be {name}")
@@ -157,6 +160,7 @@ def _check(share: Share) -> None:
 
 
 def _check_values(share: Share) -> None:
+    """Raise FormatError unless the values are one 32-byte key for m = 1, or two Shamir points with one valid index."""
     if share.threshold == 1:
         is_valid = len(share.values) == 1 and bool(_DIGEST.fullmatch(share.values[0]))
     else:

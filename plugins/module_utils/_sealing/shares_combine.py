@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Put shares together to a key-encryption key. Only agents' quorums get here; hosts that archive never load this file.
+"""Combine Shamir shares into a key-encryption key (KEK). Hosts that only archive never load this file.
 
-Shamir's scheme has no check of its own: m shares always give *a* value. That it is the right one is checked before by
-the digests (open_key) and after by the authenticated encryption (cms_open).
+Shamir's scheme has no integrity check: m shares always yield *some* value. The share digests are checked beforehand
+(open_key), and authenticated decryption confirms the result afterwards (cms_open).
 """
 
 from __future__ import annotations
@@ -19,17 +19,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 try:
     from Cryptodome.Protocol.SecretSharing import Shamir
 except ImportError:
-    # Not noted as missing for every module: groups with m = 1 do without it. combine() says it where it is needed.
+    # Groups with m = 1 do not need Cryptodome, so combine() reports it as missing only when it is needed.
     Shamir = None
 
 
 def combine(threshold: int, values: list[tuple[str, ...]]) -> bytes:
-    """The 32-byte KEK from the value lines of m different agents; more than m are not used.
+    """Reconstruct the 32-byte key-encryption key from ``threshold`` Shamir shares. Surplus shares are not used.
+
+    Args:
+        values: The value lines of each agent's share.
 
     Raises:
-        MissingLibrary: for m >= 2 without Cryptodome.
-        QuorumNotReached: when there are fewer than m different ones.
-        FormatError: when the lines do not have their form.
+        MissingLibrary: The threshold is 2 or more, and Cryptodome is missing.
+        QuorumNotReached: There are too few different share indexes.
+        FormatError: A value line is malformed.
     """
     if threshold == 1 and values:
         return _unhex(values[0][0], 32)
@@ -58,13 +61,14 @@ def combine(threshold: int, values: list[tuple[str, ...]]) -> bytes:
 
 
 def work_out(threshold: int, values: list[tuple[str, ...]], share_index: int) -> tuple[str, ...]:
-    """The value lines of the agent at a place of the group, from those of m others.
+    """Compute the value lines of the Shamir share with this index from ``threshold`` other shares.
 
-    A share is the value of a polynomial at the agent's place. Moved by that place, the polynomial is of the same kind,
-    and its value there is what combining gives.
+    A share is the value of a polynomial at the share index. Shifting every index by ``share_index`` (addition in
+    GF(2^128) is XOR) gives a polynomial of the same kind, whose value at zero is the missing share. ``combine``
+    computes that value.
 
     Raises:
-        MissingLibrary, QuorumNotReached, FormatError: as ``combine``.
+        MissingLibrary, QuorumNotReached, FormatError: As for ``combine``.
     """
     if threshold == 1:
         return values[0]
@@ -79,6 +83,7 @@ def work_out(threshold: int, values: list[tuple[str, ...]], share_index: int) ->
 
 
 def _read_point(line: str) -> tuple[int, bytes]:
+    """Parse a share's ``<index>-<hex>`` line into the share index and the 16-byte value."""
     index, _dash, value = line.partition("-")
     if not index.isascii() or not index.isdigit():
         raise FormatError("a share's value line is malformed")
@@ -86,10 +91,11 @@ def _read_point(line: str) -> tuple[int, bytes]:
 
 
 def _unhex(text: str, size: int) -> bytes:
+    """Decode secret hex text of exactly ``size`` bytes, or raise a FormatError that does not reveal the text."""
     try:
         data = bytes.fromhex(text)
     except ValueError:
-        # bytes.fromhex names a position only, but the chained error is left out all the same: this is secret text.
+        # bytes.fromhex reports only a position, but the text is secret, so the error is not chained.
         raise FormatError("a share's value is not hex") from None
     if len(data) != size:
         raise FormatError("a share's value has the wrong size")

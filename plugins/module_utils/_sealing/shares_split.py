@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Split a key-encryption key among the agents of one group.
+"""Split a key-encryption key (KEK) among the agents of one group.
 
-Shamir's scheme over GF(2^128), on the KEK's two halves separately, in the variant of the program ``ssss`` without
-diffusion: so ``ssss-combine -x -D`` puts the lines together without this software. Each half gets its own polynomial.
+Each 16-byte block of the KEK gets its own polynomial in Shamir's scheme over GF(2^128). The variant is that of the
+program ``ssss`` without diffusion, so ``ssss-combine -x -D`` can combine the lines without this software.
 For m = 1 there is nothing to split: every agent gets the KEK, and Cryptodome is not needed.
 """
 
@@ -16,22 +16,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 try:
     from Cryptodome.Protocol.SecretSharing import Shamir
 except ImportError:
-    # Not noted as missing for every module: groups with m = 1 do without it. split() says it where it is needed.
+    # Groups with m = 1 do not need Cryptodome, so split() reports it as missing only when it is needed.
     Shamir = None
 
 HALF = 16
 
 
 def split(kek: bytes, threshold: int, agents: int) -> tuple[tuple[str, ...], ...]:
-    """The secret value lines of every agent, in the order of the group's agents (docs/formats.md, share text).
-
-    Args:
-        kek: 32 bytes.
-        threshold, agents: m and n, 1 <= m <= n <= 255.
+    """Split a 32-byte key into Shamir shares, and return each agent's secret value lines in order (docs/formats.md).
 
     Raises:
-        MissingLibrary: for m >= 2 without Cryptodome.
-        FormatError: when the numbers or the size do not fit.
+        MissingLibrary: The threshold is 2 or more, and Cryptodome is missing.
+        FormatError: The key has another size, or 1 <= threshold <= agents <= 255 does not hold.
     """
     if len(kek) != 2 * HALF or not 1 <= threshold <= agents <= 255:
         raise FormatError("a KEK of 32 bytes is split with 1 <= m <= n <= 255")

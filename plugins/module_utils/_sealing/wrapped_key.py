@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The session key K of a key from a token, as it travels in one agent's share (docs/formats.md, "Keys from a token").
+"""The session key K of a key from a token, as stored in one agent's share (docs/formats.md, "Keys from a token").
 
-The token wraps the private key under K, and K to the agent's wrapping certificate (RSA-OAEP). Anybody can put any OAEP
-value into a share. So beside it stands an AES-CMAC that the token made with K over whose key it is: only who knew K can
-make it, and it fits no other key, owner, group or agent. Nothing here opens anything: hosts that archive load it.
+The token wraps the private key under K, and K to the agent's wrapping certificate (RSA-OAEP). An attacker could put any
+OAEP value into a share, so the token adds an AES-CMAC under K. The MAC proves knowledge of K, and is valid for no other
+key, owner, group or agent. Nothing here decrypts, because hosts that only archive load this file.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 
-#: How K wraps the private key (DER PrivateKeyInfo, which some tokens fill up with zeros first).
+#: How K wraps the private key (DER PrivateKeyInfo, which some tokens pad with zeros first).
 #: ``aes-kwp``: RFC 5649. ``aes-kw``: RFC 3394. ``aes-kw-pkcs7``: PKCS#7 padding to 8 bytes, then RFC 3394.
 #: ``aes-cbc-pad``: PKCS#7 padding, AES-CBC, 16 bytes of initialisation vector in front.
 WRAPPINGS = ("aes-kwp", "aes-kw", "aes-kw-pkcs7", "aes-cbc-pad")
-#: Of RSA-OAEP and its MGF1.
+#: The hashes for RSA-OAEP and its MGF1.
 HASHES = ("sha256", "sha1")
 #: K is an AES-256 key.
 SIZE = 32
@@ -36,14 +36,14 @@ _MAC = re.compile(r"[0-9a-f]{32}")
 
 @dataclass(frozen=True)
 class WrappedKey:
-    """K for one agent.
+    """The session key K, encrypted to one agent.
 
     Attributes:
-        wrapping: how K wraps the private key, one of WRAPPINGS.
-        wrapping_key: key ID of the agent's wrapping certificate.
-        oaep_hash: one of HASHES, whatever the token can do best.
-        ciphertext: RSA-OAEP of K to that certificate.
-        mac: AES-CMAC under K over what ``write_statement`` writes, lower-case hex.
+        wrapping: The mechanism with which K wraps the private key, one of ``WRAPPINGS``.
+        wrapping_key: The key ID of the agent's wrapping certificate.
+        oaep_hash: The best of ``HASHES`` that the token supports.
+        ciphertext: K, encrypted to that certificate with RSA-OAEP.
+        mac: The AES-CMAC under K of the result of ``write_statement``, in lower-case hex.
     """
 
     wrapping: str
@@ -55,12 +55,11 @@ class WrappedKey:
 
 @dataclass(frozen=True)
 class TokenKey:
-    """A private key as its token wrapped it; the wrapped private key opens with K only.
+    """A private key that its token has wrapped under the session key K.
 
     Attributes:
-        facts: public facts of the key.
-        wrapping: one of WRAPPINGS.
-        blob: the private key under K.
+        wrapping: One of ``WRAPPINGS``.
+        blob: The wrapped private key.
         keys: K for every agent, by group name and agent ID.
     """
 
@@ -71,16 +70,12 @@ class TokenKey:
 
 
 def write_statement(key_id: str, key_owner: str, group: str, agent_id: str) -> bytes:
-    """What the MAC is over. No two statements have the same text, because names have no line ends."""
+    """Return the text that the session key's CMAC covers. It is unambiguous, because names contain no line breaks."""
     return "\n".join((_STATEMENT, key_id, key_owner, group, agent_id)).encode("utf-8")
 
 
 def dump(wrapped: WrappedKey) -> list[str]:
-    """The lines of a share text, in their order.
-
-    Raises:
-        FormatError: when a field cannot stand in one.
-    """
+    """Return the lines of a wrapped session key in a share text, or raise FormatError if a field is invalid."""
     _check(wrapped)
     ciphertext = canonical.encode(wrapped.ciphertext)
     values = (wrapped.wrapping, wrapped.wrapping_key, wrapped.oaep_hash, ciphertext, wrapped.mac)
@@ -88,12 +83,7 @@ def dump(wrapped: WrappedKey) -> list[str]:
 
 
 def parse(lines: Sequence[str]) -> WrappedKey:
-    """The wrapped key in lines of a share text. That they have their one form is checked by writing them again
-    (share_text.parse).
-
-    Raises:
-        FormatError: for anything else.
-    """
+    """Parse the lines of a wrapped session key, or raise FormatError. share_text.parse checks their canonical form."""
     if len(lines) != len(_LINES):
         raise FormatError("share text: the lines of the wrapped key are not complete")
     for line, name in zip(lines, _LINES):
@@ -105,7 +95,7 @@ def parse(lines: Sequence[str]) -> WrappedKey:
     return WrappedKey(wrapping, wrapping_key, oaep_hash, canonical.decode(ciphertext), mac)
 
 
-#: How many lines of a share text it takes.
+#: The number of lines that a wrapped key takes in a share text.
 LINES = len(_LINES)
 
 

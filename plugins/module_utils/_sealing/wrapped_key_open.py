@@ -2,16 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Open the session key K of a key from a token, hand it on, or unwrap with it where the key may go into a file.
+"""Decrypt the session key K of a key from a token, re-encrypt it, or use it to unwrap the key for a file.
 
-An agent never hands on what it decrypts unless whoever made the share knew it: anybody may put the OAEP value of
-somebody else's message into a share of an own key. So:
+An attacker can copy the OAEP value of another person's message into a share of the attacker's own key. An agent
+therefore releases a decrypted value only if the creator of the share already knew it:
 
-1. The value is opened with the wrapping key that the share names, and this is the agent's.
-2. What does not open, or is no AES-256 key, is replaced by a random one: every forgery ends at the next step.
-3. The CMAC over key ID, key owner, group and agent must verify under what was opened. Only then K goes on.
+1. The value is decrypted with the wrapping key that the share names, which must be the agent's.
+2. A value that fails to decrypt, or is not an AES-256 key, is replaced by a random one. Every forgery thus fails at the
+   next step.
+3. The CMAC over key ID, key owner, group and agent must verify under the decrypted value. Only then is K returned.
 
-This would break if K were used for anything before step 3, or if the MAC did not name whose key it is.
+This would break if K were used for anything before step 3, or if the MAC did not identify the key and its owner.
 """
 
 from __future__ import annotations
@@ -49,28 +50,27 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-#: What wrap() can write, the best first.
+#: The mechanisms that wrap() supports, in order of preference.
 WRITABLE = ("aes-kwp", "aes-kw-pkcs7", "aes-cbc-pad")
 
 
 def make_oaep(name: str) -> Any:
-    """RSAES-OAEP with this hash (of wrapped_key.HASHES) for both parts, without a label."""
+    """Return RSAES-OAEP padding without a label, with this hash (``sha256`` or ``sha1``) for both OAEP and MGF1."""
     # SHA-1 is safe in OAEP, which does not rely on collision resistance.
     hash_class = {"sha256": hashes.SHA256, "sha1": hashes.SHA1}[name]
     return rsa_padding.OAEP(mgf=rsa_padding.MGF1(hash_class()), algorithm=hash_class(), label=None)
 
 
 def open_proven(share: Share, wrapping_key: Any) -> bytes:
-    """K of a share, 32 bytes.
+    """Decrypt the 32-byte token session key in a share, and return it only if the share's CMAC verifies under it.
 
     Args:
-        share: of a key from a token, for this agent.
-        wrapping_key: cryptography private key object of the agent (or what has its ``public_key`` and ``decrypt``), or
-            None.
+        share: This agent's share of a key from a token.
+        wrapping_key: The agent's RSA private key (any object with ``public_key`` and ``decrypt``), or None.
 
     Raises:
-        AgentUnknown: the agent's wrapping key is missing, or is another one.
-        WrappedKeyNotProven: the value was not made by who knew K, for this key, owner, group and agent.
+        AgentUnknown: The wrapping key is missing, or is not the one that the share names.
+        WrappedKeyNotProven: The CMAC does not prove knowledge of the session key for this key, owner, group and agent.
     """
     wrapped = share.wrapped
     if wrapping_key is None:
@@ -103,15 +103,15 @@ def open_proven(share: Share, wrapping_key: Any) -> bytes:
 
 
 def readdress(share: Share, session_key: bytes, agent_id: str, wrapping_certificate: bytes) -> Share:
-    """The same share for another agent, with K wrapped to that agent's wrapping certificate.
+    """Return a copy of a share for another agent, with the token session key encrypted to that agent's certificate.
 
     Args:
-        key: what ``open_proven`` returned for this share.
-        wrapping_certificate: DER, RSA; empty where the agent has none.
+        session_key: The result of ``open_proven`` for this share.
+        wrapping_certificate: The agent's DER RSA certificate; empty if the agent has none.
 
     Raises:
-        AgentUnknown: the agent has none.
-        FormatError: its key is no RSA key of at least 2048 bits.
+        AgentUnknown: The agent has no wrapping certificate.
+        FormatError: The certificate's key is not RSA of at least 2048 bits.
     """
     if not wrapping_certificate:
         raise AgentUnknown("the key is from a token, and the successor has no wrapping_certificate: create one (enrol)")
@@ -132,14 +132,14 @@ def readdress(share: Share, session_key: bytes, agent_id: str, wrapping_certific
 
 
 def encrypt_to_token(session_key: bytes, token_key: bytes, oaep_hash: str) -> bytes:
-    """K for a request's one-time key in a token.
+    """Encrypt a session key with RSA-OAEP to the ephemeral key that a token generated for a recovery request.
 
     Args:
-        token_key: DER SubjectPublicKeyInfo, RSA.
-        oaep_hash: which the token can open.
+        token_key: The DER SubjectPublicKeyInfo of the ephemeral key.
+        oaep_hash: The name of an OAEP hash that the token supports.
 
     Raises:
-        FormatError: it is no RSA key of at least 2048 bits.
+        FormatError: The ephemeral key is not RSA of at least 2048 bits.
     """
     recipient = cms_parts.read_key_recipient(token_key)
     if not recipient.is_rsa:
@@ -148,10 +148,10 @@ def encrypt_to_token(session_key: bytes, token_key: bytes, oaep_hash: str) -> by
 
 
 def unwrap(key: bytes, wrapping: str, blob: bytes) -> bytes:
-    """DER PrivateKeyInfo that a token wrapped under K.
+    """Unwrap a private key that a token wrapped under an AES session key, and return the DER PrivateKeyInfo.
 
     Raises:
-        OpenError: it does not unwrap.
+        OpenError: The mechanism is unknown, unwrapping fails, or the result is not DER.
     """
     try:
         content = _UNWRAP[wrapping](key, blob)
@@ -161,7 +161,7 @@ def unwrap(key: bytes, wrapping: str, blob: bytes) -> bytes:
 
 
 def wrap(key: bytes, wrapping: str, content: bytes) -> bytes:
-    """A DER PrivateKeyInfo that was in a file, wrapped for a token; ``wrapping`` is one of WRITABLE."""
+    """Wrap a DER PrivateKeyInfo under an AES key for import into a token, with a mechanism from ``WRITABLE``."""
     if wrapping == "aes-kwp":
         return bytes(aes_key_wrap_with_padding(key, content))
     if wrapping == "aes-kw-pkcs7":
@@ -179,7 +179,7 @@ def _pad(content: bytes, bits: int) -> bytes:
 
 
 def _cut(content: bytes) -> bytes:
-    """Without the zeros that SoftHSM puts behind the DER before it wraps."""
+    """Remove the zeros that SoftHSM appends to a DER private key before wrapping it."""
     private_key_info = der.read_first(content).whole
     trailer = content[len(private_key_info) :]
     if trailer.strip(b"\0"):

@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The approval: one agent's shares of one key, released to one request (docs/formats.md, "Signed statements").
+"""The approval: one agent's shares of one key, released to one recovery request (docs/formats.md).
 
-Invariant: an approval is bound by its signature to request ID, key ID and agent ID. In the place of another request,
-key or agent it does not count, wherever a vault puts it.
+Invariant: the signature binds an approval to a request ID, a key ID and an agent ID. It does not count for another
+request, key or agent, wherever the vault stores it.
 
-``keyops-approval/2`` releases shares of a key from a token: beside each stands the key's session key for this request,
-and whether the agent allows that the key goes into a file.
+``keyops-approval/2`` releases shares of a key from a token. It adds the key's session key to each share, and states
+whether the agent allows recovery to a file.
 
-``keyops-approval/3`` releases them with a post-quantum layer around each message, and the digest of what is inside.
-The owner's host gets that beside the approval, and compares it: it need not know ML-KEM.
+``keyops-approval/3`` has a post-quantum layer around each message, and the digest of the inner message. The owner's
+host receives the inner message along with the approval and checks that digest, so it need not support ML-KEM.
 """
 
 from __future__ import annotations
@@ -35,16 +35,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.reque
 
 @dataclass(frozen=True)
 class ReleasedShare:
-    """One share text, encrypted to the request's one-time key.
+    """One share text, encrypted to the ephemeral key of a recovery request.
 
     Attributes:
-        group: name of the recovery group.
-        sealed_key: SHA-256 hex of the sealed key that it helps to open.
-        message: DER ContentInfo.
-        wrapped_key: of a key from a token its session key: RSA-OAEP to the request's key in a token, or a DER
-            ContentInfo to its one-time key for a file; empty for a key from a file.
-        message_digest, wrapped_key_digest: SHA-256 hex of what is inside, where both have a post-quantum layer; empty
-            where they have none.
+        group: The name of the recovery group.
+        sealed_key: The SHA-256 of the sealed key that the share belongs to, in hex.
+        message: The DER CMS message.
+        wrapped_key: For a key from a token, its session key: encrypted with RSA-OAEP to the request's key in a token,
+            or, for recovery to a file, as a CMS message to the request's ephemeral key. Empty for a key from a file.
+        message_digest, wrapped_key_digest: The SHA-256 of each inner message, in hex; empty without a post-quantum
+            layer.
     """
 
     group: str
@@ -57,7 +57,7 @@ class ReleasedShare:
 
 @dataclass(frozen=True)
 class Approval(Statement):
-    """Signed by the agent."""
+    """An agent's signed release of their shares of one key to one recovery request."""
 
     FORMAT = "approval"
     LATEST = 3
@@ -86,7 +86,7 @@ class Approval(Statement):
 
 
 def make_poll(request_id: str, request: RecoveryRequest, key_id: str, approvals: Mapping[str, Sequence[bytes]]) -> Poll:
-    """Whether one key of a request may be recovered. The requester has no vote."""
+    """Build the input for counting the agents' approvals to recover one key. The requester has no vote."""
     requester_id = key_id_of_certificate(request.requester_certificate)
     purpose = {"request_id": request_id, "key_id": key_id}
     return Poll(Approval, purpose, excluded={requester_id}, envelopes=approvals)

@@ -51,13 +51,13 @@ Reason = Annotated[str, check_reason]
 
 
 def since(version: int, default: object) -> Any:
-    """Declare a member that earlier versions of a format do not have."""
+    """Declare a dataclass field that earlier versions of a format do not have."""
     return field(default=default, repr=not isinstance(default, bytes), metadata={"since": version})
 
 
 @dataclass(frozen=True)
 class Head:
-    """The last event of a log: its number and the digest of its bytes; 0 and zeros for an empty log."""
+    """The number and digest of the latest event in the event log; 0 and zeros for an empty log."""
 
     number: int
     digest: Digest
@@ -70,25 +70,25 @@ class Document:
     LATEST: ClassVar[int] = 1
 
     def choose_version(self) -> int:
-        """The version to write."""
+        """Return the format version in which to serialize this document."""
         return self.LATEST
 
     def validate(self, version: int) -> None:
         """Raise FormatError if parsed members contradict each other or the version."""
 
     def dump(self) -> bytes:
-        """The canonical bytes."""
+        """Serialize the document as canonical JSON."""
         version = self.choose_version()
         members = make_codec(type(self), version).dump(self)
         return canonical.dumps({"format": f"keyops-{self.FORMAT}/{version}", **members})
 
     def make_id(self) -> str:
-        """The digest of the canonical bytes."""
+        """Return the document's ID: the SHA-256 of its canonical JSON."""
         return canonical.hash_bytes(self.dump())
 
     @classmethod
     def parse(cls: type[_Parsed], data: bytes) -> _Parsed:
-        """Parse canonical bytes; raises UnknownVersion or another FormatError."""
+        """Parse and validate canonical JSON, or raise UnknownVersion or another FormatError."""
         members = canonical.loads(data)
         known = [f"keyops-{cls.FORMAT}/{version + 1}" for version in range(cls.LATEST)]
         if not isinstance(members, dict):
@@ -110,11 +110,11 @@ class Statement(Document):
     PAYLOAD_TYPE: ClassVar[str]
 
     def sign(self, signing_key: Any) -> bytes:
-        """The envelope, signed by a cryptography private key object."""
+        """Sign the statement with a private key, and return the DSSE envelope."""
         return dsse.sign(self.dump(), self.PAYLOAD_TYPE, signing_key)
 
     def require(self, expected: Mapping[str, object]) -> None:
-        """Raise ApprovalMismatch unless these members have these values."""
+        """Raise ApprovalMismatch unless the statement's members have the expected values."""
         for name, expected_value in expected.items():
             value = getattr(self, name)
             if value != expected_value:
@@ -123,10 +123,12 @@ class Statement(Document):
 
     @classmethod
     def verify(cls: type[_Self], envelope: bytes, signer: Any, **expected: object) -> _Self:
-        """The statement that a DER certificate, or a public key object, has signed with the expected members.
+        """Verify a DSSE envelope with a DER certificate or a public key object, and return the statement.
 
         Raises:
-            SignatureInvalid, ApprovalMismatch, FormatError
+            SignatureInvalid: The signature does not verify.
+            ApprovalMismatch: A member does not have its ``expected`` value.
+            FormatError: The envelope or the statement is malformed.
         """
         verify = public_keys.verify if isinstance(signer, bytes) else dsse.verify_with_key
         payload = verify(envelope, cls.PAYLOAD_TYPE, signer)
@@ -136,26 +138,26 @@ class Statement(Document):
 
     @classmethod
     def list_verified(cls: type[_Self], envelopes: Iterable[bytes], signer: Any, **expected: object) -> Iterator[_Self]:
-        """Those that ``verify`` accepts. Many can write to a vault, so an invalid object must not hide a valid one."""
+        """Yield the statements that verify. A vault has many writers, so an invalid one must not hide the others."""
         for envelope in envelopes:
             with contextlib.suppress(FormatError, RecoveryError):
                 yield cls.verify(envelope, signer, **expected)
 
     @classmethod
     def read_unverified(cls: type[_Self], envelope: bytes) -> _Self:
-        """The content alone, to find the signer or to report progress; raises FormatError."""
+        """Parse a DSSE envelope without verifying it, to find the signer or report progress; raise FormatError."""
         return cls.parse(dsse.payload_of(envelope, cls.PAYLOAD_TYPE))
 
     @classmethod
     def list_unverified(cls: type[_Self], envelopes: Iterable[bytes]) -> Iterator[_Self]:
-        """Those that ``read_unverified`` accepts."""
+        """Yield the statements in the well-formed DSSE envelopes, without verifying them."""
         for envelope in envelopes:
             with contextlib.suppress(FormatError):
                 yield cls.read_unverified(envelope)
 
 
 class Codec(NamedTuple):
-    """Converts one kind of value. ``load`` gets a JSON value of ``json_type``, and may raise FormatError."""
+    """A converter to and from JSON. ``load`` receives a value of ``json_type``, and may raise FormatError."""
 
     json_type: type
     load: Callable[[Any], Any]
@@ -163,6 +165,7 @@ class Codec(NamedTuple):
 
 
 def _make_codec(hint: Any, version: int) -> Codec:
+    """Build the JSON converter for a type annotation in one version of a format."""
     if get_origin(hint) is Annotated:
         plain, rule = get_args(hint)
         return rule if isinstance(rule, Codec) else _make_validating_codec(plain, rule)
@@ -177,7 +180,7 @@ def _make_codec(hint: Any, version: int) -> Codec:
     return Codec(json_type, _keep, _keep)
 
 
-#: The codec of an annotation in one version of a format.
+#: Return the cached codec for a type annotation and a format version.
 make_codec: Callable[[Any, int], Codec] = functools.cache(_make_codec)
 
 
@@ -206,6 +209,7 @@ def _make_list_codec(item: Codec) -> Codec:
 
 
 def _make_object_codec(kind: Any, version: int) -> Codec:
+    """Build the JSON converter for a dataclass, with the fields that this format version stores."""
     hints = get_type_hints(kind, include_extras=True)
     members = {}
     for member in fields(kind):

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a quorum of a key's agents decides about its archive, other than to give it back (docs/formats.md).
+"""Decisions: a quorum's consent to destroy archived keys or old shares, or to release a hold (docs/formats.md).
 
-Invariants: a decision has one purpose and names its targets by the digests of their pages, and its ID is its own
-digest. So whoever approves the ID approves exactly these targets, for this purpose. An approval names the ID, the
-purpose and the agent: it counts for no other.
+Invariants: a decision has one purpose, it lists its target keys in pages that it names by digest, and its ID is its own
+digest. An agent who approves the ID therefore approves exactly these targets, for this purpose. An approval names the
+ID, the purpose and the agent, and counts for no other.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 #: Destroys all shares of an archive whose group has lost its quorum, after the key was archived again.
 RETIRE_REVISION = "retire_revision"
 PURPOSES = ("destroy", "lift_hold", "protect", "retire", RETIRE_REVISION)
-#: Those that destroy shares which nobody needs, and no key.
+#: The purposes that destroy only shares that are no longer needed, and no key.
 SHARE_PURPOSES = ("protect", "retire")
 #: The limits for one page of targets, which keep it small enough for any vault.
 _KEYS = 1000
@@ -46,14 +46,15 @@ _DIGESTS = 5000
 
 @dataclass(frozen=True)
 class Target:
-    """A key that the decision is about, as it was then.
+    """A key that a decision is about, in its state when the decision was created.
 
     Attributes:
-        sealed_keys: digests, sorted: what is destroyed. A key that was archived anew is another target. With
-            ``protect``, those of its shares that were there with the post-quantum layer; and those of former agents
-            without it, whose places others have taken. With ``retire``, all replaced shares and their heirs'.
-            With ``retire_revision``, the old sealed keys, and the shares of the revision that replaces them.
-        holds: how many there were. One more is not lifted by this decision.
+        sealed_keys: The sorted digests of the objects that the decision covers, so a key that was archived again is a
+            different target. For ``destroy`` and ``lift_hold``, these are the sealed keys. For ``protect``, the shares
+            that also existed with the post-quantum layer, and replaced agents' shares without it. For ``retire``, all
+            replaced shares and those of their successors. For ``retire_revision``, the old sealed keys, and the shares
+            of the revision that replaces them.
+        holds: The number of the key's hold objects. The decision does not release a hold that was added later.
     """
 
     key_id: Digest
@@ -71,7 +72,12 @@ class _Page(Document):
 
 @dataclass(frozen=True)
 class Decision(Statement):
-    """Signed by the requester."""
+    """A proposal for the agents to approve, signed by the requester.
+
+    Attributes:
+        keys: The number of target keys.
+        pages: The digests of the pages that list the targets.
+    """
 
     FORMAT = "decision"
     PAYLOAD_TYPE = "application/vnd.keyops.decision.v1+json"
@@ -94,7 +100,7 @@ class Decision(Statement):
 
 @dataclass(frozen=True)
 class DecisionApproval(Statement):
-    """Signed by an agent."""
+    """An agent's signed consent to a decision."""
 
     FORMAT = "decision-approval"
     PAYLOAD_TYPE = "application/vnd.keyops.decision-approval.v1+json"
@@ -106,19 +112,20 @@ class DecisionApproval(Statement):
 
 
 def make_poll(decision_id: str, decision: Decision, approvals: Mapping[str, Sequence[bytes]]) -> Poll:
-    """Whether a decision is approved. The requester has no vote."""
+    """Build the input for counting the agents' approvals of a decision. The requester has no vote."""
     purpose = {"decision_id": decision_id, "purpose": decision.purpose}
     requester_id = key_id_of_certificate(decision.requester_certificate)
     return Poll(DecisionApproval, purpose, excluded={requester_id}, envelopes=approvals)
 
 
 def write_pages(targets: Sequence[Target]) -> list[bytes]:
-    """The pages of these targets, sorted by key ID."""
+    """Serialize a decision's target keys, sorted by key ID, as JSON pages of limited size."""
     sorted_targets = sorted(targets, key=lambda target: target.key_id)
     return [_Page(tuple(page)).dump() for page in _split(sorted_targets)]
 
 
 def _split(targets: Iterable[Target]) -> Iterator[list[Target]]:
+    """Yield the target keys in pages that respect the limits on the numbers of keys and digests."""
     page: list[Target] = []
     digest_count = 0
     for target in targets:
@@ -133,11 +140,11 @@ def _split(targets: Iterable[Target]) -> Iterator[list[Target]]:
 
 
 def read_page(data: bytes, digest: str) -> list[Target]:
-    """The targets of a page with this digest.
+    """Check one JSON page of a decision against its digest, and return the target keys that it lists.
 
     Raises:
-        RequestMismatch: it has another one.
-        FormatError: it is no page.
+        RequestMismatch: The page does not match the digest.
+        FormatError: The page is malformed.
     """
     if canonical.hash_bytes(data) != digest:
         raise RequestMismatch(f"the vault's page {digest} of the decision was changed")
@@ -145,7 +152,7 @@ def read_page(data: bytes, digest: str) -> list[Target]:
 
 
 def make(purpose: str, targets: Sequence[Target], reason: str, expires: str, certificate: bytes) -> Decision:
-    """A new decision."""
+    """Build an unsigned proposal about these archived keys, for the requester with this DER certificate."""
     check_reason(reason)
     page_digests = tuple(canonical.hash_bytes(page) for page in write_pages(targets))
     created = times.write_time(times.now())
@@ -162,12 +169,12 @@ def make(purpose: str, targets: Sequence[Target], reason: str, expires: str, cer
 
 
 def verify(envelope: bytes, decision_id: str) -> Decision:
-    """The decision with this ID, which its requester signed.
+    """Check that a DSSE envelope holds the decision with this ID, signed by its requester, and return the decision.
 
     Raises:
-        RequestMismatch: it has another ID.
-        SignatureInvalid: its requester did not sign it.
-        FormatError: it is none.
+        RequestMismatch: The decision has another ID.
+        SignatureInvalid: The signature does not verify with the requester's certificate.
+        FormatError: The envelope or the decision is malformed.
     """
     payload = dsse.payload_of(envelope, Decision.PAYLOAD_TYPE)
     if canonical.hash_bytes(payload) != decision_id:
@@ -180,6 +187,6 @@ def verify(envelope: bytes, decision_id: str) -> Decision:
 
 
 def require_open(decision: Decision) -> None:
-    """Raise RequestExpired when the decision's time is over."""
+    """Raise RequestExpired if the decision has expired."""
     if times.now() >= times.parse(decision.expires):
         raise RequestExpired(f"the decision expired at {decision.expires}: create a new one")

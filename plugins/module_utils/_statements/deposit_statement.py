@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What an owner says of a deposit, and the escrow agency of having it (docs/formats.md).
+"""The owner's manifest of an escrow deposit, and the escrow agency's receipt for it (docs/formats.md).
 
-Invariants: the manifest names every object of the deposit by one digest, so nothing can be added, changed or left out
-without its signature. The receipt names that digest: it is about this deposit and no other.
+Invariants: one digest in the manifest covers every object of the deposit, so nothing can be added, changed or left out
+without a new signature. The receipt names that digest, and so applies to this deposit and no other.
 """
 
 from __future__ import annotations
@@ -23,15 +23,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 
 @dataclass(frozen=True)
 class Manifest(Statement):
-    """What a deposit holds.
+    """The owner's signed description of an escrow deposit.
 
     Attributes:
-        group: name of the recovery group that can open its keys.
-        created: when it was written.
-        keys: how many.
-        objects: how many objects; ``digest`` is over their names and contents.
-        log_head: the head of the owner's event log then.
-        left_out: what the owner's vault has beside, a sentence each.
+        group: The name of the recovery group that can recover the deposited keys.
+        keys: The number of keys.
+        objects: The number of objects.
+        digest: The digest of the objects' names and contents.
+        log_head: The head of the owner's event log when the deposit was written.
+        left_out: What the owner's vault has in addition to the deposit, one sentence per item.
     """
 
     FORMAT = "deposit"
@@ -48,7 +48,11 @@ class Manifest(Statement):
 
 @dataclass(frozen=True)
 class DepositReceipt(Statement):
-    """The escrow agency's word that it has a deposit, whole. ``deposited`` is when the owner wrote it."""
+    """The escrow agency's signed confirmation that it has a complete deposit.
+
+    Attributes:
+        deposited: The time at which the owner wrote the deposit.
+    """
 
     FORMAT = "deposit-receipt"
     PAYLOAD_TYPE = "application/vnd.keyops.deposit-receipt.v1+json"

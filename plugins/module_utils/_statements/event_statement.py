@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The form of one lifecycle event (docs/formats.md, "Event"): canonical JSON, or a DSSE envelope around it."""
+"""The format of a lifecycle event (docs/formats.md, "Event"): canonical JSON, optionally in a DSSE envelope."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ ZEROS = "0" * 64
 
 
 def _load_keys(items: list[Any]) -> tuple[tuple[str, str], ...]:
+    """Validate the JSON member ``keys`` of an event, and return pairs of key ID and detail."""
     for item in items:
         canonical.check_fields(item, {"key_id": str, "detail": str}, "event key")
 
@@ -42,12 +43,13 @@ _KEYS = Codec(list, _load_keys, _dump_keys)
 
 @dataclass(frozen=True)
 class Event(Statement):
-    """One event; the members are those of the format.
+    """One entry in the event log.
 
     Attributes:
-        keys: pairs of key ID (empty where a key was refused before it could be read) and detail.
-        signed_by: key ID that the envelope names as its signer, or empty for an unsigned event. It is proven only when
-            the event was parsed with certificates.
+        previous: The digest of the preceding event.
+        keys: Pairs of key ID and detail. The key ID is empty if the key was refused before it could be read.
+        signed_by: The key ID that the envelope names as its signer; empty for an unsigned event. The signature is
+            verified only if the event was parsed with certificates.
     """
 
     FORMAT = "event"
@@ -70,16 +72,16 @@ class Event(Statement):
 
 
 def parse(content: bytes, signing_certificates: Sequence[bytes] = ()) -> Event:
-    """The event of an object's bytes.
+    """Parse a signed or unsigned entry of the event log.
 
     Args:
-        signing_certificates: DER; when there are any, every event must be an envelope that verifies with one of them.
+        signing_certificates: DER certificates. If there are any, the event must be signed with one of them.
 
     Raises:
-        SignatureInvalid: when it is not signed, or verifies with none of the certificates.
-        FormatError: for anything that docs/formats.md does not allow.
+        SignatureInvalid: There are certificates, and the event is unsigned or verifies with none of them.
+        FormatError: The content does not conform to docs/formats.md.
     """
-    # Members are sorted in the canonical form, so an envelope begins with this and an event never does.
+    # Canonical JSON has sorted members, so an envelope begins with this prefix, and a bare event never does.
     if not content.startswith(b'{"payload":'):
         if signing_certificates:
             raise SignatureInvalid("it is not signed")
@@ -92,6 +94,7 @@ def parse(content: bytes, signing_certificates: Sequence[bytes] = ()) -> Event:
 
 
 def _verify(envelope: bytes, certificates: Sequence[bytes]) -> Event:
+    """Return the event in a DSSE envelope, or raise SignatureInvalid if it verifies with none of the certificates."""
     for certificate in certificates:
         with contextlib.suppress(SignatureInvalid):
             return Event.verify(envelope, certificate)
@@ -99,7 +102,7 @@ def _verify(envelope: bytes, certificates: Sequence[bytes]) -> Event:
 
 
 def parse_all(contents: Iterable[bytes | None]) -> Iterator[Event]:
-    """The events among these objects, unverified. The verification of the log reports the others."""
+    """Yield the well-formed events without verifying them. Log verification reports the objects that are skipped."""
     for content in contents:
         if content:
             with contextlib.suppress(FormatError):

@@ -2,11 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Handing shares over: the word of who leaves (docs/formats.md). That of who takes the shares: takeover_statement.py.
+"""The handover: the statement that transfers shares to a successor (docs/formats.md).
 
-Invariants: a handover says who follows whom, with all certificates of the successor. It is signed by the leaving agent,
-or, when that agent is lost or a whole group is replaced, by others of the group; successions.py knows when that counts.
-Each signature is verified with the certificate that the record names.
+The successor confirms the transfer with a takeover (takeover_statement.py).
+
+Invariants: a handover names the departing agent and the successor, with all certificates of the successor. It is signed
+by the departing agent or, if that agent is lost or a whole group is replaced, by other agents of the group;
+successions.py decides when that counts. Each signature is verified with the certificate in the archive record.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 
-#: Bytes of the shares in one statement: it fits any vault, in base64 twice.
+#: The maximum size of the shares in one statement, in bytes. Any vault accepts it, even after two rounds of base64.
 _LARGEST = 300_000
 #: The allowance for the members of a share other than its message, in bytes.
 _SHARE_OVERHEAD = 400
@@ -51,12 +53,12 @@ _SUCCESSOR = Codec(dict, load=_load_successor, dump=_dump_successor)
 
 @dataclass(frozen=True)
 class HandedShare:
-    """A share for somebody.
+    """A share in a handover.
 
     Attributes:
-        key_id, record, group: whose share it is: the revision's number, and the name of the group.
-        message: the share text, sealed to its receiver.
-        message_digest: of what is inside, where the message has a post-quantum layer; empty where it has none.
+        key_id, record, group: The key ID, revision number and group name that the share belongs to.
+        message: The share text, encrypted to its recipient.
+        message_digest: The digest of the inner message; empty without a post-quantum layer.
     """
 
     key_id: Digest
@@ -67,23 +69,25 @@ class HandedShare:
 
     @property
     def digest(self) -> str:
-        """By which a record names the share."""
+        """The digest by which an archive record names the encrypted share."""
         return self.message_digest or canonical.hash_bytes(self.message)
 
     @property
     def place(self) -> tuple[str, int, str]:
-        """What it is a share of."""
+        """The key ID, revision number and name of the recovery group that the share belongs to."""
         return self.key_id, self.record, self.group
 
 
 @dataclass(frozen=True)
 class Handover(Statement):
-    """Version 2 has shares with the post-quantum layer; version 3 is to a new group, with or without it.
+    """An agent's signed transfer of shares to a successor or a new group.
+
+    In version 2, the shares have the post-quantum layer. Version 3 is for a new group, with or without the layer.
 
     Attributes:
-        agent_id: whose place the successor takes; of a new group its own ID.
-        recipient_id: of the agent who gets these shares to work out others, or to prove them; empty: they are for the
-            successor, or for an agent of the new group.
+        agent_id: The ID of the agent whom the successor replaces or, for a new group, that group's own ID.
+        recipient_id: The ID of the agent who receives these shares in order to compute or verify others. Empty if they
+            are for the successor, or for an agent of the new group.
     """
 
     FORMAT = "handover"
@@ -95,7 +99,7 @@ class Handover(Statement):
     recipient_id: DigestOrEmpty
     created: Time
     shares: tuple[HandedShare, ...]
-    #: For writing: a statement without shares has the version of those that follow it.
+    #: Used only for writing, so that a statement without shares gets the same version as the statements after it.
     is_layered: bool = field(default=False, compare=False, metadata={"stored": False})
 
     def choose_version(self) -> int:
@@ -133,7 +137,10 @@ def sign_handover(
     signing_key: Any,
     recipient_id: str = "",
 ) -> list[bytes]:
-    """Envelopes, signed by an agent's cryptography key object: the first without a share, then what they take."""
+    """Sign the transfer of shares to a successor, and return the DSSE envelopes, or none if there are no shares.
+
+    The first envelope is a header without shares. The others hold the shares, in batches of limited size.
+    """
     is_layered = any(share.message_digest for share in shares)
     created = times.write_time(times.now())
     header = Handover(agent_id, successor, recipient_id, created, (), is_layered)
@@ -148,6 +155,7 @@ def sign_handover(
 
 
 def _split(shares: Sequence[HandedShare]) -> Iterator[list[HandedShare]]:
+    """Yield the shares in batches that are small enough for one signed statement."""
     batch: list[HandedShare] = []
     size = 0
     for share in shares:

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What one agent is asked to do, and their signed answer (docs/formats.md, "Letters").
+"""Letters, which ask one agent to perform one step, and the agents' signed answers (docs/formats.md, "Letters").
 
-A letter authorizes nothing and is not signed. Its ID covers the objects that it carries, and the answer names that ID:
-the vault takes no answer to a letter that was changed on its way.
+A letter authorizes nothing and is not signed. Its ID covers the objects that it carries, and the answer names that ID,
+so the answer to a letter that was altered in transit is not accepted into the vault.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
     check_reason,
 )
 
-#: Each step, as it follows "is asked to".
+#: By step, the phrase that follows "is asked to" in messages.
 STEPS = {
     "approve": "approve a recovery",
     "decide": "approve a decision",
@@ -52,7 +52,7 @@ FAILED = "failed"
 
 @dataclass(frozen=True)
 class Enrolment:
-    """An agent as the inventory has them: certificates in PEM, empty where there is none."""
+    """An agent's name and PEM certificates from the inventory. A missing certificate is an empty string."""
 
     name: Label
     encryption_certificate: str = field(repr=False)
@@ -61,7 +61,7 @@ class Enrolment:
     post_quantum_certificate: str = field(repr=False)
 
     def as_option(self) -> AgentOption:
-        """As an item of ``agents`` in a recovery group."""
+        """Return the agent as an item of the option ``agents`` of a recovery group."""
         return AgentOption(
             name=self.name,
             encryption_certificate=self.encryption_certificate,
@@ -73,12 +73,14 @@ class Enrolment:
 
 @dataclass(frozen=True)
 class Step:
-    """What is asked. Members that a step does not use are empty.
+    """The action that a letter asks for. Members that the action does not use are empty.
 
     Attributes:
-        subject_id: of the request, the decision or the freezes; or of the agent who leaves or is lost.
-        new_agents: the successor, or all agents of the new group.
-        old_group_id: of the group whose shares a recipient gets; records may have several of one name.
+        subject_id: The ID of the recovery request, the decision, the freezes, or the departing or lost agent.
+        new_agents: The successor, or all agents of the new group.
+        recipient_id: The ID of the agent who collects the released shares in order to compute new ones.
+        prover: The name of the new group's agent who verifies the new shares.
+        old_group_id: The ID of the group whose shares the recipient gets. Records may have several groups of one name.
     """
 
     name: str
@@ -95,7 +97,7 @@ class Step:
 
 @dataclass(frozen=True)
 class Addressee:
-    """An agent, under the name that this step needs."""
+    """The agent to whom a letter is sent, under the name that the letter's step needs."""
 
     name: Label
     agent_id: Digest
@@ -104,7 +106,11 @@ class Addressee:
 
 @dataclass(frozen=True)
 class Letter(Document):
-    """``contents`` is the digest of the objects in its file, and empty if it is only on a vault server."""
+    """A message that asks one agent to perform one step.
+
+    Attributes:
+        contents: The digest of the objects in the letter's file; empty if the letter exists only on a vault server.
+    """
 
     FORMAT = "letter"
 
@@ -115,7 +121,7 @@ class Letter(Document):
     contents: DigestOrEmpty
 
     def make_file_name(self) -> str:
-        """Without an ending."""
+        """Return a file name without an extension, from the agent's name, the requested action and the message's ID."""
         agent_name = re.sub(r"\W+", "-", self.to.name).strip("-")
         return f"{agent_name[:40]}-{self.step.name}-{self.make_id()[:12]}"
 
@@ -128,7 +134,7 @@ class Letter(Document):
 
 @dataclass(frozen=True)
 class Mailbox(Document):
-    """The IDs of all letters that are open."""
+    """The IDs of all pending letters."""
 
     FORMAT = "mailbox"
 
@@ -137,7 +143,7 @@ class Mailbox(Document):
 
 @dataclass(frozen=True)
 class LetterAnswer(Statement):
-    """Signed by the agent. ``contents`` is the digest of the objects in the reply."""
+    """An agent's signed answer to a letter. ``contents`` is the digest of the objects in the reply."""
 
     FORMAT = "answer"
     PAYLOAD_TYPE = "application/vnd.keyops.answer.v1+json"
@@ -157,7 +163,11 @@ class LetterAnswer(Statement):
 
 
 def verify_answer(envelope: bytes, letter: Letter) -> LetterAnswer:
-    """The addressee's answer to this letter; raises RecoveryError or FormatError."""
+    """Check that a DSSE envelope answers this letter and is signed by the addressed agent, and return the answer.
+
+    Raises:
+        RecoveryError, FormatError: The envelope is malformed, has another signer, or answers another letter.
+    """
     certificate = LetterAnswer.read_unverified(envelope).signing_certificate
     if key_id_of_certificate(certificate) != letter.to.signer_id:
         raise SignatureInvalid(f"it is not signed by {letter.to.name}")
@@ -165,6 +175,6 @@ def verify_answer(envelope: bytes, letter: Letter) -> LetterAnswer:
 
 
 def hash_contents(objects: Mapping[str, bytes]) -> str:
-    """One digest of paths and contents, in their order."""
+    """Return one SHA-256 digest over the objects' paths and contents, in the given order."""
     lines = (f"{canonical.hash_bytes(content)} {path}\n" for path, content in objects.items())
     return canonical.hash_bytes("".join(lines).encode())

@@ -2,12 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The lift: one agent's word that all freezes of a key, as they stand, shall not hold any more (docs/formats.md).
+"""The lift: one agent's approval to end all current freezes of a key (docs/formats.md).
 
-Invariants: a lift is bound by its signature to key ID, freeze ID and agent ID, so that it says nothing of another key
-or of a freeze that came later. It counts for a revision of the record whose group names the agent and the certificate
-that signed it, and for no other: whoever can add a revision with agents of its own lifts that revision and no genuine
-one.
+Invariants: the signature binds a lift to a key ID, a freeze ID and an agent ID, so it does not apply to another key or
+to a later freeze. It counts only for a revision whose group lists the agent with the certificate that signed it. An
+attacker who adds a revision with their own agents can therefore unfreeze that revision, but no genuine one.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 
 @dataclass(frozen=True)
 class Lift(Statement):
-    """Signed by the agent."""
+    """An agent's signed approval to unfreeze a key."""
 
     FORMAT = "lift"
     PAYLOAD_TYPE = "application/vnd.keyops.lift.v1+json"
@@ -41,5 +40,8 @@ class Lift(Statement):
 
 
 def make_poll(key_id: str, freeze_id: str, lifts: Mapping[str, Sequence[bytes]]) -> Poll:
-    """Whether a key is unfrozen. There is no requester, so nobody is excluded."""
+    """Build the input for counting the agents' approvals to unblock a key's recovery. No agent is excluded.
+
+    Unlike a recovery, unfreezing has no requester.
+    """
     return Poll(Lift, {"key_id": key_id, "freeze_id": freeze_id}, excluded=(), envelopes=lifts)

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An agent's word that it still opens its shares (docs/formats.md).
+"""The proof: an agent's statement that they can still decrypt their shares (docs/formats.md).
 
-Invariant: it is signed with the agent's signing key, by a machine that has just opened the sample that it names. It is
-a claim of the agent about itself, and opens nothing. Reports rely on it, and whoever destroys the old share of an agent
-whose place this one has taken.
+Invariant: a proof is signed with the agent's signing key, on a machine that has just decrypted the sample that it
+reports. It is the agent's own claim, and gives access to nothing. Reports rely on it, and so does the destruction of
+the old shares of this agent's predecessor.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 
 @dataclass(frozen=True)
 class Proof(Statement):
-    """Signed by the agent.
+    """An agent's signed result of decrypting a sample of their shares.
 
     Attributes:
-        shares: how many shares the records say that the agent has.
-        opened, failed: of the sample.
+        shares: The number of shares that the archive records list for the agent.
+        opened, failed: The numbers of sampled shares that could and could not be decrypted.
     """
 
     FORMAT = "proof"

@@ -4,11 +4,11 @@
 
 """The quorum rule of recovery, unfreezing, decisions and changes of agents. ``count_votes`` is its only implementation.
 
-1. Signature: a vote is a statement that verifies with the signing certificate that the *record* has for the agent.
-2. Purpose: it is of the right type and names what is being decided.
-3. Exclusion: the excluded have no vote, whichever of their two keys is named.
+1. Signature: a vote is a statement that verifies with the agent's signing certificate in the *archive record*.
+2. Purpose: the statement has the right type, and names what is being decided.
+3. Exclusion: an excluded agent has no vote, whichever of their two keys is named.
 4. One signing key has one vote, however often a group lists it.
-5. Threshold: the group's, as the record has it.
+5. Threshold: the group's threshold in the archive record applies.
 
 Whether there are enough *shares* to decrypt a key is a separate question (``released_shares.py``).
 """
@@ -33,10 +33,10 @@ class Poll:
     """One question to the agents, and their unverified answers.
 
     Attributes:
-        kind: the type of statement that is a vote.
-        purpose: the members that a vote must have. ``agent_id`` is the voter's, unless it is given here.
-        excluded: IDs of encryption or signing keys whose holders have no vote.
-        envelopes: by agent ID, oldest first.
+        kind: The type of statement that is a vote.
+        purpose: The member values that a vote must have. ``agent_id`` must be the voter's, unless it is given here.
+        excluded: The IDs of encryption or signing keys whose holders have no vote.
+        envelopes: By agent ID, the DSSE envelopes, oldest first.
     """
 
     kind: type[Statement]
@@ -50,9 +50,9 @@ class Tally:
     """The outcome of a poll in one group.
 
     Attributes:
-        votes: by agent, in the group's order, what ``accept`` returned.
-        awaited: those who may vote and have not.
-        missing: how many more votes the quorum needs.
+        votes: By agent, in the group's order, the result of ``accept``, or True for an agent in ``granted``.
+        awaited: The agents who may vote and have not.
+        missing: The number of further votes that the quorum needs.
     """
 
     votes: Mapping[RecordedAgent, Any] = field(repr=False)
@@ -61,7 +61,7 @@ class Tally:
 
     @property
     def has_quorum(self) -> bool:
-        """Whether the group has agreed."""
+        """Whether the votes reach the group's threshold."""
         return not self.missing
 
 
@@ -72,15 +72,16 @@ def count_votes(
     accept: Callable[[RecordedAgent, Any], Any] = lambda _agent, statement: statement,
     report: Callable[[RecordedAgent, KeyopsError], None] = lambda _agent, _error: None,
 ) -> Tally:
-    """Apply the rules above.
+    """Count the valid signed approvals of a recovery group's agents against its threshold, by rules 1 to 5 above.
 
     Args:
-        granted: agents who need no envelope, such as the author of a proposal that the caller has verified.
-        accept: a further condition on a valid vote; None rejects it.
-        report: gets the reason for each envelope that breaks rule 1 or 2.
+        granted: Agents who count without an envelope, such as the author of a proposal that the caller has verified.
+        accept: A further condition on a valid statement. It returns the vote to record, or None to reject it.
+        report: Receives the error for each envelope that breaks rule 1 or 2.
     """
 
     def find_vote(agent: RecordedAgent) -> Any:
+        """Return the agent's newest valid and accepted vote, or None."""
         for envelope in reversed(poll.envelopes.get(agent.agent_id, ())):
             try:
                 statement = _verify(poll.kind, envelope, agent.signing_certificate)  # 1
@@ -114,18 +115,19 @@ def count_votes(
 
 
 def has_voted(agent: RecordedAgent, poll: Poll) -> bool:
-    """Whether this agent has cast a vote that counts."""
+    """Return whether a recovery agent has cast a vote that counts."""
     group_of_one = RecordedGroup("", 1, "", (agent,))
     return bool(count_votes(group_of_one, poll).votes)
 
 
 def could_agree(group: RecordedGroup, agents: Collection[RecordedAgent]) -> bool:
-    """Whether the votes of these agents would be a quorum."""
+    """Return whether the votes of these agents would reach the group's threshold."""
     empty_poll = Poll(Statement, purpose={}, excluded=(), envelopes={})
     return count_votes(group, empty_poll, granted=agents).has_quorum
 
 
 def _verify(kind: Any, envelope: bytes, certificate: bytes) -> Statement:
+    """Verify a DSSE envelope through the cache, and return the statement or raise the cached error."""
     outcome = _verify_once(kind, envelope, certificate)
     if isinstance(outcome, Statement):
         return outcome
@@ -135,6 +137,7 @@ def _verify(kind: Any, envelope: bytes, certificate: bytes) -> Statement:
 
 @functools.lru_cache(maxsize=1024)  # one envelope, valid or not, may be about thousands of keys
 def _verify_once(kind: Any, envelope: bytes, certificate: bytes) -> Statement | tuple[type[KeyopsError], str]:
+    """Verify a DSSE envelope, and return the statement, or the error's class and message so that both are cached."""
     try:
         return kind.verify(envelope, certificate)
     except (FormatError, RecoveryError) as error:

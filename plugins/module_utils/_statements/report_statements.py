@@ -21,7 +21,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 
 @dataclass(frozen=True)
 class Destruction(Statement):
-    """Signed by whoever carried the decision out."""
+    """A certificate of destruction, signed by the operator who carried out the decision.
+
+    Attributes:
+        copies: The events about copies of the vault.
+        not_covered: A human-readable description of what the destruction does not cover.
+        remaining: Per key, the paths of the records and encrypted shares that remain.
+    """
 
     FORMAT = "destruction"
     LATEST = 2
@@ -40,7 +46,7 @@ class Destruction(Statement):
 
 @dataclass(frozen=True)
 class UsedKey:
-    """A key that decrypted data, and the agents who released it."""
+    """A key that decrypted data, and the agents who released it. ``record`` is the revision number."""
 
     key_id: Digest
     record: int
@@ -60,7 +66,7 @@ class MissingKey:
 
 @dataclass(frozen=True)
 class ChecksumList:
-    """A file in the format of sha256sum."""
+    """The number of entries and the digest of a file in the format of sha256sum."""
 
     files: int
     sha256: Digest
@@ -68,7 +74,7 @@ class ChecksumList:
 
 @dataclass(frozen=True)
 class RecoveredData(Statement):
-    """Signed by the requester."""
+    """A summary of the data that recovered keys decrypted, signed by the requester."""
 
     FORMAT = "recovered-data"
     PAYLOAD_TYPE = "application/vnd.keyops.recovered-data.v1+json"

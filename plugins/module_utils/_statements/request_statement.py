@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The recovery request: what the requester signs and the agents agree to (docs/formats.md, "Signed statements").
+"""The recovery request, which the requester signs and the agents approve (docs/formats.md, "Signed statements").
 
-Invariant: the request's ID is the digest of its canonical form, which holds the one-time key. Whoever compared the ID
-with the one that the owner's host shows has therefore compared the key to which shares will be encrypted: a vault that
-swaps the key changes the ID.
+Invariant: the request's ID is the digest of its canonical form, which includes the ephemeral key. An agent who compares
+the ID with the one that the owner's host shows has therefore verified the key to which shares will be encrypted: a
+vault that swaps the key changes the ID.
 
-Reason, host and places are what an agent reads before it agrees: they are one line each, without control characters, so
-that they cannot draw another question on its screen.
+An agent reads the reason, the host and the key locations before approving. Each is one line without control characters,
+so that it cannot draw a fake prompt on the agent's screen.
 
-``keyops-request/2`` also says where each key goes, and has the one-time key of the token that keys go to.
-``keyops-request/3`` has a one-time ML-KEM key as well, for the post-quantum layer around what the agents release.
+``keyops-request/2`` adds the destination of each key, and the ephemeral key of the destination token.
+``keyops-request/3`` adds an ephemeral ML-KEM key, for the post-quantum layer around the released shares.
 """
 
 from __future__ import annotations
@@ -48,18 +48,18 @@ class RecoveryRequest(Statement):
 
     Attributes:
         nonce: 32 hex digits.
-        key_ids: what is asked for, sorted, unique.
-        key_owner, host, reason: whose, where to, why.
-        created, expires: UTC, ``YYYY-MM-DDTHH:MM:SSZ``.
-        one_time_key: DER SubjectPublicKeyInfo of the key that was made for this request on the owner's host.
-        requester_certificate: DER.
-        places: per key ID, in the same order, the key reference that the key goes to; empty where the requester did
-            not say. No places at all: every key goes into a file.
-        token_key: DER SubjectPublicKeyInfo (RSA) of the key that was made for this request in the token that keys go
-            to; empty when none does.
-        token_key_hash: the OAEP hash (``sha256`` or ``sha1``) that this token can do.
-        post_quantum_key: DER SubjectPublicKeyInfo (ML-KEM) of the key that the controller made for this request; empty
-            where it made none.
+        key_ids: The IDs of the requested keys, sorted and unique.
+        host: The host on which the keys are recovered.
+        created, expires: UTC times, ``YYYY-MM-DDTHH:MM:SSZ``.
+        one_time_key: The DER SubjectPublicKeyInfo of the ephemeral key that the owner's host generated.
+        requester_certificate: The requester's DER certificate.
+        places: For each key ID, in the same order, the destination path or PKCS#11 URI; an empty string if the
+            requester gave none. If the tuple is empty, every key is recovered to a file.
+        token_key: The DER SubjectPublicKeyInfo of the ephemeral RSA key in the destination token; empty if no key is
+            recovered to a token.
+        token_key_hash: The OAEP hash (``sha256`` or ``sha1``) that this token supports.
+        post_quantum_key: The DER SubjectPublicKeyInfo of the ephemeral ML-KEM key that the controller generated, or
+            empty.
     """
 
     FORMAT = "request"
@@ -81,12 +81,12 @@ class RecoveryRequest(Statement):
     post_quantum_key: bytes = since(3, b"")
 
     def place_of(self, key_id: str) -> str:
-        """The key reference that this key goes to, or an empty text."""
+        """Return the path or PKCS#11 URI to which a key is to be recovered, or an empty string if none was given."""
         locations = dict(zip(self.key_ids, self.places))
         return locations.get(key_id, "")
 
     def into_token(self, key_id: str) -> bool:
-        """Whether this key goes into a token; everything else is a file."""
+        """Return whether a key is to be recovered to a PKCS#11 token rather than to a file."""
         return self.place_of(key_id).startswith("pkcs11:")
 
     def choose_version(self) -> int:
@@ -95,6 +95,7 @@ class RecoveryRequest(Statement):
         return 2 if self.places else 1
 
     def dump(self) -> bytes:
+        """Serialize the request as canonical JSON. Version 3 needs a location, possibly empty, for every key."""
         request = self
         if self.post_quantum_key and not self.places:
             request = replace(self, places=("",) * len(self.key_ids))
@@ -102,6 +103,7 @@ class RecoveryRequest(Statement):
 
     @classmethod
     def parse(cls, data: bytes) -> RecoveryRequest:
+        """Parse canonical JSON, and drop the empty key locations that ``dump`` adds for version 3."""
         request = super().parse(data)
         if request.post_quantum_key and not any(request.places):
             return replace(request, places=())
@@ -134,28 +136,28 @@ class RecoveryRequest(Statement):
 
 
 def check_shown(reason: str, host: str) -> None:
-    """Raise FormatError, naming the option, unless an agent can be shown both as they are."""
+    """Raise FormatError, naming the option, unless the reason and the host name are safe to display to an agent."""
     check_reason(reason)
     check_name(host, "host")
 
 
 def describe_requester(certificate: bytes) -> dict[str, str]:
-    """``{"subject", "key_id"}`` of the requester's certificate, to be shown.
+    """Return the ``subject``, escaped for display, and the ``key_id`` of the requester's DER certificate.
 
     Raises:
-        FormatError: when the certificate cannot be read.
+        FormatError: The certificate cannot be read.
     """
     subject = public_keys.subject_of(certificate)
     return {"subject": show(subject), "key_id": key_id_of_certificate(certificate)}
 
 
 def verify(envelope: bytes, request_id: str) -> RecoveryRequest:
-    """The request in an envelope, when it is the one with this ID and its requester signed it.
+    """Check that a DSSE envelope holds the recovery request with this ID, signed by its requester, and return it.
 
     Raises:
-        RequestMismatch: when the content has another ID, so when anything in it was changed.
-        SignatureInvalid: when the requester's certificate did not sign it.
-        FormatError: when it is no request.
+        RequestMismatch: The request has another ID, as it does after any change.
+        SignatureInvalid: The signature does not verify with the requester's certificate.
+        FormatError: The envelope or the request is malformed.
     """
     payload = dsse.payload_of(envelope, RecoveryRequest.PAYLOAD_TYPE)
     actual_id = canonical.hash_bytes(payload)
@@ -173,7 +175,7 @@ def verify(envelope: bytes, request_id: str) -> RecoveryRequest:
 
 
 def require_open(request: RecoveryRequest, now: datetime.datetime) -> None:
-    """Raise RequestExpired unless ``now`` lies in the request's time (five minutes of clock difference are allowed)."""
+    """Raise RequestExpired if the recovery request has expired, or was created more than five minutes after ``now``."""
     if now >= times.parse(request.expires):
         raise RequestExpired(f"the request expired at {request.expires}: create a new one")
     if now + datetime.timedelta(minutes=5) < times.parse(request.created):

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A key's own statement that it was made to sign (docs/formats.md, "Signing register").
+"""The proof of possession with which a key enters the signing register (docs/formats.md, "Signing register").
 
-Only the holder of the key can make it, so no host can put another's key into the signing register and so strand it. It
-is worth nothing elsewhere: it says what the key is, and a replay says the same again.
+Only the key's holder can sign it, so no host can block the archiving of another host's key by registering it. The proof
+is useless elsewhere: it states only that the key signs, and a replay states the same again.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ except ImportError as error:
 
 @dataclass(frozen=True)
 class SigningProof(Statement):
-    """Signed by the key itself."""
+    """The statement that a key is a signing key, signed by that key."""
 
     FORMAT = "signing-proof"
     PAYLOAD_TYPE = "application/vnd.keyops.signing-key.v1+json"
@@ -41,7 +41,7 @@ class SigningProof(Statement):
 
 
 def prove(private_key: Any, key_id: str) -> bytes | None:
-    """Return the proof of an existing key, or None if its type has no signing usage (such as DSA or X25519).
+    """Return a proof of possession, or None if the key's type has no signing usage (such as DSA or X25519).
 
     Raises:
         PossessionNotProven: The type has a signing usage, but cannot sign statements.
@@ -53,7 +53,7 @@ def prove(private_key: Any, key_id: str) -> bytes | None:
 
 
 def require_proof(private_key: Any, key_id: str) -> bytes:
-    """Return the proof of a key that must enter the signing register.
+    """Sign a proof of possession with a private key, and return the DSSE envelope.
 
     Raises:
         PossessionNotProven: The key's type cannot sign statements (see dsse).
@@ -65,12 +65,7 @@ def require_proof(private_key: Any, key_id: str) -> bytes:
 
 
 def verify(proof: bytes, public_key: bytes, key_id: str) -> None:
-    """Raise PossessionNotProven unless the key with this ID made the proof.
-
-    Args:
-        proof: the envelope.
-        public_key: DER SubjectPublicKeyInfo.
-    """
+    """Raise PossessionNotProven unless the DER public key has this key ID and signed the proof, a DSSE envelope."""
     if canonical.hash_bytes(public_key) != key_id:
         raise PossessionNotProven(f"key {key_id}: the public key that the host sent does not match this key ID")
     try:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Who takes the place of an agent, or of a whole recovery group: with all certificates (docs/formats.md)."""
+"""The successor of an agent, or of a whole recovery group, with all certificates (docs/formats.md)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 
 @dataclass(frozen=True)
 class Successor:
-    """Who takes an agent's place; DER certificates, the last one empty where there is none."""
+    """An agent who replaces another. The certificates are DER, and the wrapping certificate may be empty."""
 
     name: Label
     encryption_certificate: bytes = field(repr=False)
@@ -27,11 +27,14 @@ class Successor:
 
     @cached_property
     def agent_id(self) -> str:
-        """Its ID as an agent."""
+        """The successor's agent ID: the key ID of the encryption certificate."""
         return key_id_of_certificate(self.encryption_certificate)
 
     def is_agent(self, agent: RecordedAgent) -> bool:
-        """Whether an agent of a record is this successor, with these certificates."""
+        """Return whether an agent in an archive record has this successor's name and certificates.
+
+        The record may omit the wrapping certificate.
+        """
         return (
             agent.name == self.name
             and agent.encryption_certificate == self.encryption_certificate
@@ -42,13 +45,13 @@ class Successor:
 
 @dataclass(frozen=True)
 class NewGroup:
-    """The agents who take the place of a recovery group, with a threshold of their own.
+    """The agents who replace a recovery group, with their own threshold.
 
     Attributes:
-        name: of the group that they replace, too.
-        agents: in the order of their shares.
-        prover_id: ID of the one whose machine proves the new shares.
-        prover_layer: DER of its ML-KEM certificate, if it has one: others release their shares to it.
+        name: The name of both the new and the replaced group.
+        agents: The agents, in the order of their shares.
+        prover_id: The ID of the agent whose machine verifies the new shares.
+        prover_layer: That agent's DER ML-KEM certificate, if any. The other agents release their shares to it.
     """
 
     name: Label
@@ -59,16 +62,16 @@ class NewGroup:
 
     @cached_property
     def agent_id(self) -> str:
-        """The group ID: it stands where statements about one successor have the successor's ID."""
+        """The group ID, which statements use where they would otherwise have a single successor's agent ID."""
         return make_group_id(self.name, self.threshold, (agent.agent_id for agent in self.agents))
 
     @cached_property
     def prover(self) -> Successor:
-        """The one whose machine proves the new shares."""
+        """The agent whose machine verifies the new shares."""
         return next(agent for agent in self.agents if agent.agent_id == self.prover_id)
 
     def is_group(self, group: RecordedGroup) -> bool:
-        """Whether a group of a record has this name, threshold and these agents, in whatever order."""
+        """Return whether a group in an archive record has this group's name, threshold and agents, in any order."""
         if group.name != self.name or group.threshold != self.threshold or len(group.agents) != len(self.agents):
             return False
 
@@ -81,6 +84,6 @@ class NewGroup:
 
 
 def make_group_id(name: str, threshold: int, agent_ids: Iterable[str]) -> str:
-    """The ID of a group: people compare it, and statements about the group are found by it."""
+    """Return the digest that identifies a recovery group. People compare it, and statements are looked up by it."""
     value = {"name": name, "threshold": threshold, "agents": sorted(agent_ids)}
     return canonical.hash_bytes(canonical.dumps(value))

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Taking shares over: the word of the agent who has got them (docs/formats.md).
+"""The takeover: a new agent's confirmation that they have received shares (docs/formats.md).
 
-Invariants: a takeover is signed by an agent who has opened every share that it names, and compared it with the record.
-A share of a new group has other digests than the record; the takeover then says which the agent has seen. Whoever
-proves the new shares signs only for those that it has proven.
+Invariants: a takeover is signed by an agent who has decrypted every share that it names, and compared it with the
+archive record. The shares of a new group have other digests than the record, so the takeover states the digests that
+the agent observed. The agent who verifies the new shares signs only for those that passed.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 
 @dataclass(frozen=True)
 class TakenShare:
-    """A share that an agent has taken over.
+    """A share that an agent has accepted.
 
     Attributes:
-        key_id, record, group: whose share it is.
-        share: the digest of the sealed share.
-        share_digest: of a share of a new group, the digest of its values.
-        share_digests: the same of all its agents' shares in their order, as one digest.
+        key_id, record, group: The key ID, revision number and group name that the share belongs to.
+        share: The digest of the encrypted share.
+        share_digest: For a share of a new group, the digest of its values.
+        share_digests: For a share of a new group, one digest over the ``share_digest`` of all its agents, in order.
     """
 
     key_id: Digest
@@ -39,13 +39,13 @@ class TakenShare:
 
     @property
     def place(self) -> tuple[str, int, str]:
-        """What it is a share of."""
+        """The key ID, revision number and name of the recovery group that the share belongs to."""
         return self.key_id, self.record, self.group
 
 
 @dataclass(frozen=True)
 class Takeover(Statement):
-    """Signed by the new agent. Version 2 is of a new group, whose ID stands for the predecessor's."""
+    """A new agent's signed receipt for shares. Version 2 is for a new group, whose ID is in ``predecessor_id``."""
 
     FORMAT = "takeover"
     LATEST = 2
@@ -61,7 +61,7 @@ class Takeover(Statement):
 
 
 def sign_takeover(agent_id: str, predecessor_id: str, shares: Sequence[TakenShare], signing_key: Any) -> bytes:
-    """The envelope of a takeover that happens now."""
+    """Sign a new agent's confirmation of the shares received from a predecessor, and return the DSSE envelope."""
     created = times.write_time(times.now())
     return Takeover(agent_id, predecessor_id, created, tuple(shares)).sign(signing_key)
 
@@ -69,6 +69,6 @@ def sign_takeover(agent_id: str, predecessor_id: str, shares: Sequence[TakenShar
 def list_verified_shares(
     envelopes: Iterable[bytes], certificate: bytes, agent_id: str, predecessor_id: str
 ) -> Iterator[TakenShare]:
-    """The shares that this agent has signed for."""
+    """Yield the shares whose receipt from a predecessor the agent has confirmed with a valid signature."""
     for takeover in Takeover.list_verified(envelopes, certificate, agent_id=agent_id, predecessor_id=predecessor_id):
         yield from takeover.shares
