@@ -14,12 +14,14 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import itertools
 import lzma
 import os
 import tarfile
 import zipfile
 import zlib
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import compression, encrypted_marks, unpacked
@@ -27,30 +29,38 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.archive_mar
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataTooLarge, DataUnsupported
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
+#: The magic numbers of 7z and RAR.
 _NOT_READ = (b"7z\xbc\xaf\x27\x1c", b"Rar!\x1a\x07")
 #: These may hold what nobody sees from outside.
 _MAY_HOLD = (ZIP, b"!BDN", *compression.BEGINNINGS)
+#: An archive may expand to this many bytes, or to ``_MOST_TIMES`` times its size if that is more.
 _LEAST_UNPACKED = 1 << 30
 _MOST_TIMES = 100
 _MOST_FILES = 1_000_000
 _PIECE = 1 << 20
 #: What the readers of archives raise for content that is cut off or altered; gzip and bzip2 do so with an OSError.
 _DAMAGES = (
-    *(OSError, EOFError, ValueError, RuntimeError),
-    *(zipfile.BadZipFile, tarfile.TarError, zlib.error, lzma.LZMAError),
+    OSError,
+    EOFError,
+    ValueError,
+    RuntimeError,
+    zipfile.BadZipFile,
+    tarfile.TarError,
+    zlib.error,
+    lzma.LZMAError,
 )
 _DAMAGED = "the archive is truncated or altered"
 
 
-def require_read(begin: bytes) -> None:
+def require_read(first_bytes: bytes) -> None:
     """Raise DataUnsupported for a file that begins as an archive that nobody here looks into."""
-    if begin.startswith(_NOT_READ):
+    if first_bytes.startswith(_NOT_READ):
         raise DataUnsupported(
             "it is an unsupported archive (.7z or .rar): unpack it (7z x) and use the directory as the source"
         )
 
 
-def has_encrypted(content: Any, surely: bool = True) -> bool:
+def has_encrypted(archive_file: Any, surely: bool = True) -> bool:
     """Whether something in an archive is encrypted.
 
     Args:
@@ -61,11 +71,11 @@ def has_encrypted(content: Any, surely: bool = True) -> bool:
         DataDamaged, DataTooLarge: it cannot be read; it is a bomb.
         DataUnsupported: it is packed in a way that is not read here.
     """
-    return any(_is_encrypted(member, surely) for member in _read_members(content))
+    return any(_is_encrypted(member, surely) for member in _read_members(archive_file))
 
 
 @contextlib.contextmanager
-def unpack(content: Any, beside: str | None) -> Iterator[unpacked.Unpacked | None]:
+def unpack(archive_file: Any, parent: str | None) -> Iterator[unpacked.Unpacked | None]:
     """The files of an archive, as long as the context lasts; None when nothing in it is encrypted.
 
     Args:
@@ -76,45 +86,63 @@ def unpack(content: Any, beside: str | None) -> Iterator[unpacked.Unpacked | Non
         DataDamaged, DataTooLarge, DataUnsupported: as of ``has_encrypted``.
         FileError: the disk is full.
     """
-    if not has_encrypted(content, surely=False):
+    if not has_encrypted(archive_file, surely=False):
         yield None
         return
-    content.seek(0)
-    with unpacked.hidden_folder(beside) as folder:
-        left_out = sum(not _write(member, folder) for member in _read_members(content))
-        yield unpacked.Unpacked(folder, _explain(left_out) if left_out else None)
+
+    archive_file.seek(0)
+    with unpacked.hidden_folder(parent) as directory:
+        skipped_count = 0
+        for member in _read_members(archive_file):
+            was_extracted = _write(member, directory)
+            if not was_extracted:
+                skipped_count += 1
+        problem = _explain(skipped_count) if skipped_count else None
+        yield unpacked.Unpacked(directory, problem)
+
+
+@dataclass
+class _ExtractionBudget:
+    """The number of bytes that may still be read from all members of one archive."""
+
+    remaining: int
 
 
 class _Member:
     """One file of an archive: its name, and an open reader; None when it does not come out."""
 
-    def __init__(self, name: str, reader: Any, left: list[int]) -> None:
+    def __init__(self, name: str, reader: Any, budget: _ExtractionBudget) -> None:
         self.name = name
         self.reader = reader
-        self._left = left
+        self._budget = budget
 
     def read(self, size: int) -> bytes:
         try:
-            piece = bytes(self.reader.read(size))
+            chunk = bytes(self.reader.read(size))
         except _DAMAGES as error:
             raise DataDamaged(_DAMAGED) from error
-        self._left[0] -= len(piece)
-        if self._left[0] < 0:
+
+        self._budget.remaining -= len(chunk)
+        if self._budget.remaining < 0:
             raise DataTooLarge("the archive's compression ratio exceeds the limit: unpack it by hand")
-        return piece
+        return chunk
 
 
-def _read_members(content: Any) -> Iterator[_Member]:
-    left = [max(_LEAST_UNPACKED, _MOST_TIMES * os.fstat(content.fileno()).st_size)]
-    begin = content.read(16)
-    content.seek(0)
-    packed = next((kind for mark, kind in compression.BEGINNINGS.items() if begin.startswith(mark)), "")
+def _read_members(archive_file: Any) -> Iterator[_Member]:
+    archive_size = os.fstat(archive_file.fileno()).st_size
+    budget = _ExtractionBudget(max(_LEAST_UNPACKED, _MOST_TIMES * archive_size))
+    first_bytes = archive_file.read(16)
+    archive_file.seek(0)
+
     try:
-        members = _read_zip(content) if begin.startswith(ZIP) else _read_tar(content, packed)
+        if first_bytes.startswith(ZIP):
+            members = _read_zip(archive_file)
+        else:
+            members = _read_tar(archive_file, _detect_compression(first_bytes))
         for number, (name, reader) in enumerate(members):
             if number > _MOST_FILES:
                 raise DataTooLarge("the archive contains too many files")
-            yield _Member(name, reader, left)
+            yield _Member(name, reader, budget)
     except NotImplementedError as error:
         raise DataUnsupported(
             "the archive uses an unsupported compression method, as Windows does for large files: unpack it (7z x) "
@@ -124,61 +152,76 @@ def _read_members(content: Any) -> Iterator[_Member]:
         raise DataDamaged(_DAMAGED) from error
 
 
-def _read_zip(content: Any) -> Iterator[tuple[str, Any]]:
-    with zipfile.ZipFile(content) as archive:
-        for about in archive.infolist():
-            if about.is_dir():
+def _detect_compression(first_bytes: bytes) -> str:
+    """Return the compression format of a file that starts with these bytes, or an empty string if it has none."""
+    for magic, kind in compression.BEGINNINGS.items():
+        if first_bytes.startswith(magic):
+            return kind
+    return ""
+
+
+def _read_zip(archive_file: Any) -> Iterator[tuple[str, Any]]:
+    with zipfile.ZipFile(archive_file) as archive:
+        for info in archive.infolist():
+            if info.is_dir():
                 continue
-            if about.flag_bits & 1:  # under a password
-                yield about.filename, None
+            if info.flag_bits & 1:  # password-protected
+                yield info.filename, None
                 continue
-            with archive.open(about) as reader:
-                yield about.filename, reader
+            with archive.open(info) as reader:
+                yield info.filename, reader
 
 
-def _read_tar(content: Any, packed: str) -> Iterator[tuple[str, Any]]:
-    with (
-        compression.opened(packed, content) if packed else contextlib.nullcontext(content) as plain,
-        tarfile.open(fileobj=plain, mode="r|") as archive,
-    ):
-        for about in archive:
-            if not about.isdir():
-                yield about.name, archive.extractfile(about) if about.isreg() else None
+def _read_tar(archive_file: Any, compression_kind: str) -> Iterator[tuple[str, Any]]:
+    stream_context: contextlib.AbstractContextManager[Any] = contextlib.nullcontext(archive_file)
+    if compression_kind:
+        stream_context = compression.opened(compression_kind, archive_file)
+
+    with stream_context as stream, tarfile.open(fileobj=stream, mode="r|") as archive:
+        for info in archive:
+            if info.isreg():
+                yield info.name, archive.extractfile(info)
+            elif not info.isdir():
+                yield info.name, None
 
 
-def _is_encrypted(member: _Member, surely: bool) -> bool:
+def _is_encrypted(member: _Member, certain_only: bool) -> bool:
     if member.reader is None:
         return True
-    first = member.read(_PIECE)
-    if not surely and first.startswith(_MAY_HOLD) and not is_document(first):
+    first_chunk = member.read(_PIECE)
+    if not certain_only and first_chunk.startswith(_MAY_HOLD) and not is_document(first_chunk):
         return True
-    rest = iter(lambda: member.read(_PIECE), b"")
-    return encrypted_marks.count_in_pieces(piece for pieces in ((first,), rest) for piece in pieces) > 0
+
+    later_chunks = iter(lambda: member.read(_PIECE), b"")
+    return encrypted_marks.count_in_pieces(itertools.chain([first_chunk], later_chunks)) > 0
 
 
-def _write(member: _Member, folder: str) -> bool:
+def _write(member: _Member, directory: str) -> bool:
     """Whether the file came out."""
-    parts = [part for part in member.name.replace("\\", "/").split("/") if part not in ("", ".")]
+    posix_name = member.name.replace("\\", "/")
+    parts = [part for part in posix_name.split("/") if part not in ("", ".")]
     if member.reader is None or not parts or ".." in parts or "\0" in member.name:
         return False
-    path = os.path.join(folder, *parts)
+
+    path = os.path.join(directory, *parts)
     try:
         os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
         with open(path, "xb") as file:
-            while piece := member.read(_PIECE):
-                file.write(piece)
+            while chunk := member.read(_PIECE):
+                file.write(chunk)
     except (FileExistsError, NotADirectoryError):
         return False
     except OSError as error:
         if error.errno == errno.ENAMETOOLONG:
             return False
-        unpacked.require_space(folder)
+        unpacked.require_space(directory)
         raise safe_directories.explain_error(error, path) from error
     return True
 
 
 def _explain(count: int) -> DataUnsupported:
+    plural = "s" if count > 1 else ""
     return DataUnsupported(
-        f"{count} file{'s' * (count > 1)} in the archive could not be extracted (password-protected, a link, or an "
+        f"{count} file{plural} in the archive could not be extracted (password-protected, a link, or an "
         "invalid name). Unpack it by hand (7z x) and use the directory as the source"
     )

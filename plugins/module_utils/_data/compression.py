@@ -27,44 +27,57 @@ GZIP = "gzip"
 BZIP2 = "bzip2"
 XZ = "xz"
 ZSTD = "zstd"
+#: The compression format of each magic number. That of bzip2 includes the compression level.
 BEGINNINGS = {
     b"\x1f\x8b\x08": GZIP,
     b"\xfd7zXZ\x00": XZ,
     b"\x28\xb5\x2f\xfd": ZSTD,
-    **{b"BZh%d1AY&SY" % level: BZIP2 for level in range(1, 10)},
+    b"BZh11AY&SY": BZIP2,
+    b"BZh21AY&SY": BZIP2,
+    b"BZh31AY&SY": BZIP2,
+    b"BZh41AY&SY": BZIP2,
+    b"BZh51AY&SY": BZIP2,
+    b"BZh61AY&SY": BZIP2,
+    b"BZh71AY&SY": BZIP2,
+    b"BZh81AY&SY": BZIP2,
+    b"BZh91AY&SY": BZIP2,
 }
 KINDS = (GZIP, BZIP2, XZ, ZSTD)
 _PIECE = 1 << 20
 _OPENERS: dict[str, Callable[..., Any]] = {GZIP: gzip.open, BZIP2: bz2.open, XZ: lzma.open}
 
 
-def decompress(kind: str, content: bytes, most: int) -> tuple[bytes, bool]:
+def decompress(kind: str, content: bytes, max_size: int) -> tuple[bytes, bool]:
     """What is compressed, up to so many bytes, and whether that is all of it.
 
     Raises:
         DataDamaged: it is cut off or altered.
         DataUnsupported: this host cannot do it.
     """
-    with memory_file.opened(content) as file, opened(kind, file) as plain:
-        result = read_exactly(plain, most + 1)
-    return result[:most], len(result) <= most
+    with memory_file.opened(content) as file, opened(kind, file) as reader:
+        decompressed = read_exactly(reader, max_size + 1)
+    is_complete = len(decompressed) <= max_size
+    return decompressed[:max_size], is_complete
 
 
-def read_exactly(plain: Any, size: int) -> bytes:
+def read_exactly(reader: Any, size: int) -> bytes:
     """So many bytes, or all that are left.
 
     Raises:
         DataDamaged: what is compressed is cut off or altered.
     """
-    pieces = []
-    left = size
+    chunks = []
+    remaining = size
     try:
-        while left and (piece := plain.read(min(left, _PIECE))):
-            pieces.append(piece)
-            left -= len(piece)
+        while remaining:
+            chunk = reader.read(min(remaining, _PIECE))
+            if not chunk:
+                break
+            chunks.append(chunk)
+            remaining -= len(chunk)
     except (OSError, EOFError, zlib.error, lzma.LZMAError) as error:
         raise DataDamaged("the compressed data is truncated or altered") from error
-    return b"".join(pieces)
+    return b"".join(chunks)
 
 
 def begin_compression(kind: str) -> Any:
@@ -79,7 +92,9 @@ def begin_compression(kind: str) -> Any:
         raise DataUnsupported(
             "it is compressed with Zstandard: decompress it with zstd -d and use the result as the source"
         )
-    return bz2.BZ2Compressor() if kind == BZIP2 else lzma.LZMACompressor()
+    if kind == BZIP2:
+        return bz2.BZ2Compressor()
+    return lzma.LZMACompressor()
 
 
 def compress(kind: str, content: bytes) -> bytes:
@@ -88,22 +103,24 @@ def compress(kind: str, content: bytes) -> bytes:
         with memory_file.opened(content) as file:
             command = [_find_zstd(), "-qc"]
             return subprocess.run(command, stdin=file, capture_output=True, check=True).stdout  # noqa: S603
-    packer = begin_compression(kind)
-    return bytes(packer.compress(content) + packer.flush())
+    compressor = begin_compression(kind)
+    compressed = compressor.compress(content)
+    return bytes(compressed + compressor.flush())
 
 
 @contextlib.contextmanager
 def opened(kind: str, file: Any) -> Iterator[Any]:
     """A reader of what an open file holds compressed."""
     if kind != ZSTD:
-        with _OPENERS[kind](file) as plain:
-            yield plain
+        with _OPENERS[kind](file) as reader:
+            yield reader
         return
+
     command = [_find_zstd(), "-dqc"]
-    pipes = {"stdin": file, "stdout": subprocess.PIPE, "stderr": subprocess.DEVNULL}
-    with subprocess.Popen(command, **pipes) as process:  # noqa: S603
+    process = subprocess.Popen(command, stdin=file, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)  # noqa: S603
+    with process:
         yield _Checked(process)
-        process.kill()  # whoever reads may need no more
+        process.kill()  # the caller may not have read everything
 
 
 class _Checked:
@@ -113,10 +130,13 @@ class _Checked:
         self._process = process
 
     def read(self, size: int) -> bytes:
-        piece = self._process.stdout.read(size) if self._process.stdout else b""
-        if not piece and self._process.wait():
+        chunk = self._process.stdout.read(size) if self._process.stdout else b""
+        if chunk:
+            return chunk
+        exit_status = self._process.wait()
+        if exit_status:
             raise EOFError("the program failed")
-        return piece
+        return chunk
 
 
 def _find_zstd() -> str:

@@ -90,54 +90,65 @@ def name_made_file(state_dir: str, source: Source) -> str:
     return os.path.join(find_folder(state_dir), f"{_make_name(source)}.made")
 
 
+def _build_outcome_path(state_dir: str, source: Source) -> str:
+    """Return the path of the state file with a source's outcome."""
+    return os.path.join(find_folder(state_dir), f"{_make_name(source)}.json")
+
+
 def read(state_dir: str, source: Source, of_any_kind: bool = False) -> Done | None:
     """What was done with this source and output; None when nothing is known, or it cannot be read.
 
     A file that is not as it should be costs no more than doing the work again.
     """
-    existing = safe_files.read_existing(os.path.join(find_folder(state_dir), f"{_make_name(source)}.json"))
+    existing = safe_files.read_existing(_build_outcome_path(state_dir, source))
     if existing is None:
         return None
     try:
-        value = cast(_StoredOutcome, canonical.load_object(existing.content, _FORMAT, _FIELDS))
+        stored = cast(_StoredOutcome, canonical.load_object(existing.content, _FORMAT, _FIELDS))
     except FormatError:
         return None
-    if (value["src"], value["dest"]) != (source.src, source.dest):
+    if stored["src"] != source.src or stored["dest"] != source.dest:
         return None
-    if not of_any_kind and source.kind not in ("auto", value["kind"]):
+    if not of_any_kind and source.kind not in ("auto", stored["kind"]):
         return None
-    known = Source(source.src, source.dest, value["kind"], source.files)
-    facts = value["facts"]
+
+    facts = stored["facts"]
     stored_facts: Mapping[str, object] = facts
-    if "reasons" not in stored_facts:  # before there were any; the first failures have theirs
-        facts = {**facts, "reasons": dict(Counter(failure["reason"] for failure in facts["failures"]))}
-    return Done(known, value["source"], value["output"], tuple(value["keys"]), facts, tuple(value["lines"]))
+    if "reasons" not in stored_facts:  # older records lack the counts by reason, so count their listed failures
+        reasons = Counter(failure["reason"] for failure in facts["failures"])
+        facts = {**facts, "reasons": dict(reasons)}
+
+    detected = Source(source.src, source.dest, stored["kind"], source.files)
+    return Done(detected, stored["source"], stored["output"], tuple(stored["keys"]), facts, tuple(stored["lines"]))
 
 
 def is_ours(state_dir: str, source: Source, state: FileState) -> bool:
     """Whether an output of this state was left by an earlier run, of this source."""
-    known = read(state_dir, source, of_any_kind=True)  # it may have been copied before somebody said what it is
-    return known is not None and known.after == state
+    outcome = read(state_dir, source, of_any_kind=True)  # a run may have copied the source before its kind was given
+    return outcome is not None and outcome.after == state
 
 
 def read_facts(state_dir: str, source: Source) -> SourceFacts | Origin:
     """The counts of the run that wrote this source's output; empty if they are unknown."""
-    known = read(state_dir, source, of_any_kind=True)
-    return known.facts if known and known.after else Origin()
+    outcome = read(state_dir, source, of_any_kind=True)
+    if outcome and outcome.after:
+        return outcome.facts
+    return Origin()
 
 
-def write(state_dir: str, done: Sequence[Done]) -> None:
+def write(state_dir: str, outcomes: Sequence[Done]) -> None:
     """Keep what was done.
 
     Raises:
         FileError: the state folder cannot be used.
     """
-    if not done:
+    if not outcomes:
         return
     safe_files.make_private_folder(find_folder(state_dir))
+
     files = []
-    for outcome in done:
-        value: _StoredOutcome = {
+    for outcome in outcomes:
+        stored: _StoredOutcome = {
             "format": _FORMAT,
             "src": outcome.source.src,
             "dest": outcome.source.dest,
@@ -148,31 +159,31 @@ def write(state_dir: str, done: Sequence[Done]) -> None:
             "facts": outcome.facts,
             "lines": list(outcome.lines),
         }
-        path = os.path.join(find_folder(state_dir), f"{_make_name(outcome.source)}.json")
-        files.append(safe_files.NewFile(path, canonical.dumps(value)))
+        path = _build_outcome_path(state_dir, outcome.source)
+        files.append(safe_files.NewFile(path, canonical.dumps(stored)))
     safe_files.replace_all(files)
 
 
-def has_lines(state_dir: str, done: Done) -> bool:
+def has_lines(state_dir: str, outcome: Done) -> bool:
     """Whether the items of a source are known, as a report needs them."""
-    return bool(done.lines) or os.path.isfile(name_items_file(state_dir, done.source))
+    return bool(outcome.lines) or os.path.isfile(name_items_file(state_dir, outcome.source))
 
 
-def read_lines(state_dir: str, done: Done) -> Iterator[bytes]:
+def read_lines(state_dir: str, outcome: Done) -> Iterator[bytes]:
     """The items of a source, as lines of JSON.
 
     Raises:
         FileError: they cannot be read.
     """
-    if done.lines:
-        yield from (line.encode() + b"\n" for line in done.lines)
+    if outcome.lines:
+        for line in outcome.lines:
+            yield line.encode() + b"\n"
         return
+
+    path = name_items_file(state_dir, outcome.source)
     try:
-        with (
-            streamed_output.opened(name_items_file(state_dir, done.source)) as file,
-            os.fdopen(os.dup(file), "rb") as items,
-        ):
-            yield from items
+        with streamed_output.opened(path) as descriptor, os.fdopen(os.dup(descriptor), "rb") as file:
+            yield from file
     except FileMissing:
         return
 
@@ -184,8 +195,12 @@ def forget(state_dir: str, sources: Sequence[Source]) -> None:
         FileError: it cannot be removed.
     """
     for source in sources:
-        known = os.path.join(find_folder(state_dir), f"{_make_name(source)}.json")
-        for path in (name_items_file(state_dir, source), name_made_file(state_dir, source), known):
+        paths = (
+            name_items_file(state_dir, source),
+            name_made_file(state_dir, source),
+            _build_outcome_path(state_dir, source),
+        )
+        for path in paths:
             if os.path.lexists(path):
                 safe_files.remove(path)
 

@@ -30,33 +30,40 @@ LOOKED_AT = 64 * 1024
 _USUAL_FIELDS = {b"from", b"to", b"subject", b"date", b"received", b"message-id", b"mime-version", b"content-type"}
 
 
-def recognise(begin: bytes) -> str:
+def recognise(first_bytes: bytes) -> str:
     """The kind of a file that begins so, in its compression if it has one; empty when nothing says it."""
-    if archive_marks.begins_archive(begin):
+    if archive_marks.begins_archive(first_bytes):
         return ARCHIVE
-    if mail_files.begins_utf16(begin):
-        return recognise(mail_files.read_text(begin[: len(begin) // 2 * 2]))
-    container = containers.recognise(begin)
+    if mail_files.begins_utf16(first_bytes):
+        even_length = len(first_bytes) // 2 * 2
+        return recognise(mail_files.read_text(first_bytes[:even_length]))
+
+    container = containers.recognise(first_bytes)
     if container in compression.KINDS:
-        plain = _decompress_beginning(container, begin)
-        inside = recognise(plain)
-        return inside if inside in (MBOX, ARCHIVE) and not mail_files.begins_utf16(plain) else MESSAGE
+        decompressed = _decompress_beginning(container, first_bytes)
+        inner_kind = recognise(decompressed)
+        if inner_kind in (MBOX, ARCHIVE) and not mail_files.begins_utf16(decompressed):
+            return inner_kind
+        return MESSAGE
     if container == containers.OUTLOOK_FOLDER:
         return OUTLOOK
-    if container or mail_files.begins_emlx(begin):
+    if container or mail_files.begins_emlx(first_bytes):
         return MESSAGE
-    if mbox.begins_mailbox(begin):
+    if mbox.begins_mailbox(first_bytes):
         return MBOX
-    # Certificates and keys begin in a similar way.
-    if encrypted_parts.is_message(messages.read_beginning(begin)):
+
+    # Certificates and keys begin much like a CMS message, so a closer check is needed.
+    if encrypted_parts.is_message(messages.read_beginning(first_bytes)):
         return CMS
-    if {field.name for field in mime.read(begin.removeprefix(mime.BOM)).fields} & _USUAL_FIELDS:
+    header_fields = mime.read(first_bytes.removeprefix(mime.BOM)).fields
+    if any(field.name in _USUAL_FIELDS for field in header_fields):
         return MESSAGE
     return ""
 
 
-def _decompress_beginning(kind: str, begin: bytes) -> bytes:
+def _decompress_beginning(kind: str, first_bytes: bytes) -> bytes:
     try:
-        return compression.decompress(kind, begin, 1024)[0]
+        decompressed, _is_complete = compression.decompress(kind, first_bytes, 1024)
     except DataError:
         return b""
+    return decompressed

@@ -31,7 +31,9 @@ class File:
 
 def find_root(src: str) -> str:
     """The folder that the paths of the files begin at."""
-    return os.path.dirname(src) if os.path.isfile(src) else src
+    if os.path.isfile(src):
+        return os.path.dirname(src)
+    return src
 
 
 def list_files(src: str) -> Iterator[File]:
@@ -41,23 +43,25 @@ def list_files(src: str) -> Iterator[File]:
         FileError: a folder cannot be read.
     """
 
-    def fail(error: OSError) -> None:
+    def raise_file_error(error: OSError) -> None:
         raise safe_directories.explain_error(error, str(error.filename))
 
     if os.path.isfile(src):
         yield _describe(src, os.path.dirname(src))
         return
-    for parent, folders, names in os.walk(src, onerror=fail):
-        folders.sort()
-        links = [name for name in folders if os.path.islink(os.path.join(parent, name))]
-        for name in sorted([*names, *links]):
+
+    for parent, subdirectories, names in os.walk(src, onerror=raise_file_error):
+        subdirectories.sort()
+        links = [name for name in subdirectories if os.path.islink(os.path.join(parent, name))]
+        for name in sorted(names + links):
             yield _describe(os.path.join(parent, name), src)
 
 
 def _describe(path: str, root: str) -> File:
     status = os.lstat(path)
-    regular = stat.S_ISREG(status.st_mode)
-    return File(os.path.relpath(path, root), status.st_size if regular else 0, status.st_mtime_ns, regular)
+    is_regular = stat.S_ISREG(status.st_mode)
+    size = status.st_size if is_regular else 0
+    return File(os.path.relpath(path, root), size, status.st_mtime_ns, is_regular)
 
 
 def take_fingerprint(src: str) -> streamed_output.FileState:
@@ -68,9 +72,12 @@ def take_fingerprint(src: str) -> streamed_output.FileState:
     """
     if os.path.isfile(src):
         return streamed_output.read_state_at(src) or {}
-    total = count = 0
+
+    digest_sum = 0
+    count = 0
     for file in list_files(src):
-        text = f"{file.path}\0{file.size}\0{file.mtime}"
-        total += int.from_bytes(hashlib.sha256(text.encode("utf-8", "surrogateescape")).digest(), "big")
+        metadata = f"{file.path}\0{file.size}\0{file.mtime}"
+        digest = hashlib.sha256(metadata.encode("utf-8", "surrogateescape")).digest()
+        digest_sum += int.from_bytes(digest, "big")
         count += 1
-    return {"size": count, "mtime": f"{total % 2**256:064x}"}
+    return {"size": count, "mtime": f"{digest_sum % 2**256:064x}"}

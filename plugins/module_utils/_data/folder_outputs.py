@@ -52,49 +52,58 @@ class Result:
 
 def write_outputs(job: Job, results: list[Result]) -> list[Result]:
     """Write what is not as it should be."""
-    done: list[Result] = []
-    new: list[Result] = []
-    replaced: list[Result] = []
+    finished: list[Result] = []
+    to_create: list[Result] = []
+    to_replace: list[Result] = []
     for result in results:
         if result.kind or result.is_written or not result.dest:
-            done.append(result)
+            finished.append(result)
             continue
         try:
             state = streamed_output.read_state_at(result.dest)
             if state is None:
-                new.append(result)
+                to_create.append(result)
             elif streamed_output.holds(result.dest, result.content):
                 job.made.note(result.dest, state, kept_plaintext.describe(result.item, result.before))
-                done.append(result)
+                finished.append(result)
             elif streamed_output.holds(result.dest, result.before):
-                replaced.append(result)
+                to_replace.append(result)
             elif job.made.is_ours(result.dest, state):
                 kept_plaintext.require_no_loss(result.dest, job.made.read_origin(result.dest), result.item)
-                replaced.append(result)
+                to_replace.append(result)
             else:
                 raise FileError(f"{result.dest}: it exists with different content; move it away")
         except FileError as error:
-            done.append(_fail(result, error))
-    for group, write in ((new, safe_files.write_new), (replaced, safe_files.replace_all)):
-        done += _write_group(job, group, write)
-    order = {result.file.path: number for number, result in enumerate(results)}
-    return [replace(result, content=b"", before=b"") for result in sorted(done, key=lambda one: order[one.file.path])]
+            finished.append(_fail(result, error))
+
+    finished += _write_group(job, to_create, safe_files.write_new)
+    finished += _write_group(job, to_replace, safe_files.replace_all)
+
+    index_by_path = {result.file.path: index for index, result in enumerate(results)}
+    finished.sort(key=lambda result: index_by_path[result.file.path])
+    return [replace(result, content=b"", before=b"") for result in finished]
 
 
 def _write_group(job: Job, group: list[Result], write: Callable[[list[safe_files.NewFile]], object]) -> list[Result]:
     if not group or job.check_mode:
         return [replace(result, changed=True) for result in group]
+
     try:
-        for parent in sorted({os.path.dirname(result.dest) for result in group}):
+        parents = {os.path.dirname(result.dest) for result in group}
+        for parent in sorted(parents):
             safe_files.make_private_folder(parent)
         write([safe_files.NewFile(result.dest, result.content) for result in group])
+
         for result in group:
             _set_time(result)
             origin = kept_plaintext.describe(result.item, result.before)
-            job.made.note(result.dest, streamed_output.read_state_at(result.dest) or {}, origin)
-            encrypted = os.path.join(job.dest, result.file.path)  # as an earlier run left it, without the key
-            if encrypted != result.dest and streamed_output.holds(encrypted, result.before):
-                safe_files.remove(encrypted)
+            state = streamed_output.read_state_at(result.dest) or {}
+            job.made.note(result.dest, state, origin)
+
+            # An earlier run that lacked the key may have copied the encrypted file under its original name.
+            encrypted_copy = os.path.join(job.dest, result.file.path)
+            if encrypted_copy != result.dest and streamed_output.holds(encrypted_copy, result.before):
+                safe_files.remove(encrypted_copy)
     except FileError as error:
         return [_fail(result, error) for result in group]
     return [replace(result, changed=True) for result in group]
@@ -102,8 +111,8 @@ def _write_group(job: Job, group: list[Result], write: Callable[[list[safe_files
 
 def _set_time(result: Result) -> None:
     parent, name = os.path.split(result.dest)
-    with safe_directories.opened(parent) as folder, contextlib.suppress(OSError):
-        os.utime(name, ns=(result.file.mtime, result.file.mtime), dir_fd=folder, follow_symlinks=False)
+    with safe_directories.opened(parent) as directory, contextlib.suppress(OSError):
+        os.utime(name, ns=(result.file.mtime, result.file.mtime), dir_fd=directory, follow_symlinks=False)
 
 
 def _fail(result: Result, error: KeyopsError) -> Result:

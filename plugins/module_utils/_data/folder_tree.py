@@ -14,8 +14,10 @@
 
 from __future__ import annotations
 
+import functools
 import os
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import replace
 from typing import Any
 
@@ -42,6 +44,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcom
     describe_failure,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import containers, mail_files, single_messages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.unpacked import Unpacked
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataUnsupported,
     FileError,
@@ -70,122 +74,156 @@ def recover(
         FileError: a folder cannot be used.
         HostError: a process failed, or a file is missing in the output.
     """
-    files = list(list_files(job.src)) if files is None else files
-    names = {file.path for file in files}
+    if files is None:
+        files = list(list_files(job.src))
+    source_paths = {file.path for file in files}
+    recover_batch = functools.partial(_recover_batch, job, source_paths)
+    process_count = process_pool.count_processes_for(job.keys)
+
     changed = False
-    outputs = set()
-    large = []
-    count = process_pool.count_processes_for(job.keys)
-    done = 0
-    for batch in process_pool.work_in_order(
-        lambda batch: _recover_batch(job, names, batch), process_pool.make_batches(files), count
-    ):
-        for result in batch:
-            done += result.file.size
+    outputs: set[str] = set()
+    deferred = []
+    processed_bytes = 0
+    for results in process_pool.work_in_order(recover_batch, process_pool.make_batches(files), process_count):
+        for result in results:
+            processed_bytes += result.file.size
             if result.kind:
-                large.append(result)
+                deferred.append(result)
                 continue
             tally.add(result.item, result.file.size)
             changed |= result.changed
-            outputs |= {result.dest} if result.dest else set()
-        progress(done)
-    for result in large:
+            if result.dest:
+                outputs.add(result.dest)
+        progress(processed_bytes)
+
+    for result in deferred:
         changed |= _recover_whole(job, result, tally, progress)
         outputs.add(result.dest)
         if result.kind in file_kinds.CONTAINERS:
-            more, inside = _recover_container(job, result, tally, progress)
-            changed |= more
-            outputs |= inside
-    missing = [] if job.check_mode else [path for path in outputs if not os.path.lexists(path)]
+            members_changed, member_outputs = _recover_container(job, result, tally, progress)
+            changed |= members_changed
+            outputs |= member_outputs
+
+    missing = []
+    if not job.check_mode:
+        missing = [path for path in outputs if not os.path.lexists(path)]
     tally.require_complete(sum(file.size for file in files))
     if missing:
         raise FileError(f"{missing[0]}: it was removed during the run; run again")
     return changed, outputs
 
 
-def list_outputs(dest: str, notes: str) -> set[str]:
+def list_outputs(dest: str, journal_path: str) -> set[str]:
     """The outputs that earlier runs made below a folder, and that are as they were left."""
-    made = Made(notes, {}, check_mode=True)
-    paths = (os.path.join(dest, file.path) for file in list_files(dest))
-    return {path for path in paths if made.is_ours(path, streamed_output.read_state_at(path) or {})}
+    journal = Made(journal_path, {}, check_mode=True)
+    outputs = set()
+    for file in list_files(dest):
+        path = os.path.join(dest, file.path)
+        state = streamed_output.read_state_at(path) or {}
+        if journal.is_ours(path, state):
+            outputs.add(path)
+    return outputs
 
 
-def _recover_batch(job: Job, names: set[str], batch: list[File]) -> list[Result]:
-    results = [_recover_file(job, names, file) for file in batch]
+def _recover_batch(job: Job, source_paths: set[str], batch: list[File]) -> list[Result]:
+    results = [_recover_file(job, source_paths, file) for file in batch]
     return write_outputs(job, results)
 
 
-def _recover_file(job: Job, names: set[str], file: File) -> Result:
+def _recover_file(job: Job, source_paths: set[str], file: File) -> Result:
     src = os.path.join(job.root, file.path)
     dest = os.path.join(job.dest, file.path)
     if not file.is_regular:
-        return Result(
-            file,
-            Item(file.path, FAILED, "DataUnsupported", "it is a link or not a regular file, and was not copied"),
-            "",
-        )
+        item = Item(file.path, FAILED, "DataUnsupported", "it is a link or not a regular file, and was not copied")
+        return Result(file, item, "")
+
     try:
-        with streamed_output.opened(src) as opened:
-            begin = os.pread(opened, file_kinds.LOOKED_AT, 0)
-        is_named = file.path.lower().endswith(_ENCRYPTED_NAMES)
-        kind = file_kinds.recognise(begin) or (file_kinds.CMS if is_named and begin else "")
-        if kind == file_kinds.CMS and file.size <= mail_files.LARGEST:
-            dest = os.path.join(job.dest, _name_content(file.path, names))
-        if kind in (file_kinds.MBOX, *file_kinds.CONTAINERS) or file.size > mail_files.LARGEST:
+        kind = _detect_file_kind(src, file)
+        is_large = file.size > mail_files.LARGEST
+        if kind == file_kinds.CMS and not is_large:
+            dest = os.path.join(job.dest, _name_content(file.path, source_paths))
+        if kind == file_kinds.MBOX or kind in file_kinds.CONTAINERS or is_large:
             return Result(file, Item(file.path, KEPT), dest, kind=kind or file_kinds.OTHER)
         data = safe_files.read_file(src, mail_files.LARGEST)
     except KeyopsError as error:
         return Result(file, describe_failure(error, file.path), "")
+
     item, content = _decrypt(src, data, kind, job.keys)
     item = replace(item, name=file.path)
     if containers.recognise(data) == containers.OUTLOOK:
-        dest += ".eml"  # once decrypted, it is a mail
-    if item.status == FAILED and (earlier := kept_plaintext.find_decrypted(job.made.read_origin(dest), item, data)):
-        return Result(file, earlier, dest, is_written=True)
+        dest += ".eml"  # a decrypted .msg file is a MIME message
+
+    if item.status == FAILED:
+        earlier_item = kept_plaintext.find_decrypted(job.made.read_origin(dest), item, data)
+        if earlier_item:
+            return Result(file, earlier_item, dest, is_written=True)
     if content is None:
         return Result(file, item, os.path.join(job.dest, file.path), data, data)
     return Result(file, item, dest, content, data)
 
 
+def _detect_file_kind(src: str, file: File) -> str:
+    """Return a file's kind from its first bytes, or else from the suffix .p7m or .p7; empty if it is unknown."""
+    with streamed_output.opened(src) as descriptor:
+        first_bytes = os.pread(descriptor, file_kinds.LOOKED_AT, 0)
+    kind = file_kinds.recognise(first_bytes)
+    if not kind and first_bytes and file.path.lower().endswith(_ENCRYPTED_NAMES):
+        return file_kinds.CMS
+    return kind
+
+
 def _decrypt(src: str, data: bytes, kind: str, keys: Sequence[Decryptor]) -> tuple[Item, bytes | None]:
     if kind:
         item, content = single_messages.decrypt(data, kind, keys)
-        # Somebody's signature, not said to be encrypted by anybody.
-        return (Item("", KEPT), None) if item.reason == NotEncrypted.__name__ else (item, content)
+        if item.reason == NotEncrypted.__name__:  # such as a signature, which the operator never declared as encrypted
+            return Item("", KEPT), None
+        return item, content
+
     try:
         archives.require_read(data)
-        with streamed_output.opened(src) as opened:
-            disk_image.require_no_windows(opened, src)
+        with streamed_output.opened(src) as descriptor:
+            disk_image.require_no_windows(descriptor, src)
     except DataUnsupported as error:
         return describe_failure(error), None
+
     leftover = encrypted_marks.find_leftovers(data)
-    return describe_failure(leftover) if leftover else Item("", KEPT), None
+    if leftover:
+        return describe_failure(leftover), None
+    return Item("", KEPT), None
 
 
-def _name_content(path: str, names: set[str]) -> str:
+def _name_content(path: str, source_paths: set[str]) -> str:
     """The name of what an encrypted file holds."""
-    for ending in _ENCRYPTED_NAMES:
-        plain = path[: -len(ending)]
-        if path.lower().endswith(ending) and os.path.splitext(plain)[1] and plain not in names:
-            return plain
+    for suffix in _ENCRYPTED_NAMES:
+        if not path.lower().endswith(suffix):
+            continue
+        shortened = path[: -len(suffix)]
+        _stem, inner_suffix = os.path.splitext(shortened)
+        if inner_suffix and shortened not in source_paths:
+            return shortened
     return path
 
 
 def _recover_whole(job: Job, result: Result, tally: Tally, progress: Callable[[int], object]) -> bool:
-    own = FileTally(tally, result.file.path)
-    whole = whole_files.WholeFile(
+    file_tally = FileTally(tally, result.file.path)
+
+    def record_output(_source_state: FileState, output_state: FileState) -> None:
+        """Add the output to the journal, with the number of items that each key has decrypted."""
+        job.made.note(result.dest, output_state, {"key_ids": file_tally.key_ids})
+
+    file_job = whole_files.WholeFile(
         os.path.join(job.root, result.file.path),
         result.dest,
         result.kind,
         job.keys,
         job.check_mode,
-        lambda _before, after: job.made.note(result.dest, after, {"key_ids": own.key_ids}),
-        lambda state: job.made.is_ours(result.dest, state),
+        record_output,
+        functools.partial(job.made.is_ours, result.dest),
         job.made.read_origin(result.dest),
     )
     tally.read += result.file.size
     try:
-        return whole_files.recover(whole, own, progress)
+        return whole_files.recover(file_job, file_tally, progress)
     except KeyopsError as error:
         tally.add(describe_failure(error, result.file.path))
         return False
@@ -196,28 +234,31 @@ def _recover_container(
 ) -> tuple[bool, set[str]]:
     """What a file holds that is many files, below a folder beside it; as ``recover``."""
     name = result.file.path
-    beside = None if job.check_mode else os.path.dirname(result.dest)
+    temporary_parent = None if job.check_mode else os.path.dirname(result.dest)
     try:
         with (
-            streamed_output.opened(os.path.join(job.root, name)) as file,
-            os.fdopen(os.dup(file), "rb") as content,
-            _find_unpacker(result.kind)(content, beside) as inside,
+            streamed_output.opened(os.path.join(job.root, name)) as descriptor,
+            os.fdopen(os.dup(descriptor), "rb") as container,
+            _find_unpacker(result.kind)(container, temporary_parent) as extracted,
         ):
-            if inside is None:
+            if extracted is None:
                 tally.add(Item(name, KEPT))
                 return False, set()
-            below = replace(job, src=inside.folder, dest=result.dest + _INSIDE[result.kind])
-            done = recover(below, FileTally(tally, name), progress)
-            if inside.problem:
-                tally.add(describe_failure(inside.problem, name))
-            return done
+
+            inner_job = replace(job, src=extracted.folder, dest=result.dest + _INSIDE[result.kind])
+            changed, outputs = recover(inner_job, FileTally(tally, name), progress)
+            if extracted.problem:
+                tally.add(describe_failure(extracted.problem, name))
+            return changed, outputs
     except KeyopsError as error:
         tally.add(describe_failure(error, name))
         return False, set()
 
 
-def _find_unpacker(kind: str) -> Callable[..., Any]:
+def _find_unpacker(kind: str) -> Callable[[Any, str | None], AbstractContextManager[Unpacked | None]]:
     # Not at the top: it is rarely needed.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import mails
 
-    return archives.unpack if kind == file_kinds.ARCHIVE else mails.unpack
+    if kind == file_kinds.ARCHIVE:
+        return archives.unpack
+    return mails.unpack

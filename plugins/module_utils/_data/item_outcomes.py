@@ -29,9 +29,9 @@ FAILED = "failed"
 MOST_FAILURES = 100
 
 
-def _names(kind: type[HostError]) -> Iterator[str]:
-    yield kind.__name__
-    for subclass in kind.__subclasses__():
+def _names(error_class: type[HostError]) -> Iterator[str]:
+    yield error_class.__name__
+    for subclass in error_class.__subclasses__():
         yield from _names(subclass)
 
 
@@ -115,7 +115,8 @@ def describe_failure(error: KeyopsError, name: str = "") -> Item:
 
 def line_of(src: str, item: Item) -> bytes:
     """An item as a line of the report."""
-    return json.dumps({"src": src, **item.public()}, ensure_ascii=True, sort_keys=True).encode() + b"\n"
+    row = {"src": src, **item.public()}
+    return json.dumps(row, ensure_ascii=True, sort_keys=True).encode() + b"\n"
 
 
 @dataclass
@@ -144,18 +145,23 @@ class Tally:
         self.written += written
         for key_id in item.key_ids:
             self.key_ids[key_id] = self.key_ids.get(key_id, 0) + 1
+
         if item.status == FAILED:
             self.reasons[item.reason] = self.reasons.get(item.reason, 0) + 1
+            if len(self.failures) < MOST_FAILURES:
+                self.failures.append(item.public())
+
         if item.reason in OBSTACLES:
             self.obstacles += 1
-            name = item.public()["item"]
-            self.obstacle = self.obstacle or f"{self.src}: {name + ': ' if name else ''}{item.detail}"
-        if item.status == FAILED and len(self.failures) < MOST_FAILURES:
-            self.failures.append(item.public())
+            if not self.obstacle:
+                name = item.public()["item"]
+                location = f"{self.src}: {name}" if name else self.src
+                self.obstacle = f"{location}: {item.detail}"
+
         if self.line is not None:
             self.line(line_of(self.src, item))
 
-    def require_complete(self, read: int, written: int | None = None) -> None:
+    def require_complete(self, source_size: int, output_size: int | None = None) -> None:
         """See at the end of a source that its items are all of it, and all of the output.
 
         Whatever form a source has: what is in no item would be missing without a word.
@@ -163,12 +169,17 @@ class Tally:
         Raises:
             HostError: bytes are missing. The output gets no name.
         """
-        for what, items, whole in (("source", self.read, read), ("output", self.written, written)):
-            if whole is not None and items != whole:
-                raise HostError(
-                    f"{self.src}: the items cover {items} bytes of the {what}, which has {whole}; nothing was written "
-                    "because data would be lost. This is a defect: please report it"
-                )
+        self._require_covered("source", self.read, source_size)
+        if output_size is not None:
+            self._require_covered("output", self.written, output_size)
+
+    def _require_covered(self, label: str, covered_size: int, total_size: int) -> None:
+        """Raise HostError unless the items' sizes add up to the size of the source or output that ``label`` names."""
+        if covered_size != total_size:
+            raise HostError(
+                f"{self.src}: the items cover {covered_size} bytes of the {label}, which has {total_size}; nothing was "
+                "written because data would be lost. This is a defect: please report it"
+            )
 
     def facts(self) -> SourceFacts:
         """For the result: counts, the keys that were used, the reasons of failures, and the first of these."""
@@ -181,20 +192,22 @@ class Tally:
             "reasons": dict(sorted(self.reasons.items())),
             "failures": self.failures,
         }
-        missing = optional_programs.list_missing() if "DataUnsupported" in self.reasons else []
-        if missing:
-            facts["missing_programs"] = missing
+        if "DataUnsupported" in self.reasons:
+            missing_programs = optional_programs.list_missing()
+            if missing_programs:
+                facts["missing_programs"] = missing_programs
         return facts
 
 
 class FileTally(Tally):
     """The items of one file in a folder, which count for the folder as well."""
 
-    def __init__(self, whole: Tally, path: str) -> None:
-        super().__init__(os.path.join(whole.src, path))
-        self._whole = whole
+    def __init__(self, directory_tally: Tally, path: str) -> None:
+        super().__init__(os.path.join(directory_tally.src, path))
+        self._whole = directory_tally
         self._path = path
 
     def add(self, item: Item, read: int = 0, written: int = 0) -> None:
         super().add(item, read, written)
-        self._whole.add(replace(item, name=f"{self._path}:{item.name}" if item.name else self._path))
+        qualified_name = f"{self._path}:{item.name}" if item.name else self._path
+        self._whole.add(replace(item, name=qualified_name))

@@ -27,20 +27,30 @@ class Origin(TypedDict, total=False):
     source: str
 
 
-def require_no_loss(dest: str, earlier: Origin | SourceFacts, new: Tally | Item) -> None:
+def require_no_loss(dest: str, earlier: Origin | SourceFacts, outcome: Tally | Item) -> None:
     """Raise FileError if replacing an output could lose plaintext.
 
     Args:
         earlier: what is recorded about the output. Without ``key_ids``, any of it may be plaintext.
     """
-    if not (new.counts[FAILED] if isinstance(new, Tally) else new.status == FAILED):
+    if isinstance(outcome, Tally):
+        has_failures = outcome.counts[FAILED] > 0
+        count_by_key = outcome.key_ids
+    else:
+        has_failures = outcome.status == FAILED
+        count_by_key = dict.fromkeys(outcome.key_ids, 1)
+    if not has_failures:
         return
-    used = new.key_ids if isinstance(new, Tally) else dict.fromkeys(new.key_ids, 1)
-    lacking = [key_id[:16] for key_id, count in earlier.get("key_ids", {}).items() if used.get(key_id, 0) < count]
-    if lacking or "key_ids" not in earlier:
-        named = f" (decrypted with key {', '.join(lacking)})" if lacking else ""
+
+    lacking_keys = []
+    for key_id, earlier_count in earlier.get("key_ids", {}).items():
+        if count_by_key.get(key_id, 0) < earlier_count:
+            lacking_keys.append(key_id[:16])
+
+    if lacking_keys or "key_ids" not in earlier:
+        key_hint = f" (decrypted with key {', '.join(lacking_keys)})" if lacking_keys else ""
         raise FileError(
-            f"{dest}: not replaced, because it may contain plaintext that this run cannot decrypt{named}. Give all "
+            f"{dest}: not replaced, because it may contain plaintext that this run cannot decrypt{key_hint}. Give all "
             "keys in one run, or use another dest"
         )
 

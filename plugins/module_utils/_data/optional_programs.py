@@ -9,8 +9,12 @@ from __future__ import annotations
 import importlib.util
 import shutil
 
-#: Outlook's .msg; its .pst; Zstandard.
-MSGCONVERT, READPST, ZSTD = "msgconvert", "readpst", "zstd"
+#: For Outlook's .msg files.
+MSGCONVERT = "msgconvert"
+#: For Outlook's .pst files.
+READPST = "readpst"
+#: For Zstandard compression.
+ZSTD = "zstd"
 #: PyCryptodome: RC2 and DES.
 _LIBRARY = "Cryptodome"
 
@@ -23,4 +27,6 @@ def find(name: str) -> str | None:
 def list_missing() -> list[str]:
     """Those that the host does not have."""
     missing = [name for name in (MSGCONVERT, READPST, ZSTD) if find(name) is None]
-    return missing + ([] if importlib.util.find_spec(_LIBRARY) else [_LIBRARY])
+    if importlib.util.find_spec(_LIBRARY) is None:
+        missing.append(_LIBRARY)
+    return missing

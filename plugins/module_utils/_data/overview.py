@@ -11,6 +11,7 @@ so the same work gives the same text.
 from __future__ import annotations
 
 import textwrap
+from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceRow
@@ -40,7 +41,7 @@ _OBSTACLE = (
 )
 
 
-def write_overview(rows: Sequence[SourceRow], report: str | None, case: Mapping[str, str]) -> str:
+def write_overview(rows: Sequence[SourceRow], report_path: str | None, request_facts: Mapping[str, str]) -> str:
     """The text.
 
     Args:
@@ -53,8 +54,11 @@ def write_overview(rows: Sequence[SourceRow], report: str | None, case: Mapping[
     kept = sum(row["kept"] for row in rows)
     failed = sum(row["failed"] for row in rows)
     readable = decrypted + kept
-    lines = [f"{name + ':':<9}{text}" for name, text in case.items()]
-    lines += [""] if case else []
+
+    lines = [f"{label + ':':<9}{text}" for label, text in request_facts.items()]
+    if request_facts:
+        lines.append("")
+
     lines += [
         f"{readable:,} of {items:,} messages and files can be read:",
         f"{decrypted:>9,}  were encrypted and are now decrypted",
@@ -65,26 +69,32 @@ def write_overview(rows: Sequence[SourceRow], report: str | None, case: Mapping[
     lines += _explain_failures(rows)
     if failed:
         lines += ["", "Unreadable items are copied to the output unchanged, unless the details below say otherwise."]
+
     lines += ["", "Sources", "-------"]
     for row in rows:
-        missing = f", {row['failed']:,} cannot be read" if row["failed"] else ""
-        lines.append(f"{row['src']}: {row['items']:,}{missing}\n    in {row['dest']}")
+        unreadable = f", {row['failed']:,} cannot be read" if row["failed"] else ""
+        lines.append(f"{row['src']}: {row['items']:,}{unreadable}\n    in {row['dest']}")
+
     if failed:
-        lines += ["", "What cannot be read", "-------------------", *_list_failures(rows)]
-        lines += [f"Full list: {report}"] if report else []
+        lines += ["", "What cannot be read", "-------------------"]
+        lines += _list_failures(rows)
+        if report_path:
+            lines.append(f"Full list: {report_path}")
     return "\n".join(lines) + "\n"
 
 
 def _explain_failures(rows: Sequence[SourceRow]) -> list[str]:
     """Each reason with its number, the most frequent first."""
-    counts: dict[tuple[str, str], int] = {}
+    counts: Counter[tuple[str, str]] = Counter()
     for row in rows:
         for reason, count in row["reasons"].items():
-            explained = _REASONS.get(reason, _OBSTACLE)
-            counts[explained] = counts.get(explained, 0) + count
+            explanation = _REASONS.get(reason, _OBSTACLE)
+            counts[explanation] += count
+
     lines = []
-    for (meaning, remedy), count in sorted(counts.items(), key=lambda item: -item[1]):
-        lines += [f"{count:>9,}  {meaning}", f"{'':>9}  -> {remedy}"]
+    for (meaning, remedy), count in counts.most_common():
+        lines.append(f"{count:>9,}  {meaning}")
+        lines.append(f"{'':>9}  -> {remedy}")
     return lines
 
 
@@ -92,9 +102,12 @@ def _list_failures(rows: Sequence[SourceRow]) -> list[str]:
     lines = []
     for row in rows:
         for failure in row["failures"]:
-            name = ", ".join(filter(None, (failure["item"], failure.get("message_id"))))
-            lines.append(f"{row['src']}{': ' if name else ''}{name}")
+            identifiers = (failure["item"], failure.get("message_id"))
+            name = ", ".join(identifier for identifier in identifiers if identifier)
+            lines.append(f"{row['src']}: {name}" if name else row["src"])
             lines += textwrap.wrap(failure["detail"], _WIDTH, initial_indent="    ", subsequent_indent="    ")
-        if row["failed"] > len(row["failures"]):
-            lines.append(f"... and {row['failed'] - len(row['failures']):,} more of {row['src']}")
+
+        unlisted_count = row["failed"] - len(row["failures"])
+        if unlisted_count > 0:
+            lines.append(f"... and {unlisted_count:,} more of {row['src']}")
     return lines

@@ -48,7 +48,9 @@ def count_processes() -> int:
 
 def count_processes_for(keys: Sequence[Any]) -> int:
     """How many processes decrypt with these ``Decryptor``s."""
-    return 1 if any(key.on_token for key in keys) else count_processes()
+    if any(key.on_token for key in keys):
+        return 1
+    return count_processes()
 
 
 def make_batches(items: Iterable[Any], part_of: Callable[[Any], Any] = lambda _item: None) -> Iterator[list[Any]]:
@@ -56,8 +58,8 @@ def make_batches(items: Iterable[Any], part_of: Callable[[Any], Any] = lambda _i
     batch: list[Any] = []
     size = 0
     for item in items:
-        apart = batch and part_of(batch[0]) != part_of(item)
-        if apart or len(batch) >= _BATCH_ITEMS or size >= _BATCH_BYTES:
+        starts_new_group = bool(batch) and part_of(batch[0]) != part_of(item)
+        if starts_new_group or len(batch) >= _BATCH_ITEMS or size >= _BATCH_BYTES:
             yield batch
             batch = []
             size = 0
@@ -67,7 +69,7 @@ def make_batches(items: Iterable[Any], part_of: Callable[[Any], Any] = lambda _i
         yield batch
 
 
-def work_in_order(work: Callable[[Any], Any], tasks: Iterable[Any], count: int) -> Iterator[Any]:
+def work_in_order(work: Callable[[Any], Any], tasks: Iterable[Any], process_count: int) -> Iterator[Any]:
     """What ``work`` makes of each task, in the order of the tasks.
 
     Args:
@@ -79,25 +81,28 @@ def work_in_order(work: Callable[[Any], Any], tasks: Iterable[Any], count: int) 
         HostError: a process ended without an answer.
         KeyopsError: what ``work`` raised.
     """
-    waiting = iter(tasks)
-    first = next(waiting, None)
+    remaining = iter(tasks)
+    first = next(remaining, None)
     if first is None:
         return
-    second = next(waiting, None) if count > 1 else None
-    if count <= 1 or second is None:
+    second = None
+    if process_count > 1:
+        second = next(remaining, None)
+    if second is None:
         yield work(first)
-        yield from map(work, waiting)
+        yield from map(work, remaining)
         return
-    with _started(work, count) as workers:
-        under_way: deque[_Worker] = deque()
-        more = _chain(first, second, waiting)
-        for turn, task in enumerate(more):
-            if len(under_way) == _UNDER_WAY * count:
-                yield under_way.popleft().answer()
-            workers[turn % count].send(task)
-            under_way.append(workers[turn % count])
-        while under_way:
-            yield under_way.popleft().answer()
+
+    with _started(work, process_count) as workers:
+        pending: deque[_Worker] = deque()  # the worker of each pending task, oldest first
+        for index, task in enumerate(_chain(first, second, remaining)):
+            if len(pending) == _UNDER_WAY * process_count:
+                yield pending.popleft().answer()
+            worker = workers[index % process_count]
+            worker.send(task)
+            pending.append(worker)
+        while pending:
+            yield pending.popleft().answer()
 
 
 def _chain(first: Any, second: Any, rest: Iterator[Any]) -> Iterator[Any]:
@@ -109,10 +114,10 @@ def _chain(first: Any, second: Any, rest: Iterator[Any]) -> Iterator[Any]:
 class _Worker:
     """The parent's end of one process."""
 
-    def __init__(self, process: int, tasks: int, answers: int) -> None:
-        self.process = process
-        self._tasks = tasks
-        self._answers = answers
+    def __init__(self, pid: int, task_pipe: int, result_pipe: int) -> None:
+        self.process = pid
+        self._tasks = task_pipe
+        self._answers = result_pipe
 
     def send(self, task: Any) -> None:
         try:
@@ -124,8 +129,8 @@ class _Worker:
         content = _read(self._answers)
         if content is None:
             raise self._explain_death()
-        sound, result = pickle.loads(content)  # noqa: S301 - from a fork of this process
-        if not sound:
+        succeeded, result = pickle.loads(content)  # noqa: S301 - from a fork of this process
+        if not succeeded:
             raise result
         return result
 
@@ -142,77 +147,88 @@ class _Worker:
 def _started(work: Callable[[Any], Any], count: int) -> Iterator[list[_Worker]]:
     workers: list[_Worker] = []
     try:
-        for dummy in range(count):
+        for _index in range(count):
             workers.append(_fork(work, workers))
         yield workers
     finally:
         for worker in workers:
-            worker.close()  # a process whose tasks end, ends
+            worker.close()  # a worker exits when its task pipe closes
         for worker in workers:
             with contextlib.suppress(ProcessLookupError):
-                os.kill(worker.process, signal.SIGKILL)  # one that is still busy has nothing to finish
+                os.kill(worker.process, signal.SIGKILL)  # the result of a busy worker is no longer needed
             os.waitpid(worker.process, 0)
 
 
-def _fork(work: Callable[[Any], Any], others: list[_Worker]) -> _Worker:
-    tasks_out, tasks_in = os.pipe()
-    answers_out, answers_in = os.pipe()
-    with contextlib.suppress(OSError):  # it is slower then, and no more
-        fcntl.fcntl(answers_in, _SET_PIPE_SIZE, _PIPE)
-    process = os.fork()
-    if process:
-        os.close(tasks_out)
-        os.close(answers_in)
-        return _Worker(process, tasks_in, answers_out)
+def _fork(work: Callable[[Any], Any], other_workers: list[_Worker]) -> _Worker:
+    task_reader, task_writer = os.pipe()
+    result_reader, result_writer = os.pipe()
+    with contextlib.suppress(OSError):  # a smaller pipe is only slower
+        fcntl.fcntl(result_writer, _SET_PIPE_SIZE, _PIPE)
+
+    pid = os.fork()
+    if pid:
+        os.close(task_reader)
+        os.close(result_writer)
+        return _Worker(pid, task_writer, result_reader)
+
     status = 1
     try:
-        # Otherwise the others' pipes would stay open as long as this process, and none of them would end.
-        for other in others:
+        # Otherwise this process would keep the other workers' pipes open, and they would not exit.
+        for other in other_workers:
             other.close()
-        os.close(tasks_in)
-        os.close(answers_out)
+        os.close(task_writer)
+        os.close(result_reader)
         signal.signal(signal.SIGINT, signal.SIG_IGN)
-        _serve(work, tasks_out, answers_in)
+        _serve(work, task_reader, result_writer)
         status = 0
     finally:
-        os._exit(status)  # nothing of the parent's is finished twice
+        os._exit(status)  # the parent's cleanup must not run a second time
     raise AssertionError("unreachable")
 
 
-def _serve(work: Callable[[Any], Any], tasks: int, answers: int) -> None:
-    while (content := _read(tasks)) is not None:
+def _serve(work: Callable[[Any], Any], task_pipe: int, result_pipe: int) -> None:
+    while True:
+        content = _read(task_pipe)
+        if content is None:
+            return
+
+        reply: tuple[bool, Any]
         try:
-            answer: tuple[bool, Any] = (True, work(pickle.loads(content)))  # noqa: S301 - from this process's parent
+            task = pickle.loads(content)  # noqa: S301 - from this process's parent
+            reply = (True, work(task))
         except KeyopsError as error:
-            answer = (False, type(error)(str(error)))
-        except Exception as error:  # noqa: BLE001 - a defect: its place is named; its message may hold content
+            reply = (False, type(error)(str(error)))
+        except Exception as error:  # noqa: BLE001 - a defect; report only its location, as its message may hold content
             frame = traceback.extract_tb(error.__traceback__)[-1]
-            place = f"{os.path.basename(frame.filename)}:{frame.lineno}"
-            message = f"internal error {type(error).__name__} at {place}. This is a defect: please report it"
-            answer = (False, HostError(message))
-        _write(answers, pickle.dumps(answer, pickle.HIGHEST_PROTOCOL))
+            location = f"{os.path.basename(frame.filename)}:{frame.lineno}"
+            message = f"internal error {type(error).__name__} at {location}. This is a defect: please report it"
+            reply = (False, HostError(message))
+        _write(result_pipe, pickle.dumps(reply, pickle.HIGHEST_PROTOCOL))
 
 
 def _write(descriptor: int, content: bytes) -> None:
     os.write(descriptor, len(content).to_bytes(8, "big"))
-    rest = memoryview(content)
-    while rest:
-        rest = rest[os.write(descriptor, rest) :]
+    remaining = memoryview(content)
+    while remaining:
+        written_size = os.write(descriptor, remaining)
+        remaining = remaining[written_size:]
 
 
 def _read(descriptor: int) -> bytes | None:
     """The next content; None at the end."""
-    head = _read_exactly(descriptor, 8)
-    return None if head is None else _read_exactly(descriptor, int.from_bytes(head, "big"))
+    header = _read_exactly(descriptor, 8)
+    if header is None:
+        return None
+    return _read_exactly(descriptor, int.from_bytes(header, "big"))
 
 
 def _read_exactly(descriptor: int, size: int) -> bytes | None:
     content = bytearray(size)
     view = memoryview(content)
-    place = 0
-    while place < size:
-        count = os.readv(descriptor, [view[place:]])
+    offset = 0
+    while offset < size:
+        count = os.readv(descriptor, [view[offset:]])
         if not count:
             return None
-        place += count
+        offset += count
     return bytes(content)

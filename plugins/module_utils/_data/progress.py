@@ -43,12 +43,14 @@ class _SourceProgress(TypedDict, total=False):
 class Progress:
     """The file ``progress-<process>.json`` in a folder; nothing at all when the folder is None."""
 
-    def __init__(self, folder: str | None, sources: int) -> None:
-        self._path = None if folder is None else os.path.join(folder, f"progress-{os.getpid()}.json")
+    def __init__(self, directory: str | None, source_count: int) -> None:
+        self._path: str | None = None
+        if directory is not None:
+            self._path = os.path.join(directory, f"progress-{os.getpid()}.json")
         self._next = time.monotonic() + EVERY
         self._written = False
         self._facts: _Position = {
-            "sources": sources,
+            "sources": source_count,
             "source": 0,
             "src": "",
             "started": times.write_time(times.now()),
@@ -57,7 +59,7 @@ class Progress:
     def __enter__(self) -> Progress:
         return self
 
-    def __exit__(self, *dummy: object) -> None:
+    def __exit__(self, *_exception: object) -> None:
         if self._written and self._path is not None:
             safe_files.remove(self._path)
 
@@ -75,17 +77,23 @@ class Progress:
     def bytes_of(self, size: int, tally: Tally) -> Callable[[int], None]:
         """What a source calls with the bytes of it that are done."""
 
-        def report(done: int) -> None:
-            self._write(
-                {"bytes": done, "size": size, "items": sum(tally.counts.values()), "failed": tally.counts[FAILED]}
-            )
+        def report_progress(processed_bytes: int) -> None:
+            source_progress: _SourceProgress = {
+                "bytes": processed_bytes,
+                "size": size,
+                "items": sum(tally.counts.values()),
+                "failed": tally.counts[FAILED],
+            }
+            self._write(source_progress)
 
-        return report
+        return report_progress
 
-    def _write(self, facts: _SourceProgress) -> None:
+    def _write(self, source_progress: _SourceProgress) -> None:
         if self._path is None or time.monotonic() < self._next:
             return
         self._next = time.monotonic() + EVERY
+
         safe_files.make_private_folder(os.path.dirname(self._path))
-        safe_files.replace(safe_files.NewFile(self._path, canonical.dumps({**self._facts, **facts})))
+        content = canonical.dumps({**self._facts, **source_progress})
+        safe_files.replace(safe_files.NewFile(self._path, content))
         self._written = True

@@ -46,19 +46,20 @@ def opened(path: str) -> Iterator[int]:
         FileMissing, FileError: there is none, or it is something else.
     """
     parent, name = os.path.split(path)
-    with safe_directories.opened(parent) as folder:
+    with safe_directories.opened(parent) as directory:
         try:
-            file = os.open(name, _READ, dir_fd=folder)
+            descriptor = os.open(name, _READ, dir_fd=directory)
         except FileNotFoundError as error:
             raise FileMissing(f"{path}: it does not exist") from error
         except OSError as error:
             raise explain_error(error, path) from error
+
     try:
-        if not stat.S_ISREG(os.fstat(file).st_mode):
+        if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             raise FileError(f"{path}: it is not a regular file")
-        yield file
+        yield descriptor
     finally:
-        os.close(file)
+        os.close(descriptor)
 
 
 def state_of(descriptor: int) -> FileState:
@@ -115,19 +116,19 @@ class Nowhere:
         self.size += len(content)
         self._digest.update(content)
 
-    def copy(self, source: int, offset: int, size: int) -> None:
+    def copy(self, descriptor: int, offset: int, size: int) -> None:
         """Take the next bytes from a place of an open file.
 
         Raises:
             FileError: it is shorter.
         """
         while size:
-            content = os.pread(source, min(size, _CHUNK), offset)
-            if not content:
+            chunk = os.pread(descriptor, min(size, _CHUNK), offset)
+            if not chunk:
                 raise FileError("the source became shorter while it was read; stop what writes to it and run again")
-            self.write(content)
-            offset += len(content)
-            size -= len(content)
+            self.write(chunk)
+            offset += len(chunk)
+            size -= len(chunk)
 
     def restart(self) -> None:
         """Forget what was written."""
@@ -145,13 +146,16 @@ class Nowhere:
         """Whether a file at this place has exactly what was written."""
         return has(path, [self])
 
-    def _is_next(self, file: int) -> bool:
+    def _is_next(self, descriptor: int) -> bool:
         """Whether an open file goes on with exactly what was written."""
         digest = hashlib.sha256()
-        left = self.size
-        while left and (chunk := os.read(file, min(left, _CHUNK))):
+        remaining = self.size
+        while remaining:
+            chunk = os.read(descriptor, min(remaining, _CHUNK))
+            if not chunk:
+                break
             digest.update(chunk)
-            left -= len(chunk)
+            remaining -= len(chunk)
         return digest.digest() == self._digest.digest()
 
 
@@ -162,9 +166,11 @@ def has(path: str, parts: Sequence[Nowhere]) -> bool:
         FileMissing, FileError: it cannot be read.
     """
     try:
-        with opened(path) as file:
-            whole = os.fstat(file).st_size == sum(part.size for part in parts)
-            return whole and all(part._is_next(file) for part in parts)
+        with opened(path) as descriptor:
+            expected_size = sum(part.size for part in parts)
+            if os.fstat(descriptor).st_size != expected_size:
+                return False
+            return all(part._is_next(descriptor) for part in parts)
     except OSError as error:
         raise explain_error(error, path) from error
 
@@ -172,11 +178,11 @@ def has(path: str, parts: Sequence[Nowhere]) -> bool:
 class Output(Nowhere):
     """A file that is being written."""
 
-    def __init__(self, path: str, folder: int, name: str, descriptor: int) -> None:
+    def __init__(self, path: str, directory: int, temporary_name: str, descriptor: int) -> None:
         super().__init__()
         self.path = path
-        self._folder = folder
-        self._hidden = name
+        self._folder = directory
+        self._hidden = temporary_name
         self._descriptor = descriptor
         self._waiting: list[bytes | memoryview] = []
         self._waiting_size = 0
@@ -233,13 +239,13 @@ class Output(Nowhere):
             raise explain_error(error, self.path) from error
 
     def _flush(self) -> None:
-        content = b"".join(self._waiting)
+        remaining = memoryview(b"".join(self._waiting))
         self._waiting = []
         self._waiting_size = 0
-        rest = memoryview(content)
         try:
-            while rest:
-                rest = rest[os.write(self._descriptor, rest) :]
+            while remaining:
+                written_size = os.write(self._descriptor, remaining)
+                remaining = remaining[written_size:]
         except OSError as error:
             raise explain_error(error, self.path) from error
 
@@ -249,17 +255,18 @@ def written(path: str) -> Iterator[Output]:
     """A file to write, below its hidden name until ``Output.name``; missing folders are made with mode 0700."""
     parent = os.path.dirname(path)
     safe_files.make_private_folder(parent)
-    with safe_directories.opened(parent, to_write=True) as folder:
-        safe_directories.sweep(folder)
+    with safe_directories.opened(parent, to_write=True) as directory:
+        safe_directories.sweep(directory)
         try:
-            hidden, descriptor = safe_directories.create_hidden(folder)
+            temporary_name, descriptor = safe_directories.create_hidden(directory)
         except OSError as error:
             raise explain_error(error, path) from error
+
         try:
-            yield Output(path, folder, hidden, descriptor)
+            yield Output(path, directory, temporary_name, descriptor)
         finally:
             with contextlib.suppress(FileNotFoundError):
-                os.unlink(hidden, dir_fd=folder)
+                os.unlink(temporary_name, dir_fd=directory)
             os.close(descriptor)
 
 

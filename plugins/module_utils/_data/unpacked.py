@@ -35,7 +35,7 @@ class Unpacked:
 
 
 @contextlib.contextmanager
-def hidden_folder(beside: str | None) -> Iterator[str]:
+def hidden_folder(parent: str | None) -> Iterator[str]:
     """A new folder, which goes with the context.
 
     Args:
@@ -44,39 +44,44 @@ def hidden_folder(beside: str | None) -> Iterator[str]:
     Raises:
         FileError: it cannot be made.
     """
-    if beside is None:
-        with tempfile.TemporaryDirectory() as folder:
-            yield folder
+    if parent is None:
+        with tempfile.TemporaryDirectory() as directory:
+            yield directory
         return
-    safe_files.make_private_folder(beside)
-    _sweep(beside)
-    folder = os.path.join(beside, safe_directories.make_hidden_name())
+
+    safe_files.make_private_folder(parent)
+    _sweep(parent)
+    directory = os.path.join(parent, safe_directories.make_hidden_name())
     try:
-        os.mkdir(folder, 0o700)
-        lock = os.open(folder, _FOLDER)
+        os.mkdir(directory, 0o700)
+        lock = os.open(directory, _FOLDER)
     except OSError as error:
-        raise safe_directories.explain_error(error, folder) from error
+        raise safe_directories.explain_error(error, directory) from error
+
     try:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        yield folder
+        yield directory
     finally:
-        shutil.rmtree(folder)
+        shutil.rmtree(directory)
         os.close(lock)
 
 
-def require_space(folder: str) -> None:
+def require_space(directory: str) -> None:
     """Raise FileError when the disk is full: not every program that writes there says so."""
-    space = os.statvfs(folder)
+    space = os.statvfs(directory)
     if space.f_bavail * space.f_frsize < _LEAST_FREE:
-        raise FileError(f"{folder}: the disk is full; free some space and run again")
+        raise FileError(f"{directory}: the disk is full; free some space and run again")
 
 
-def _sweep(beside: str) -> None:
+def _sweep(parent: str) -> None:
     """Remove what killed runs left: a living one holds a lock on its folder."""
-    for name in filter(safe_directories.is_leftover, os.listdir(beside)):
-        path = os.path.join(beside, name)
+    for name in os.listdir(parent):
+        if not safe_directories.is_leftover(name):
+            continue
+        path = os.path.join(parent, name)
         if not stat.S_ISDIR(os.lstat(path).st_mode):
             continue
+
         lock = os.open(path, _FOLDER)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -11,7 +11,7 @@ import os
 import tempfile
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import IO, Any
+from typing import IO
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     compression,
@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcom
     describe_failure,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import containers, mail_files, mbox
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState, Nowhere
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataDamaged,
     DataError,
@@ -40,8 +40,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_re
 
 #: Mail servers take no larger mails; several copies of one item are in memory at once. What is larger is done here.
 LARGEST = 128 << 20
-#: Text becomes ten times smaller, and hardly ever a hundred times.
-_MOST_UNPACKED, _MOST_TIMES = 256 << 20, 100
+#: A compressed mailbox may expand to this many bytes, or to ``_MOST_TIMES`` times its size if that is more.
+_MOST_UNPACKED = 256 << 20
+#: Text is typically compressed by a factor of ten, and hardly ever by a factor of a hundred.
+_MOST_TIMES = 100
 _PIECE = 1 << 20
 
 
@@ -73,25 +75,32 @@ def recover(job: WholeFile, tally: Tally, progress: Callable[[int], object]) -> 
         FileError: it changes while it is read, the output is somebody else's, or the disk is full.
         KeyopsError: as ``mbox.recover``.
     """
-    existing = streamed_output.read_state_at(job.dest)
-    with streamed_output.opened(job.src) as file, streamed_output.written_or_not(job.dest, job.check_mode) as output:
-        before = streamed_output.state_of(file)
+    existing_state = streamed_output.read_state_at(job.dest)
+    with (
+        streamed_output.opened(job.src) as descriptor,
+        streamed_output.written_or_not(job.dest, job.check_mode) as output,
+    ):
+        source_state = streamed_output.state_of(descriptor)
+        size = source_state["size"]
         if job.kind == file_kinds.MBOX:
-            _recover_mailbox(job, file, before["size"], output, tally, progress)
-        elif job.kind in file_kinds.CONTAINERS:  # what is in it comes out beside it
-            output.copy(file, 0, before["size"])
+            _recover_mailbox(job, descriptor, size, output, tally, progress)
+        elif job.kind in file_kinds.CONTAINERS:  # the caller decrypts its content into a directory next to the copy
+            output.copy(descriptor, 0, size)
         else:
-            _recover_large(job, file, before["size"], output, tally)
-        require_unchanged(job.src, before, streamed_output.state_of(file))
-        if existing is not None and output.is_at(job.dest):
-            job.keep(before, existing)
-            return False
-        if existing is not None and not job.is_ours(existing):
-            raise FileError(f"{job.dest}: it exists with different content; choose another path, or move it away")
-        if existing is not None:
+            _recover_large(job, descriptor, size, output, tally)
+        require_unchanged(job.src, source_state, streamed_output.state_of(descriptor))
+
+        if existing_state is not None:
+            if output.is_at(job.dest):
+                job.keep(source_state, existing_state)
+                return False
+            if not job.is_ours(existing_state):
+                raise FileError(f"{job.dest}: it exists with different content; choose another path, or move it away")
             kept_plaintext.require_no_loss(job.dest, job.earlier, tally)
-        job.keep(before, output.finish())
-        output.name(replacing=existing is not None)
+
+        output_state = output.finish()
+        job.keep(source_state, output_state)
+        output.name(replacing=existing_state is not None)
         return True
 
 
@@ -102,55 +111,60 @@ def require_unchanged(path: str, before: FileState, after: FileState) -> None:
 
 
 def _recover_mailbox(
-    job: WholeFile, file: int, size: int, output: Any, tally: Tally, progress: Callable[[int], object]
+    job: WholeFile, descriptor: int, size: int, output: Nowhere, tally: Tally, progress: Callable[[int], object]
 ) -> None:
-    begin = os.pread(file, 64, 0)
-    if mail_files.begins_utf16(begin):
-        _recover_utf16(job, file, size, output, tally, progress)
+    first_bytes = os.pread(descriptor, 64, 0)
+    if mail_files.begins_utf16(first_bytes):
+        _recover_utf16(job, descriptor, size, output, tally, progress)
         return
-    kind = containers.recognise(begin)
+
+    kind = containers.recognise(first_bytes)
     if kind not in compression.KINDS:
-        mbox.recover(file, size, job.keys, output, tally, progress)
+        mbox.recover(descriptor, size, job.keys, output, tally, progress)
         tally.require_complete(size, output.size)
         return
-    with _open_scratch(job) as plain:
+
+    with _open_scratch(job) as decompressed:
         try:
-            packed = _Packed(kind, output)
-            _unpack(kind, file, size, plain)
+            compressing_output = _Packed(kind, output)
+            _unpack(kind, descriptor, size, decompressed)
         except DataError as error:
-            _copy(file, size, output, tally, error)
+            _copy(descriptor, size, output, tally, error)
             return
-        plain_size = plain.tell()
-        mbox.recover(plain.fileno(), plain_size, job.keys, packed, tally, progress)
-        packed.close()
-        tally.require_complete(plain_size, packed.size)
+        decompressed_size = decompressed.tell()
+        mbox.recover(decompressed.fileno(), decompressed_size, job.keys, compressing_output, tally, progress)
+        compressing_output.close()
+        tally.require_complete(decompressed_size, compressing_output.size)
 
 
 def _recover_utf16(
-    job: WholeFile, file: int, size: int, output: Any, tally: Tally, progress: Callable[[int], object]
+    job: WholeFile, descriptor: int, size: int, output: Nowhere, tally: Tally, progress: Callable[[int], object]
 ) -> None:
     """What is decrypted may be text in any encoding, so the mailbox comes out in UTF-8; as it was, if nothing is."""
-    with _open_scratch(job) as plain:
+    with _open_scratch(job) as converted:
         try:
-            _write_utf8(file, size, plain)
+            _write_utf8(descriptor, size, converted)
         except DataError as error:
-            _copy(file, size, output, tally, error)
+            _copy(descriptor, size, output, tally, error)
             return
-        plain_size = plain.tell()
-        mbox.recover(plain.fileno(), plain_size, job.keys, output, tally, progress)
-        tally.require_complete(plain_size, output.size)
+        converted_size = converted.tell()
+        mbox.recover(converted.fileno(), converted_size, job.keys, output, tally, progress)
+        tally.require_complete(converted_size, output.size)
+
     if not tally.key_ids:
         output.restart()
-        output.copy(file, 0, size)
+        output.copy(descriptor, 0, size)
 
 
 def _open_scratch(job: WholeFile) -> IO[bytes]:
     """A file without a name, where the output will be; in check mode there may be no such folder yet."""
-    folder = os.path.dirname(job.dest)
-    return tempfile.TemporaryFile(dir=folder if os.path.isdir(folder) else None)
+    directory = os.path.dirname(job.dest)
+    if not os.path.isdir(directory):  # in check mode
+        return tempfile.TemporaryFile()
+    return tempfile.TemporaryFile(dir=directory)
 
 
-def _recover_large(job: WholeFile, file: int, size: int, output: Any, tally: Tally) -> None:
+def _recover_large(job: WholeFile, descriptor: int, size: int, output: Nowhere, tally: Tally) -> None:
     """A file that is decrypted as it is read."""
     # Not at the top: mailboxes need none of it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives
@@ -158,32 +172,34 @@ def _recover_large(job: WholeFile, file: int, size: int, output: Any, tally: Tal
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import disk_image
 
     try:
-        if job.kind != file_kinds.CMS:
-            containers.refuse(containers.recognise(os.pread(file, 64, 0)))
-            archives.require_read(os.pread(file, 64, 0))
-            disk_image.require_no_windows(file, job.src)
-            if encrypted_marks.count_in_file(file, 0, size):
-                raise DataTooLarge(f"it is larger than {LARGEST >> 20} MiB and has encrypted content")
-            output.copy(file, 0, size)
-            tally.add(Item("", KEPT), size, output.size)
+        if job.kind == file_kinds.CMS:
+            key = large_messages.decrypt(descriptor, size, job.keys, output)
+            tally.add(Item("", DECRYPTED, key_ids=(key.key_id,)), size, output.size)
             return
-        key = large_messages.decrypt(file, size, job.keys, output)
-        tally.add(Item("", DECRYPTED, key_ids=(key.key_id,)), size, output.size)
+
+        first_bytes = os.pread(descriptor, 64, 0)
+        containers.refuse(containers.recognise(first_bytes))
+        archives.require_read(first_bytes)
+        disk_image.require_no_windows(descriptor, job.src)
+        if encrypted_marks.count_in_file(descriptor, 0, size):
+            raise DataTooLarge(f"it is larger than {LARGEST >> 20} MiB and has encrypted content")
+        output.copy(descriptor, 0, size)
+        tally.add(Item("", KEPT), size, output.size)
     except DataError as error:
-        _copy(file, size, output, tally, error)
+        _copy(descriptor, size, output, tally, error)
 
 
-def _copy(file: int, size: int, output: Any, tally: Tally, error: DataError) -> None:
+def _copy(descriptor: int, size: int, output: Nowhere, tally: Tally, error: DataError) -> None:
     """What is not decrypted is in the output as it was."""
     output.restart()
-    output.copy(file, 0, size)
+    output.copy(descriptor, 0, size)
     tally.add(describe_failure(error), size, output.size)
 
 
-class _Packed(streamed_output.Nowhere):
+class _Packed(Nowhere):
     """An output that compresses what it gets."""
 
-    def __init__(self, kind: str, output: Any) -> None:
+    def __init__(self, kind: str, output: Nowhere) -> None:
         super().__init__()
         self._packer = compression.begin_compression(kind)
         self._output = output
@@ -197,22 +213,23 @@ class _Packed(streamed_output.Nowhere):
         self._output.write(self._packer.flush())
 
 
-def _unpack(kind: str, file: int, size: int, plain: IO[bytes]) -> None:
+def _unpack(kind: str, descriptor: int, size: int, target: IO[bytes]) -> None:
     """Write what a file holds compressed.
 
     Raises:
         DataDamaged: it is cut off or altered.
         DataTooLarge: it is far larger than mail can be: a bomb.
     """
-    with os.fdopen(os.dup(file), "rb") as source, compression.opened(kind, source) as reader:
-        while piece := compression.read_exactly(reader, _PIECE):
-            plain.write(piece)
-            if plain.tell() > max(_MOST_UNPACKED, _MOST_TIMES * size):
+    size_limit = max(_MOST_UNPACKED, _MOST_TIMES * size)
+    with os.fdopen(os.dup(descriptor), "rb") as source, compression.opened(kind, source) as reader:
+        while chunk := compression.read_exactly(reader, _PIECE):
+            target.write(chunk)
+            if target.tell() > size_limit:
                 raise DataTooLarge("the decompressed data exceeds the size limit: decompress it by hand")
-        plain.flush()
+        target.flush()
 
 
-def _write_utf8(file: int, size: int, plain: IO[bytes]) -> None:
+def _write_utf8(descriptor: int, size: int, target: IO[bytes]) -> None:
     """Write what a file holds in UTF-16.
 
     Raises:
@@ -220,9 +237,11 @@ def _write_utf8(file: int, size: int, plain: IO[bytes]) -> None:
     """
     decoder = codecs.getincrementaldecoder("utf-16")("surrogatepass")
     try:
-        for place in range(0, size, _PIECE):
-            piece = os.pread(file, min(_PIECE, size - place), place)
-            plain.write(decoder.decode(piece, place + _PIECE >= size).encode("utf-8", "surrogatepass"))
+        for offset in range(0, size, _PIECE):
+            chunk = os.pread(descriptor, min(_PIECE, size - offset), offset)
+            is_last = offset + _PIECE >= size
+            text = decoder.decode(chunk, is_last)
+            target.write(text.encode("utf-8", "surrogatepass"))
     except UnicodeDecodeError as error:
         raise DataDamaged("the UTF-16 text is truncated or altered") from error
-    plain.flush()
+    target.flush()

@@ -54,18 +54,18 @@ def read(params: Options) -> Places:
         if files and item["kind"] != "ntfs":
             raise OptionError(f"sources[{number}].files: applies only to an NTFS volume; set kind: ntfs")
         sources.append(Source(src, dest, item["kind"], files))
-    report = params.get("report")
-    overview = params.get("overview")
+
+    state_dir = _receipts.choose_state_dir(params["state_dir"])
+    report = _read_optional_path(params.get("report"), "report")
+    overview = _read_optional_path(params.get("overview"), "overview")
     seal = params.get("seal")
-    places = Places(
-        sources,
-        _receipts.choose_state_dir(params["state_dir"]),
-        None if report is None else read_path(report, "report"),
-        None if overview is None else read_path(overview, "overview"),
-        None if seal is None else read_path(seal["folder"], "seal.folder"),
-    )
-    _require_apart(_find_read(params, places), _find_written(places))
-    return places
+    sealed_directory = None
+    if seal is not None:
+        sealed_directory = read_path(seal["folder"], "seal.folder")
+
+    task_paths = Places(sources, state_dir, report, overview, sealed_directory)
+    _require_apart(_find_read(params, task_paths), _find_written(task_paths))
+    return task_paths
 
 
 def read_path(path: str, option: str) -> str:
@@ -79,45 +79,75 @@ def read_path(path: str, option: str) -> str:
     return "/" + os.path.normpath(path).lstrip("/")
 
 
-def _find_read(params: Options, places: Places) -> dict[str, str]:
+def _read_optional_path(path: str | None, option: str) -> str | None:
+    """Return the normalized form of a path option, or None if the option is not set."""
+    if path is None:
+        return None
+    return read_path(path, option)
+
+
+def _find_read(params: Options, task_paths: Places) -> dict[str, str]:
     """Every place that nothing may be written to, with the option that names it."""
-    places_ = {os.path.normpath(os.path.abspath(places.state_dir)): "state_dir"}
-    named = [(f"keys[{number}]", item["key"]) for number, item in enumerate(params.get("keys") or ())]
-    for number, item in enumerate(params.get("keys") or ()):
-        named += [(f"keys[{number}].certificates", path) for path in item["certificates"]]
+    option_by_path = {os.path.normpath(os.path.abspath(task_paths.state_dir)): "state_dir"}
+    for option, value in _list_key_options(params):
+        if os.path.isabs(value):  # otherwise it is a key on a token, or a certificate as text
+            option_by_path[os.path.normpath(value)] = option
+    for number, source in enumerate(task_paths.sources):
+        option_by_path[source.src] = f"sources[{number}].src"
+    return option_by_path
+
+
+def _list_key_options(params: Options) -> list[tuple[str, str]]:
+    """Return the name and value of each option that specifies a key or a certificate."""
+    keys = params.get("keys") or ()
+    options = [(f"keys[{number}]", item["key"]) for number, item in enumerate(keys)]
+    for number, item in enumerate(keys):
+        for path in item["certificates"]:
+            options.append((f"keys[{number}].certificates", path))
+
     seal = params.get("seal")
     if seal:
-        named.append(("seal.signing_key", seal["signing_key"]))
-        named.append(("seal.signing_certificate", seal["signing_certificate"]))
-    # A key on a token, and a certificate as text, are no files.
-    places_.update((os.path.normpath(path), option) for option, path in named if os.path.isabs(path))
-    places_.update((source.src, f"sources[{number}].src") for number, source in enumerate(places.sources))
-    return places_
-
-
-def _find_written(places: Places) -> dict[str, str]:
-    named = [(f"sources[{number}].dest", source.dest) for number, source in enumerate(places.sources)]
-    named += [(name, path) for name, path in (("report", places.report), ("overview", places.overview)) if path]
-    if places.folder:
-        named += [("seal: one of its lists", os.path.join(places.folder, name)) for name in sealed_names.ALL]
-    options: dict[str, str] = {}
-    for option, path in named:
-        if path in options:
-            raise OptionError(f"{option}: {path} is also the path of {options[path]}; give another path")
-        options[path] = option
+        options.append(("seal.signing_key", seal["signing_key"]))
+        options.append(("seal.signing_certificate", seal["signing_certificate"]))
     return options
 
 
-def _require_apart(read_from: dict[str, str], written_to: dict[str, str]) -> None:
-    for inner, others in ((read_from, written_to), (written_to, read_from), (written_to, written_to)):
-        for path, option in inner.items():
-            for above in _list_ancestors(path):
-                if above in others and not (inner is others and above == path):
-                    how = "is also" if above == path else f"is inside {above}, which is"
-                    raise OptionError(
-                        f"{option}: {path} {how} {others[above]}; an output must not overlap an input or another "
-                        "output, so give another path"
-                    )
+def _find_written(task_paths: Places) -> dict[str, str]:
+    outputs = [(f"sources[{number}].dest", source.dest) for number, source in enumerate(task_paths.sources)]
+    if task_paths.report:
+        outputs.append(("report", task_paths.report))
+    if task_paths.overview:
+        outputs.append(("overview", task_paths.overview))
+    if task_paths.folder:
+        for name in sealed_names.ALL:
+            outputs.append(("seal: one of its lists", os.path.join(task_paths.folder, name)))
+
+    option_by_path: dict[str, str] = {}
+    for option, path in outputs:
+        if path in option_by_path:
+            raise OptionError(f"{option}: {path} is also the path of {option_by_path[path]}; give another path")
+        option_by_path[path] = option
+    return option_by_path
+
+
+def _require_apart(inputs: dict[str, str], outputs: dict[str, str]) -> None:
+    _require_outside(inputs, outputs)
+    _require_outside(outputs, inputs)
+    _require_outside(outputs, outputs)
+
+
+def _require_outside(option_by_path: dict[str, str], others: dict[str, str]) -> None:
+    """Raise OptionError if a path equals, or is inside, a path in ``others``. No entry is compared with itself."""
+    for path, option in option_by_path.items():
+        for ancestor in _list_ancestors(path):
+            is_same_entry = option_by_path is others and ancestor == path
+            if is_same_entry or ancestor not in others:
+                continue
+            relation = "is also" if ancestor == path else f"is inside {ancestor}, which is"
+            raise OptionError(
+                f"{option}: {path} {relation} {others[ancestor]}; an output must not overlap an input or another "
+                "output, so give another path"
+            )
 
 
 def _list_ancestors(path: str) -> Iterator[str]:

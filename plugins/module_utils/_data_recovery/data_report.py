@@ -15,8 +15,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import earlier_outcomes as finished
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import earlier_outcomes, streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -31,9 +30,8 @@ class Report:
     def __init__(self, state_dir: str, path: str | None, option: str = "report") -> None:
         self._path = path or ""
         self._option = option
-        self._noted = os.path.join(
-            finished.find_folder(state_dir), f"{canonical.hash_bytes(os.fsencode(self._path))}.report"
-        )
+        path_digest = canonical.hash_bytes(os.fsencode(self._path))
+        self._noted = os.path.join(earlier_outcomes.find_folder(state_dir), f"{path_digest}.report")
 
     @property
     def is_wanted(self) -> bool:
@@ -55,7 +53,8 @@ class Report:
         Raises:
             FileError: something else has its name, or it cannot be read or written.
         """
-        if streamed_output.read_state_at(self._path) is not None and streamed_output.has(self._path, parts):
+        exists = streamed_output.read_state_at(self._path) is not None
+        if exists and streamed_output.has(self._path, parts):
             return False
         if not check_mode:
             self._write(lines)
@@ -64,18 +63,21 @@ class Report:
     def update_text(self, text: str, check_mode: bool) -> bool:
         """As ``update``, of a text that is in memory."""
         content = text.encode("utf-8", "backslashreplace")
-        whole = streamed_output.Nowhere()
-        whole.write(content)
-        return self.update([whole], [content], check_mode)
+        hashed_content = streamed_output.Nowhere()
+        hashed_content.write(content)
+        return self.update([hashed_content], [content], check_mode)
 
     def _write(self, lines: Iterable[bytes]) -> None:
         with streamed_output.written(self._path) as report:
             for line in lines:
                 report.write(line)
-            after = report.finish()
-            before = self._read_state()
-            self._note([after] if before is None else [after, before])
-            report.name(replacing=before is not None)
+            states = [report.finish()]
+
+            old_state = self._read_state()
+            if old_state is not None:
+                states.append(old_state)
+            self._note(states)
+            report.name(replacing=old_state is not None)
 
     def forget(self) -> None:
         """Remove what is known of it.
@@ -106,4 +108,5 @@ class Report:
 
     def _note(self, states: list[FileState]) -> None:
         safe_files.make_private_folder(os.path.dirname(self._noted))
-        safe_files.replace(safe_files.NewFile(self._noted, canonical.dumps({"format": _FORMAT, "states": states})))
+        content = canonical.dumps({"format": _FORMAT, "states": states})
+        safe_files.replace(safe_files.NewFile(self._noted, content))

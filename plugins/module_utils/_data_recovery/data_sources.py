@@ -7,8 +7,8 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import file_kinds, streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.earlier_outcomes import Done
@@ -28,6 +28,7 @@ def recognise_kind(source: Source) -> Source:
     """
     if source.kind == "auto":
         return replace(source, kind=_recognise(source.src))
+
     if source.kind == "ntfs":
         volume_image.state_of(source.src)
     elif source.kind == "maildir" or (source.kind == "folder" and not os.path.isfile(source.src)):
@@ -43,16 +44,17 @@ def _recognise(path: str) -> str:
     if volume_image.is_image(path):
         return "ntfs"
     if os.path.isdir(path):
-        # Not at the top: most sources are files.
+        # Imported lazily, because most sources are files.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
 
         return "maildir" if maildir_contents.is_maildir(path) else "folder"
-    with streamed_output.opened(path) as file:
-        begin = os.pread(file, file_kinds.LOOKED_AT, 0)
-    kind = file_kinds.recognise(begin)
+
+    with streamed_output.opened(path) as descriptor:
+        first_bytes = os.pread(descriptor, file_kinds.LOOKED_AT, 0)
+    kind = file_kinds.recognise(first_bytes)
     if kind in file_kinds.CONTAINERS:
         return "folder"
-    if not begin:
+    if not first_bytes:
         raise DataDamaged(f"{path}: it is empty; copy it again, or leave it out")
     if not kind:
         raise DataDamaged(f"{path}: it is not recognised as a message, mailbox or CMS file; give its format with kind")
@@ -65,24 +67,35 @@ def is_large(source: Source) -> bool:
     return state is not None and state["size"] > single_messages.LARGEST
 
 
-def is_as_left(known: Done) -> bool:
+def is_as_left(outcome: Done) -> bool:
     """Whether source and output are as they were when the work was done; a run that failed left no output."""
-    if known.source.kind == "ntfs":  # which notes for itself what it made
+    source = outcome.source
+    if source.kind == "ntfs":  # a volume keeps its own record of each output file
         return False
-    if known.source.kind in ("maildir", "folder"):
-        # Not at the top: see above.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._data import folder_contents
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
+    if source.kind in ("maildir", "folder"):
+        return _is_directory_unchanged(outcome)
 
-        is_maildir = known.source.kind == "maildir"
-        contents: Any = maildir_contents if is_maildir else folder_contents
-        return (
-            (os.path.isdir if is_maildir else os.path.exists)(known.source.src)
-            and os.path.isdir(known.source.dest)
-            and contents.take_fingerprint(known.source.dest) == known.after
-            and contents.take_fingerprint(known.source.src) == known.before
-        )
-    return (
-        streamed_output.read_state_at(known.source.src) == known.before
-        and (streamed_output.read_state_at(known.source.dest) or {}) == known.after
-    )
+    if streamed_output.read_state_at(source.src) != outcome.before:
+        return False
+    output_state = streamed_output.read_state_at(source.dest) or {}
+    return output_state == outcome.after
+
+
+def _is_directory_unchanged(outcome: Done) -> bool:
+    """Return whether a source directory or Maildir and its output still have the fingerprints of an earlier run."""
+    # Imported lazily, because most sources are files.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._data import folder_contents
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
+
+    source = outcome.source
+    take_fingerprint: Callable[[str], streamed_output.FileState]
+    if source.kind == "maildir":
+        source_exists = os.path.isdir(source.src)
+        take_fingerprint = maildir_contents.take_fingerprint
+    else:
+        source_exists = os.path.exists(source.src)  # it may be an archive
+        take_fingerprint = folder_contents.take_fingerprint
+
+    if not source_exists or not os.path.isdir(source.dest):
+        return False
+    return take_fingerprint(source.dest) == outcome.after and take_fingerprint(source.src) == outcome.before

@@ -42,31 +42,44 @@ def opened(items: Sequence[KeyItem], lock_in: str | None = None) -> Iterator[lis
     for number, item in enumerate(items):
         _check_options(item, f"keys[{number}]")
     certificates = [_read_certificates(item["certificates"], f"keys[{number}]") for number, item in enumerate(items)]
-    files = KeyReader(only_decrypts=True)
-    # Files first: a wrong passphrase must not cost a login.
-    keys: dict[int, Any] = {
-        number: _read(item, f"keys[{number}]", files, certificates[number])
-        for number, item in enumerate(items)
-        if not reference.is_token(item["key"])
-    }
-    if len(keys) == len(items):
-        yield [Decryptor(items[number]["key"], keys[number], certificates[number]) for number in sorted(keys)]
+
+    # Files come first, so that a wrong passphrase does not cost a token login.
+    reader = KeyReader(only_decrypts=True)
+    keys: dict[int, Any] = {}
+    token_numbers = []
+    for number, item in enumerate(items):
+        if reference.is_token(item["key"]):
+            token_numbers.append(number)
+        else:
+            keys[number] = _read(item, f"keys[{number}]", reader, certificates[number])
+    if not token_numbers:
+        yield _build_decryptors(items, keys, certificates)
         return
+
     # Not at the top: a host with key files loads nothing of tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card
 
-    on_tokens = [number for number in range(len(items)) if number not in keys]
-    asked = [card.Asked(f"keys[{n}]", _parse_uri(items[n]["key"], n), items[n]["pin"]) for n in on_tokens]
-    with card.opened(asked, lock_in) as on_card:
-        keys.update(zip(on_tokens, on_card))
-        yield [Decryptor(items[number]["key"], keys[number], certificates[number]) for number in sorted(keys)]
+    requested = []
+    for number in token_numbers:
+        uri = _parse_uri(items[number]["key"], number)
+        requested.append(card.Asked(f"keys[{number}]", uri, items[number]["pin"]))
+    with card.opened(requested, lock_in) as token_keys:
+        keys.update(zip(token_numbers, token_keys))
+        yield _build_decryptors(items, keys, certificates)
 
 
-def _read(item: KeyItem, option: str, files: KeyReader, known: list[bytes]) -> Any:
+def _build_decryptors(
+    items: Sequence[KeyItem], keys: dict[int, Any], certificates: Sequence[list[bytes]]
+) -> list[Decryptor]:
+    """Combine each private key with its certificates. Both are indexed by the key's position in ``items``."""
+    return [Decryptor(items[number]["key"], keys[number], certificates[number]) for number in sorted(keys)]
+
+
+def _read(item: KeyItem, option: str, reader: KeyReader, certificates: list[bytes]) -> Any:
     """The key; ``known`` gets its certificates in the same file."""
     try:
-        key = files.load(item["key"], item["passphrase"])
-        known += [facts.der for facts in files.certificates if facts.key_id == key.facts.key_id]
+        key = reader.load(item["key"], item["passphrase"])
+        certificates += [facts.der for facts in reader.certificates if facts.key_id == key.facts.key_id]
         return load_proven(key)
     except FileMissing as error:
         raise KeyNotFound(f"{option}: there is no key at {item['key']}") from error
@@ -94,8 +107,10 @@ def _read_certificates(paths: Sequence[str], option: str) -> list[bytes]:
     for path in paths:
         try:
             content = safe_files.read_file(path, follow_links=True)
-            is_pem = pem.looks_like_pem(content)
-            certificates += pem.read_contents(content, pem.CERTIFICATE) if is_pem else [der.read(content).whole]
+            if pem.looks_like_pem(content):
+                certificates += pem.read_contents(content, pem.CERTIFICATE)
+            else:
+                certificates.append(der.read(content).whole)
         except KeyopsError as error:
             raise OptionError(f"{option}.certificates: {path} cannot be read as a certificate: {error}") from error
     return certificates

@@ -29,12 +29,16 @@ def recover(job: Job, progress: Progress) -> None:
 
         folders_and_volumes.recover(job, progress)
         return
+
     source_state = streamed_output.read_state_at(source.src)
     size = source_state["size"] if source_state else 0
 
-    def is_ours(state: streamed_output.FileState) -> bool:
+    def is_own_output(state: streamed_output.FileState) -> bool:
+        """Return whether an earlier run wrote an output with this file state from the same source."""
         return earlier_outcomes.is_ours(job.state_dir, source, state)
 
     earlier = earlier_outcomes.read_facts(job.state_dir, source)
-    whole = WholeFile(source.src, source.dest, source.kind, job.keys, job.check_mode, job.keep, is_ours, earlier)
-    job.changed = whole_files.recover(whole, job.tally, progress.bytes_of(size, job.tally))
+    file_job = WholeFile(
+        source.src, source.dest, source.kind, job.keys, job.check_mode, job.keep, is_own_output, earlier
+    )
+    job.changed = whole_files.recover(file_job, job.tally, progress.bytes_of(size, job.tally))

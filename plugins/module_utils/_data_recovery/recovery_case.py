@@ -22,13 +22,12 @@ Step ``close``, when the controller has written the event: the one-time key is r
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_option import read_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import earlier_outcomes as finished
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import folder_contents
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import earlier_outcomes, folder_contents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import MOST_FAILURES, Source
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
@@ -37,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed impo
     sealed_folder,
     sealed_outputs,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_places import Places
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_report import Report
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.source_work import Work
@@ -91,99 +91,116 @@ class _Keys:
     request: open_requests.OpenRequest | None = None
 
 
-def run(task: HostTask[protocol.Options], places: Places) -> AnyFlowResult:
+def run(task: HostTask[protocol.Options], task_paths: Places) -> AnyFlowResult:
     """See the module's docstring."""
-    state_dir = places.state_dir
-    request_id = task.params["request_id"]
-    request_id = "" if request_id is None else check_id(request_id, "request_id")
+    state_dir = task_paths.state_dir
+    request_id = ""
+    if task.params["request_id"] is not None:
+        request_id = check_id(task.params["request_id"], "request_id")
+
     if task.step == LAYER_KEY.name:
         return opened_keys.hand_out_layer_key(state_dir, request_id, task.read_relay(LAYER_KEY))
     if task.step == CLOSE.name:
         open_requests.remove(state_dir, request_id)
         open_requests.remove_expired(state_dir, times.now())
         return FlowResult(False, [])
-    return _decrypt(task, places, request_id)
+    return _decrypt(task, task_paths, request_id)
 
 
 def _decrypt(
-    task: HostTask[protocol.Options], places: Places, request_id: str
+    task: HostTask[protocol.Options], task_paths: Places, request_id: str
 ) -> FlowResult[protocol.DecryptReply, protocol.Row]:
-    state_dir = places.state_dir
-    sources = places.sources
+    state_dir = task_paths.state_dir
+    sources = task_paths.sources
     # This file runs only if there is a directory to seal, so the option is set.
-    seal = _read_seal(cast(protocol.SealOption, task.params["seal"]), places)  # 1
-    own_request = open_requests.find(state_dir, request_id) if request_id else None
-    if own_request is not None:
-        _require_requester(own_request.request.requester_certificate, seal)
+    seal = _read_seal(cast(protocol.SealOption, task.params["seal"]), task_paths)  # 1
+    pending = None
+    if request_id:
+        pending = open_requests.find(state_dir, request_id)
+    if pending is not None:
+        _require_requester(pending.request.requester_certificate, seal)
+
     if sealed_folder.is_sealed(seal.folder):
-        sealed = _report_sealed(seal, request_id, sources, own_request is not None)  # 2
+        sealed_result = _report_sealed(seal, request_id, sources, pending is not None)  # 2
         if not task.check_mode:
-            _forget(places)
-        return sealed
+            _forget(task_paths)
+        return sealed_result
+
     if sources:
-        sealed_folder.check_free(seal.folder, [*(source.dest for source in sources), *_list_reports(places)])
-    elif not task.check_mode:  # which asks then whether the keys come back, whatever an earlier run left
+        output_paths = [source.dest for source in sources]
+        sealed_folder.check_free(seal.folder, output_paths + _list_reports(task_paths))
+    elif not task.check_mode:  # without sources, check mode tests only the keys, whatever an earlier run left
         raise OptionError("sources: give the data to decrypt and seal; it can be omitted only in check mode")
-    work = Work(task, places)
+
+    work = Work(task, task_paths)
     work.look()
-    with contextlib.ExitStack() as opened:  # 3
-        keys = _open_keys(task, state_dir, request_id, opened)
+    with contextlib.ExitStack() as stack:  # 3
+        keys = _open_keys(task, state_dir, request_id, stack)
         work.decrypt(keys.decryptors)
         if keys.request:
-            asked = keys.request.request
-            work.case = {"Owner": asked.key_owner, "Reason": asked.reason, "Request": keys.request.request_id}
+            request = keys.request.request
+            work.case = {"Owner": request.key_owner, "Reason": request.reason, "Request": keys.request.request_id}
         result = work.result()
         work.require_no_obstacle()
         case = _describe_case(task, result, keys, seal)
+
     digest = ""
     if not task.check_mode:
         inputs = [_describe_input(state_dir, source, row["kind"]) for source, row in zip(sources, result.results)]
-        sealed_outputs.require_made(seal.folder, work.made(), _list_reports(places))
+        sealed_outputs.require_made(seal.folder, work.made(), _list_reports(task_paths))
         digest = sealed_folder.seal(seal.folder, inputs, case, seal.signing_key)  # 4
-        _forget(places)
-    relay = protocol.DecryptReply(unclosed=own_request is not None, summary=digest, keys=keys.used, failed=case.failed)
+        _forget(task_paths)
+
+    relay = protocol.DecryptReply(unclosed=pending is not None, summary=digest, keys=keys.used, failed=case.failed)
     warnings = [*result.warnings, *keys.problems]
-    return FlowResult(True, result.results, result.diff, relay, warnings, {**result.extra, "summary": digest or None})
+    extra = {**result.extra, "summary": digest or None}
+    return FlowResult(True, result.results, result.diff, relay, warnings, extra)
 
 
-def _open_keys(
-    task: HostTask[protocol.Options], state_dir: str, request_id: str, opened: contextlib.ExitStack
-) -> _Keys:
+def _open_keys(task: HostTask[protocol.Options], state_dir: str, request_id: str, stack: contextlib.ExitStack) -> _Keys:
     if request_id:
         return _recover_keys(task, state_dir, request_id)
+
     # Not at the top: keys from a request need nothing of key files and tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import decryption_keys
 
-    lock_in = lock_folder(state_dir, task.check_mode)
-    return _read_keys_at_hand(opened.enter_context(decryption_keys.opened(task.params["keys"] or [], lock_in)))
+    lock_directory = lock_folder(state_dir, task.check_mode)
+    key_items = task.params["keys"] or []
+    decryptors = stack.enter_context(decryption_keys.opened(key_items, lock_directory))
+    return _read_keys_at_hand(decryptors)
 
 
-def _forget(places: Places) -> None:
-    finished.forget(places.state_dir, places.sources)
-    for path in _list_reports(places):
-        Report(places.state_dir, path).forget()
+def _forget(task_paths: Places) -> None:
+    earlier_outcomes.forget(task_paths.state_dir, task_paths.sources)
+    for path in _list_reports(task_paths):
+        Report(task_paths.state_dir, path).forget()
 
 
-def _list_reports(places: Places) -> list[str]:
-    return [path for path in (places.report, places.overview) if path]
+def _list_reports(task_paths: Places) -> list[str]:
+    return [path for path in (task_paths.report, task_paths.overview) if path]
 
 
-def _read_seal(options: protocol.SealOption, places: Places) -> _Seal:
-    folder = str(places.folder)
-    for source in places.sources:
-        if not source.dest.startswith(folder + "/"):
-            raise OptionError(f"sources: the output {source.dest} must be inside {folder}, which is sealed")
+def _read_seal(options: protocol.SealOption, task_paths: Places) -> _Seal:
+    directory = str(task_paths.folder)
+    for source in task_paths.sources:
+        if not source.dest.startswith(directory + "/"):
+            raise OptionError(f"sources: the output {source.dest} must be inside {directory}, which is sealed")
+
     signing_key = read_private_key(options["signing_key"], options["signing_key_passphrase"], "seal.signing_key")
     certificate = read_certificate(options["signing_certificate"], "seal.signing_certificate")
     if certificate is None or key_id_of_certificate(certificate) != key_id_of_private_key(signing_key):
         raise OptionError("seal.signing_certificate: it belongs to another key than signing_key")
-    return _Seal(folder, signing_key, certificate)
+    return _Seal(directory, signing_key, certificate)
 
 
 def _describe_input(state_dir: str, source: Source, kind: str) -> sealed_files.Input:
-    known = finished.read(state_dir, source)
-    take_state = (folder_contents if kind == "folder" else maildir_contents).take_fingerprint
-    return sealed_files.Input(source.src, known.before if known else {}, kind == "ntfs", take_state)
+    outcome = earlier_outcomes.read(state_dir, source)
+    state_when_read: FileState = outcome.before if outcome else {}
+
+    take_fingerprint: Callable[[str], FileState] = maildir_contents.take_fingerprint
+    if kind == "folder":
+        take_fingerprint = folder_contents.take_fingerprint
+    return sealed_files.Input(source.src, state_when_read, kind == "ntfs", take_fingerprint)
 
 
 def _require_requester(certificate: bytes, seal: _Seal) -> None:
@@ -196,33 +213,39 @@ def _require_requester(certificate: bytes, seal: _Seal) -> None:
 
 
 def _report_sealed(
-    seal: _Seal, request_id: str, sources: Sequence[Source], is_open: bool
+    seal: _Seal, request_id: str, sources: Sequence[Source], is_pending: bool
 ) -> FlowResult[protocol.DecryptReply, protocol.Row]:
+    # A requester's key is rotated eventually. With a recovery request, any signer is therefore accepted here, because
+    # the controller checks in the event log which summary is the genuine one.
+    required_signer = None if request_id else seal.certificate
     try:
-        # A requester's key is rotated in its time. Of a request, the event log knows which summary is the true one.
-        verified = sealed_folder.verify(seal.folder, None if request_id else seal.certificate)
+        verified = sealed_folder.verify(seal.folder, required_signer)
     except FormatError as error:
         raise StateError(
             f"{seal.folder} is sealed, and its summary was not signed by this requester: {error}"
         ) from error
     if verified.problems:
         raise StateError(f"{seal.folder} has changed since it was sealed: {'; '.join(verified.problems)}")
-    rows = {(row["src"], row["dest"]): row for row in verified.summary["sources"]}
-    wanted = [(_as_text(source.src), _as_text(source.dest)) for source in sources]
-    if verified.summary["request_id"] != request_id or set(rows) != set(wanted):
+
+    row_by_paths = {(row["src"], row["dest"]): row for row in verified.summary["sources"]}
+    requested_paths = [(_as_text(source.src), _as_text(source.dest)) for source in sources]
+    if verified.summary["request_id"] != request_id or set(row_by_paths) != set(requested_paths):
         raise StateError(
             f"{seal.folder} is sealed for another recovery request, or with other sources: give another directory"
         )
-    signed_by = key_id_of_certificate(verified.signer)
-    other = signed_by if signed_by != key_id_of_certificate(seal.certificate) else ""
+
+    signer_key_id = key_id_of_certificate(verified.signer)
+    other_signer = ""
+    if signer_key_id != key_id_of_certificate(seal.certificate):
+        other_signer = signer_key_id
     relay = protocol.DecryptReply(
-        unclosed=is_open,
+        unclosed=is_pending,
         summary=verified.digest,
-        other_signer=other,
+        other_signer=other_signer,
         keys=verified.summary["keys"],
         failed=verified.summary["failed"],
     )
-    results: list[protocol.Row] = [{**rows[place], "changed": False} for place in wanted]
+    results: list[protocol.Row] = [{**row_by_paths[paths], "changed": False} for paths in requested_paths]
     return FlowResult(False, results, relay=relay, extra={"summary": verified.digest})
 
 
@@ -234,68 +257,82 @@ def _read_keys_at_hand(decryptors: list[Decryptor]) -> _Keys:
 
 def _recover_keys(task: HostTask[protocol.Options], state_dir: str, request_id: str) -> _Keys:
     relay = task.read_relay(protocol.DECRYPT)
-    opened = opened_keys.load_open(state_dir, request_id, [])
-    keys = _Keys([], [], request=opened)
+    pending = opened_keys.load_open(state_dir, request_id, [])
+    keys = _Keys([], [], request=pending)
     failures: list[KeyopsError] = []
-    for key_id in opened.request.key_ids:
+    for key_id in pending.request.key_ids:
         try:
             if key_id not in relay["keys"]:
                 raise RequestMismatch(
                     "the vault's copy of the recovery request was altered and does not include this key"
                 )
-            opened_key = opened_keys.open_key(key_id, opened, relay)
+            recovered = opened_keys.open_key(key_id, pending, relay)
         except (RecoveryError, Refusal, FormatError) as error:
             failures.append(error)
             keys.missing.append({"key_id": key_id, "reason": type(error).__name__, "detail": str(error)})
             keys.problems.append(f"key {key_id[:16]}... was not recovered: {error}")
             continue
-        keys.decryptors.append(_make_decryptor(key_id, opened_key, relay["keys"][key_id]["records"]))
+
+        keys.decryptors.append(_make_decryptor(key_id, recovered, relay["keys"][key_id]["records"]))
         used = UsedKeyRow(
             key_id=key_id,
-            record=opened_key.record.number,
-            group=opened_key.group,
-            agents=list(opened_key.agents),
-            agent_ids=list(opened_key.agent_ids),
+            record=recovered.record.number,
+            group=recovered.group,
+            agents=list(recovered.agents),
+            agent_ids=list(recovered.agent_ids),
         )
         keys.used.append(used)
+
     if failures and (task.params["on_missing_key"] == "fail" or not keys.decryptors):
         raise failures[0]
     return keys
 
 
-def _make_decryptor(key_id: str, opened_key: approved_keys.Opened, records: list[str]) -> Decryptor:
-    if opened_key.key is None:
+def _make_decryptor(key_id: str, recovered: approved_keys.Opened, encoded_records: list[str]) -> Decryptor:
+    if recovered.key is None:
         raise AssertionError("a key of a request without a place in a token comes out of it")
-    private_key = key_file.to_cryptography(opened_key.key)
+    private_key = key_file.to_cryptography(recovered.key)
     name = f"key {key_id[:16]}..."
-    readable: list[bytes] = []
-    for certificate in archived_certificates.list_of_key(opened_keys.parse_records(records, key_id), key_id):
-        # Whoever can write records can add what calls itself a certificate of this key: it must not stand in the way.
+
+    records = opened_keys.parse_records(encoded_records, key_id)
+    usable_certificates: list[bytes] = []
+    for certificate in archived_certificates.list_of_key(records, key_id):
+        # An attacker who can write archive records can add an invalid certificate, which must not block the recovery.
         try:
-            readable += Decryptor(name, private_key, [certificate]).certificates
+            usable_certificates += Decryptor(name, private_key, [certificate]).certificates
         except OptionError:
             continue
-    return Decryptor(name, private_key, readable)
+    return Decryptor(name, private_key, usable_certificates)
 
 
 def _describe_case(
     task: HostTask[protocol.Options], result: FlowResult[None, protocol.Row], keys: _Keys, seal: _Seal
 ) -> sealed_folder.Case:
-    request = keys.request.request if keys.request else None
-    failures: list[protocol.FailureRow] = [
-        {"source": row["src"], **failure} for row in result.results for failure in row["failures"]
-    ]
-    return sealed_folder.Case(
-        request_id=keys.request.request_id if keys.request else "",
-        key_owner=request.key_owner if request else "",
-        host=request.host if request else "",
-        reason=request.reason if request else "",
+    source_rows: list[protocol.SourceRow] = []
+    failures: list[protocol.FailureRow] = []
+    for row in result.results:
+        source_row = {name: value for name, value in row.items() if name != "changed"}
+        source_rows.append(_as_text(source_row))
+        for failure in row["failures"]:
+            failures.append({"source": row["src"], **failure})
+
+    case = sealed_folder.Case(
+        request_id="",
+        key_owner="",
+        host="",
+        reason="",
         keys=keys.used,
         missing=_as_text(keys.missing),
-        sources=[_as_text({name: value for name, value in row.items() if name != "changed"}) for row in result.results],
+        sources=source_rows,
         failures=_as_text(failures[:MOST_FAILURES]),
         failed=sum(row["failed"] for row in result.results),
         requester_certificate=seal.certificate,
+    )
+    if keys.request is None:
+        return case
+    request = keys.request.request
+    return replace(
+        case, request_id=keys.request.request_id, key_owner=request.key_owner, host=request.host, reason=request.reason
     )
 
 
@@ -305,4 +342,6 @@ def _as_text(value: Any) -> Any:
         return value.encode("utf-8", "surrogateescape").decode("utf-8", "backslashreplace")
     if isinstance(value, dict):
         return {name: _as_text(item) for name, item in value.items()}
-    return [_as_text(item) for item in value] if isinstance(value, (list, tuple)) else value
+    if isinstance(value, (list, tuple)):
+        return [_as_text(item) for item in value]
+    return value

@@ -11,8 +11,11 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import earlier_outcomes as finished
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import kept_plaintext, streamed_output
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
+    earlier_outcomes,
+    kept_plaintext,
+    streamed_output,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import single_messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
@@ -25,38 +28,48 @@ def is_fresh(state_dir: str, single: single_messages.Single) -> bool:
     Raises:
         FileError: there is something else, or plaintext that would be lost.
     """
-    state = streamed_output.read_state_at(single.source.dest)
+    source = single.source
+    state = streamed_output.read_state_at(source.dest)
     if state is None:
         return True
+
     try:
-        streamed_output.require_same(single.source.dest, single.content or b"")
+        streamed_output.require_same(source.dest, single.content or b"")
     except FileError:
-        if not finished.is_ours(state_dir, single.source, state):
+        if not earlier_outcomes.is_ours(state_dir, source, state):
             raise
-        kept_plaintext.require_no_loss(single.source.dest, finished.read_facts(state_dir, single.source), single.item)
+        kept_plaintext.require_no_loss(source.dest, earlier_outcomes.read_facts(state_dir, source), single.item)
         return True
     return False
 
 
-def create(state_dir: str, fresh: dict[int, single_messages.Single]) -> dict[int, KeyopsError]:
+def create(state_dir: str, singles: dict[int, single_messages.Single]) -> dict[int, KeyopsError]:
     """Write the outputs, all at once; what could not be written, and why."""
-    if not fresh:
+    if not singles:
         return {}
-    files = {number: safe_files.NewFile(single.source.dest, single.content or b"") for number, single in fresh.items()}
+    files = {}
+    for number, single in singles.items():
+        files[number] = safe_files.NewFile(single.source.dest, single.content or b"")
+
     try:
-        for parent in sorted({os.path.dirname(file.path) for file in files.values()}):
+        parents = {os.path.dirname(file.path) for file in files.values()}
+        for parent in sorted(parents):
             safe_files.make_private_folder(parent)
-        ours = {number for number, single in fresh.items() if _is_ours(state_dir, single.source)}
-        safe_files.replace_all([files[number] for number in ours])
-        new = {number: file for number, file in files.items() if number not in ours}
-        created = safe_files.write_new(list(new.values()))
+        replaceable = {number for number, single in singles.items() if _is_ours(state_dir, single.source)}
+        safe_files.replace_all([files[number] for number in replaceable])
+        new_files = {number: file for number, file in files.items() if number not in replaceable}
+        created = safe_files.write_new(list(new_files.values()))
     except FileError as error:
         return dict.fromkeys(files, error)
-    taken = [number for number, was in zip(new, created) if not was]
-    return {number: FileError(f"{files[number].path}: another process wrote it; run again") for number in taken}
+
+    errors: dict[int, KeyopsError] = {}
+    for number, was_created in zip(new_files, created):
+        if not was_created:
+            errors[number] = FileError(f"{files[number].path}: another process wrote it; run again")
+    return errors
 
 
 def _is_ours(state_dir: str, source: Source) -> bool:
     """Whether the output is an earlier run's; another process may have written it since ``is_fresh``."""
     state = streamed_output.read_state_at(source.dest)
-    return state is not None and finished.is_ours(state_dir, source, state)
+    return state is not None and earlier_outcomes.is_ours(state_dir, source, state)

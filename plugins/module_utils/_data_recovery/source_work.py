@@ -11,7 +11,7 @@ so a kill between the two costs the work, and no more. A file that was not made 
 from __future__ import annotations
 
 import functools
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     earlier_outcomes,
@@ -40,53 +40,67 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import Options, Row
 
+#: The kinds of source that consist of one item.
 _SINGLES = ("message", "cms")
 #: Sources that are one file each: so many are decrypted together, and so many bytes of them are written together.
 _BATCH = 16
+#: The outputs of single-item sources are buffered, and are written together once they exceed this many bytes.
 _MOST_WAITING = 64 << 20
 
 
 class Work:
     """All sources of a task: what is done, and what came of them."""
 
-    def __init__(self, task: HostTask[Options], places: Places) -> None:
+    def __init__(self, task: HostTask[Options], task_paths: Places) -> None:
         """
         Raises:
             FileError: something else is at the place of the report.
         """
         self._task = task
-        self._state_dir = places.state_dir
-        self._sources = places.sources
-        self._report = Report(places.state_dir, places.report)
-        self._overview = Report(places.state_dir, places.overview, "overview")
+        self._state_dir = task_paths.state_dir
+        self._sources = task_paths.sources
+        self._report = Report(task_paths.state_dir, task_paths.report)
+        self._overview = Report(task_paths.state_dir, task_paths.overview, "overview")
         self._report.require_ours()
         self._overview.require_ours()
+
         #: What the overview says of the case, by what that is.
         self.case: Mapping[str, str] = {}
         self._unwraps = bool(task.params.get("unwrap_signatures"))
         self._keys: Sequence[Decryptor] = ()
         self._key_ids: tuple[str, ...] = ()
-        progress_folder = None if task.check_mode else earlier_outcomes.find_folder(self._state_dir)
-        self._progress = Progress(progress_folder, len(places.sources))
+        progress_directory = None if task.check_mode else earlier_outcomes.find_folder(self._state_dir)
+        self._progress = Progress(progress_directory, len(task_paths.sources))
+
         self._done: dict[int, Done] = {}
         self._changed: set[int] = set()
-        self._lines: dict[int, streamed_output.Nowhere] = {}  # of what check mode did, and keeps nowhere
+        #: The size and digest of each source's report lines. In check mode, the lines are not stored anywhere.
+        self._lines: dict[int, streamed_output.Nowhere] = {}
+        #: Each unfinished source with its detected kind, or the error that prevented the detection.
         self._kinds: dict[int, Source | KeyopsError] = {}
+        #: The tallies of the sources in which items failed because of a problem on this host.
         self._obstacles: dict[int, Tally] = {}
-        self._files: dict[int, set[str]] = {}  # of volumes
-        for number, source in enumerate(places.sources):
-            known = earlier_outcomes.read(self._state_dir, source)
-            if (
-                known is not None
-                and known.facts.get("unwrapped", False) == self._unwraps
-                and data_sources.is_as_left(known)
-                and earlier_outcomes.has_lines(self._state_dir, known)
-            ):
-                self._done[number] = known
+        #: The output paths of directories and volumes.
+        self._files: dict[int, set[str]] = {}
+
+        for number, source in enumerate(task_paths.sources):
+            outcome = earlier_outcomes.read(self._state_dir, source)
+            if outcome is not None and self._is_still_valid(outcome):
+                self._done[number] = outcome
+
+    def _is_still_valid(self, outcome: Done) -> bool:
+        """Return whether an earlier run's outcome still applies: same options, unchanged files, and report lines."""
+        return (
+            outcome.facts.get("unwrapped", False) == self._unwraps
+            and data_sources.is_as_left(outcome)
+            and earlier_outcomes.has_lines(self._state_dir, outcome)
+        )
 
     def is_done(self) -> bool:
         """Whether earlier runs decrypted all of it."""
-        return len(self._done) == len(self._sources) and not any(done.facts["failed"] for done in self._done.values())
+        if len(self._done) != len(self._sources):
+            return False
+        return not any(outcome.facts["failed"] for outcome in self._done.values())
 
     def look(self) -> None:
         """See that every source that is not done can be read, and what kind it is: before a key is opened.
@@ -94,146 +108,169 @@ class Work:
         Raises:
             FileMissing, FileError: some cannot. The message has the first, and how many more there are.
         """
-        unreadable: list[FileError] = []
+        read_errors: list[FileError] = []
         for number, source in enumerate(self._sources):
-            if number not in self._done or self._done[number].facts["failed"]:
-                try:
-                    self._kinds[number] = data_sources.recognise_kind(source)
-                except FileError as error:
-                    unreadable.append(error)
-                except KeyopsError as error:
-                    self._kinds[number] = error
-        if unreadable:
-            more = f" (and {len(unreadable) - 1} more sources)" if len(unreadable) > 1 else ""
-            raise type(unreadable[0])(f"sources: {unreadable[0]}{more}; nothing was decrypted")
+            if number in self._done and not self._done[number].facts["failed"]:
+                continue
+            try:
+                self._kinds[number] = data_sources.recognise_kind(source)
+            except FileError as error:
+                read_errors.append(error)
+            except KeyopsError as error:
+                self._kinds[number] = error
+
+        if read_errors:
+            first_error = read_errors[0]
+            more = f" (and {len(read_errors) - 1} more sources)" if len(read_errors) > 1 else ""
+            raise type(first_error)(f"sources: {first_error}{more}; nothing was decrypted")
 
     def decrypt(self, keys: Sequence[Decryptor]) -> None:
         """Do what is not done, after ``look``."""
         self._keys = keys
         self._key_ids = tuple(sorted(key.key_id for key in keys))
-        open_sources: dict[int, Source] = {}
-        refused: dict[int, KeyopsError] = {}
-        for number, source in self._kinds.items():
-            if isinstance(source, KeyopsError):
-                if data_sources.is_large(self._sources[number]):
-                    self._fail(number, self._sources[number], source)
-                else:
-                    refused[number] = source
-            elif not self._has_tried_all_keys(number):
-                open_sources[number] = source
+
+        unfinished: dict[int, Source] = {}
+        detection_errors: dict[int, KeyopsError] = {}
+        for number, detected in self._kinds.items():
+            if not isinstance(detected, KeyopsError):
+                if not self._has_tried_all_keys(number):
+                    unfinished[number] = detected
+            elif data_sources.is_large(self._sources[number]):
+                self._fail(number, self._sources[number], detected)
+            else:
+                detection_errors[number] = detected
+
         with self._progress, opaque_content.unwrapped(self._unwraps):
-            singles = {number: self._sources[number] for number in refused}
-            for number, source in open_sources.items():
+            singles = {number: self._sources[number] for number in detection_errors}
+            for number, source in unfinished.items():
                 if source.kind in _SINGLES and not data_sources.is_large(source):
                     singles[number] = source
                 else:
                     self._decrypt_many(number, source)
-            self._decrypt_singles(singles, refused)
+            self._decrypt_singles(singles, detection_errors)
 
     def require_no_obstacle(self) -> None:
         """Raise HostError when something failed that lies in this host, a file or a token, and not in the data."""
-        count = sum(tally.obstacles for tally in self._obstacles.values())
-        if count:
-            first = next(iter(self._obstacles.values())).obstacle
-            raise HostError(
-                f"{count} item{'s' * (count > 1)} failed because of a problem on this host, so nothing was sealed; "
-                f"the first: {first}. Fix the problem, or leave that source out, and run again: the output so far is "
-                "kept, and a recovery request stays open"
-            )
+        tallies = list(self._obstacles.values())
+        count = sum(tally.obstacles for tally in tallies)
+        if not count:
+            return
+        plural = "s" if count > 1 else ""
+        raise HostError(
+            f"{count} item{plural} failed because of a problem on this host, so nothing was sealed; "
+            f"the first: {tallies[0].obstacle}. Fix the problem, or leave that source out, and run again: the output "
+            "so far is kept, and a recovery request stays open"
+        )
 
     def result(self) -> FlowResult[None, Row]:
         """What the module returns; the report is written here."""
         rows = [self._make_row(number) for number in range(len(self._sources))]
-        warnings = [
-            f"{row['src']}: {row['failed']} of {row['items']} were not decrypted; see failures"
-            for row in rows
-            if row["failed"]
-        ]
-        written = [self._write_report(), self._write_overview(rows)]
-        return FlowResult(any(written) or bool(self._changed), rows, warnings=warnings)
+        warnings = []
+        for row in rows:
+            if row["failed"]:
+                warnings.append(f"{row['src']}: {row['failed']} of {row['items']} were not decrypted; see failures")
+
+        report_changed = self._write_report()
+        overview_changed = self._write_overview(rows)
+        changed = report_changed or overview_changed or bool(self._changed)
+        return FlowResult(changed, rows, warnings=warnings)
 
     def made(self) -> list[Made]:
         """What came of every source, for whoever seals the folder."""
-        return [
-            Made(self._done[number].source, self._done[number].after, frozenset(self._list_files(number)))
-            for number in range(len(self._sources))
-        ]
+        outputs = []
+        for number in range(len(self._sources)):
+            outcome = self._done[number]
+            outputs.append(Made(outcome.source, outcome.after, frozenset(self._list_files(number))))
+        return outputs
 
     def _list_files(self, number: int) -> set[str]:
         source = self._done[number].source
         if number in self._files or source.kind not in ("folder", "maildir"):
             return self._files.get(number, set())
+
         # An earlier run did it, and was killed before the folder was sealed. Not at the top: few sources are folders.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data import folder_tree
 
         return folder_tree.list_outputs(source.dest, earlier_outcomes.name_made_file(self._state_dir, source))
 
     def _has_tried_all_keys(self, number: int) -> bool:
-        known = self._done.get(number)
-        if known is None or not known.facts["failed"]:
-            return known is not None
-        if not set(known.facts.get("missing_programs", ())) <= set(optional_programs.list_missing()):
-            return False  # one that may open more has been installed
-        return set(self._key_ids) <= set(known.key_ids)
+        outcome = self._done.get(number)
+        if outcome is None:
+            return False
+        if not outcome.facts["failed"]:
+            return True
+
+        previously_missing = set(outcome.facts.get("missing_programs", ()))
+        newly_installed = previously_missing - set(optional_programs.list_missing())
+        if newly_installed:
+            return False
+        return set(self._key_ids) <= set(outcome.key_ids)
 
     def _make_row(self, number: int) -> Row:
-        done = self._done[number]
-        source = done.source
+        outcome = self._done[number]
+        source = outcome.source
         changed = number in self._changed
-        return {"src": source.src, "dest": source.dest, "kind": source.kind, "changed": changed, **done.facts}
+        return {"src": source.src, "dest": source.dest, "kind": source.kind, "changed": changed, **outcome.facts}
 
-    # --- sources that are one file each ---
+    # --- Single-item sources, which are decrypted in memory ---
 
-    def _decrypt_singles(self, sources: dict[int, Source], refused: dict[int, KeyopsError]) -> None:
+    def _decrypt_singles(self, sources: dict[int, Source], detection_errors: dict[int, KeyopsError]) -> None:
         numbers = sorted(sources)
         batches = [numbers[start : start + _BATCH] for start in range(0, len(numbers), _BATCH)]
 
-        def work(batch: list[int]) -> list[single_messages.Single]:
-            return [single_messages.recover(sources[number], self._keys, refused.get(number)) for number in batch]
+        def decrypt_batch(batch: list[int]) -> list[single_messages.Single]:
+            singles = []
+            for number in batch:
+                singles.append(single_messages.recover(sources[number], self._keys, detection_errors.get(number)))
+            return singles
 
-        waiting: dict[int, single_messages.Single] = {}
-        for batch, singles in zip(
-            batches, process_pool.work_in_order(work, batches, process_pool.count_processes_for(self._keys))
-        ):
-            waiting.update(zip(batch, singles))
-            if sum(len(single.content or b"") for single in waiting.values()) > _MOST_WAITING:
-                self._write_singles(waiting)
-                waiting = {}
+        process_count = process_pool.count_processes_for(self._keys)
+        buffered: dict[int, single_messages.Single] = {}
+        # The generator has no name, so that an exception releases it, and thereby stops its workers, at once.
+        for batch, singles in zip(batches, process_pool.work_in_order(decrypt_batch, batches, process_count)):
+            buffered.update(zip(batch, singles))
+            buffered_size = sum(len(single.content or b"") for single in buffered.values())
+            if buffered_size > _MOST_WAITING:
+                self._write_singles(buffered)
+                buffered = {}
             self._progress.items(len(batch))
-        self._write_singles(waiting)
+        self._write_singles(buffered)
 
     def _write_singles(self, singles: dict[int, single_messages.Single]) -> None:
         items = {number: single.item for number, single in singles.items()}
-        fresh: dict[int, single_messages.Single] = {}
+        to_write: dict[int, single_messages.Single] = {}
         for number, single in singles.items():
             try:
                 if single.content is not None and single_outputs.is_fresh(self._state_dir, single):
-                    fresh[number] = single
+                    to_write[number] = single
             except KeyopsError as error:
                 items[number] = describe_failure(error)
+
         if not self._task.check_mode:
-            for number, refusal in single_outputs.create(self._state_dir, fresh).items():
-                items[number] = describe_failure(refusal)
-                del fresh[number]
-        self._changed |= set(fresh)
+            write_errors = single_outputs.create(self._state_dir, to_write)
+            for number, write_error in write_errors.items():
+                items[number] = describe_failure(write_error)
+                del to_write[number]
+        self._changed.update(to_write)
+
         for number, single in singles.items():
             self._done[number] = self._make_single_outcome(number, single, items[number])
         if not self._task.check_mode:
-            # After an obstacle the earlier output is still there, so the record of it must stay, too.
-            written = [self._done[number] for number in singles if number in fresh or number not in self._obstacles]
-            earlier_outcomes.write(self._state_dir, written)
+            # After a problem on this host, the earlier output still exists, so its record must stay, too.
+            outcomes = [self._done[number] for number in singles if number in to_write or number not in self._obstacles]
+            earlier_outcomes.write(self._state_dir, outcomes)
 
     def _make_single_outcome(self, number: int, single: single_messages.Single, item: Item) -> Done:
         tally = Tally(single.source.src)
         tally.add(item)
-        if single.content is not None and item is single.item and not self._task.check_mode:
-            after = streamed_output.read_state_at(single.source.dest)
-        else:
-            after = None
-        line = line_of(single.source.src, item).decode().rstrip("\n")
-        return self._make_outcome(number, single.source, single.before, after or {}, tally, (line,))
 
-    # --- sources of many items ---
+        output_state: FileState = {}
+        if single.content is not None and item is single.item and not self._task.check_mode:
+            output_state = streamed_output.read_state_at(single.source.dest) or {}
+        line = line_of(single.source.src, item).decode().rstrip("\n")
+        return self._make_outcome(number, single.source, single.before, output_state, tally, (line,))
+
+    # --- Streamed sources ---
 
     def _decrypt_many(self, number: int, source: Source) -> None:
         # Not at the top: single mails need nothing of mailboxes and volumes.
@@ -241,16 +278,17 @@ class Work:
 
         self._progress.begin(source.src)
         check_mode = self._task.check_mode
-        path = earlier_outcomes.name_items_file(self._state_dir, source)
+        items_path = earlier_outcomes.name_items_file(self._state_dir, source)
         try:
-            with streamed_output.written_or_not(path, check_mode) as items:
-                tally = Tally(source.src, items.write)
-                keep = functools.partial(self._keep, number, source, tally, items)
-                job = source_job.Job(source, self._keys, check_mode, self._state_dir, tally, keep)
+            with streamed_output.written_or_not(items_path, check_mode) as items_file:
+                tally = Tally(source.src, items_file.write)
+                record_outcome = functools.partial(self._keep, number, source, tally, items_file)
+                job = source_job.Job(source, self._keys, check_mode, self._state_dir, tally, record_outcome)
                 try:
                     mailboxes.recover(job, self._progress)
                 finally:
-                    self._changed |= {number} if job.changed else set()
+                    if job.changed:
+                        self._changed.add(number)
                     self._files[number] = job.files
         except KeyopsError as error:
             self._fail(number, source, error)
@@ -260,55 +298,64 @@ class Work:
         number: int,
         source: Source,
         tally: Tally,
-        items: streamed_output.Nowhere,
-        before: FileState,
-        after: FileState,
+        items_file: streamed_output.Nowhere,
+        source_state: FileState,
+        output_state: FileState,
     ) -> None:
-        self._done[number] = self._make_outcome(number, source, before, after, tally)
+        self._done[number] = self._make_outcome(number, source, source_state, output_state, tally)
         if self._task.check_mode:
-            self._lines[number] = items
+            self._lines[number] = items_file
             return
-        items.finish()
-        items.name(replacing=True)
+        items_file.finish()
+        items_file.name(replacing=True)
         earlier_outcomes.write(self._state_dir, [self._done[number]])
 
     def _fail(self, number: int, source: Source, error: KeyopsError) -> None:
         self._lines.pop(number, None)
+        item = describe_failure(error)
         tally = Tally(source.src)
-        tally.add(describe_failure(error))
-        line = line_of(source.src, describe_failure(error)).decode().rstrip("\n")
+        tally.add(item)
+        line = line_of(source.src, item).decode().rstrip("\n")
         self._done[number] = self._make_outcome(number, source, {}, {}, tally, (line,))
 
     def _make_outcome(
         self,
         number: int,
         source: Source,
-        before: FileState,
-        after: FileState,
+        source_state: FileState,
+        output_state: FileState,
         tally: Tally,
         lines: tuple[str, ...] = (),
     ) -> Done:
         self._obstacles.pop(number, None)
+        tried_key_ids = self._key_ids
         if tally.obstacles:
             self._obstacles[number] = tally
+            tried_key_ids = ()  # the same keys may succeed after the problem is fixed
+
         facts = tally.facts()
         if self._unwraps:
             facts["unwrapped"] = True
-        return Done(source, before, after, () if tally.obstacles else self._key_ids, facts, lines)
+        return Done(source, source_state, output_state, tried_key_ids, facts, lines)
 
-    # --- the report ---
+    # --- Reports ---
 
     def _write_report(self) -> bool:
         """Whether the report was written, or would be."""
         if not self._report.is_wanted:
             return False
-        sources = [self._done[number] for number in range(len(self._sources))]
-        lines = (line for done in sources for line in earlier_outcomes.read_lines(self._state_dir, done))
-        return self._report.update(list(map(self._lines_of, range(len(sources)))), lines, self._task.check_mode)
+        parts = [self._lines_of(number) for number in range(len(self._sources))]
+        return self._report.update(parts, self._read_report_lines(), self._task.check_mode)
+
+    def _read_report_lines(self) -> Iterator[bytes]:
+        """Yield the recorded report lines of all sources, in the order of the sources."""
+        for number in range(len(self._sources)):
+            yield from earlier_outcomes.read_lines(self._state_dir, self._done[number])
 
     def _write_overview(self, rows: list[Row]) -> bool:
         if not self._overview.is_wanted:
             return False
+
         # Not at the top: few want it.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data import overview
 
@@ -317,7 +364,8 @@ class Work:
 
     def _lines_of(self, number: int) -> streamed_output.Nowhere:
         if number not in self._lines:
-            lines = self._lines[number] = streamed_output.Nowhere()
+            hashed_lines = streamed_output.Nowhere()
+            self._lines[number] = hashed_lines
             for line in earlier_outcomes.read_lines(self._state_dir, self._done[number]):
-                lines.write(line)
+                hashed_lines.write(line)
         return self._lines[number]

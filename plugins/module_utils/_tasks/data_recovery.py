@@ -36,41 +36,51 @@ PATIENCE = 60.0
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """See the module's docstring."""
-    places = data_places.read(task.params)  # 1
-    if task.check_mode or task.step in (CLOSE.name, LAYER_KEY.name):  # nothing is written, or one file is removed
-        return _run(task, places)
-    with file_locks.hold(places.state_dir, _list_outputs(task, places), PATIENCE, _explain_blocked, "data-"):  # 2
-        return _run(task, places)
+    task_paths = data_places.read(task.params)  # 1
+    if task.check_mode or task.step in (CLOSE.name, LAYER_KEY.name):  # these write nothing, or only remove a file
+        return _run(task, task_paths)
+
+    lock_names = _list_outputs(task, task_paths)
+    with file_locks.hold(task_paths.state_dir, lock_names, PATIENCE, _explain_blocked, "data-"):  # 2
+        return _run(task, task_paths)
 
 
-def _run(task: HostTask[protocol.Options], places: data_places.Places) -> AnyFlowResult:
-    if places.folder is not None:
+def _run(task: HostTask[protocol.Options], task_paths: data_places.Places) -> AnyFlowResult:
+    if task_paths.folder is not None:
         # Not at the top: who decrypts with keys at hand gets none of the code that opens archived ones.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import recovery_case
 
-        return recovery_case.run(task, places)
-    work = Work(task, places)
+        return recovery_case.run(task, task_paths)
+
+    work = Work(task, task_paths)
     if work.is_done():  # 3
         return work.result()
     if not task.params["keys"]:
         raise OptionError("keys: name the keys to decrypt with, or a request_id with vault and seal")
     work.look()
+
     # Not at the top: who has keys from a request needs nothing of key files and tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import decryption_keys
 
-    with decryption_keys.opened(task.params["keys"], lock_folder(places.state_dir, task.check_mode)) as keys:  # 4
+    lock_directory = lock_folder(task_paths.state_dir, task.check_mode)
+    with decryption_keys.opened(task.params["keys"], lock_directory) as keys:  # 4
         work.decrypt(keys)
         return work.result()
 
 
-def _list_outputs(task: HostTask[protocol.Options], places: data_places.Places) -> list[str]:
-    if places.folder is not None:
-        request_id = task.params["request_id"]
-        return [f"directory {places.folder}", *([f"request {request_id}"] if request_id else [])]
-    return ["\0".join(sorted(source.dest for source in places.sources))]
+def _list_outputs(task: HostTask[protocol.Options], task_paths: data_places.Places) -> list[str]:
+    if task_paths.folder is None:
+        output_paths = sorted(source.dest for source in task_paths.sources)
+        return ["\0".join(output_paths)]
+
+    names = [f"directory {task_paths.folder}"]
+    request_id = task.params["request_id"]
+    if request_id:
+        names.append(f"request {request_id}")
+    return names
 
 
-def _explain_blocked(dummy: str, holder: str) -> StateError:
+def _explain_blocked(_lock_name: str, holder: str) -> StateError:
     return StateError(
         f"another run is working on the same data ({holder}; its controller may be gone). Wait for it to finish, or "
         "stop it, and run again"

@@ -23,24 +23,27 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    return FlowResult(False, [_look(item, state_dir) for item in task.params["folders"]])
+    rows = [_look(item, state_dir) for item in task.params["folders"]]
+    return FlowResult(False, rows)
 
 
 def _look(item: protocol.FolderItem, state_dir: str) -> protocol.Row:
-    folder = item["folder"]
-    if not folder.startswith("/"):
-        raise OptionError(f"folders: {folder!r} is not an absolute path; begin it with /")
-    row = _make_unsealed_row(folder)
-    if not sealed_folder.is_sealed(folder):
+    directory = item["folder"]
+    if not directory.startswith("/"):
+        raise OptionError(f"folders: {directory!r} is not an absolute path; begin it with /")
+    row = _make_unsealed_row(directory)
+    if not sealed_folder.is_sealed(directory):
         return row
+
     certificate = read_certificate(item["signing_certificate"], "signing_certificate")
     try:
-        verified = sealed_folder.verify(folder, certificate)
+        verified = sealed_folder.verify(directory, certificate)
     except KeyopsError as error:
         return {**row, "sealed": True, "problems": [str(error)]}
+
     summary = verified.summary
     return {
-        "folder": folder,
+        "folder": directory,
         "sealed": True,
         "sound": not verified.problems,
         "problems": list(verified.problems),
@@ -62,9 +65,9 @@ def _look(item: protocol.FolderItem, state_dir: str) -> protocol.Row:
     }
 
 
-def _make_unsealed_row(folder: str) -> protocol.Row:
+def _make_unsealed_row(directory: str) -> protocol.Row:
     return {
-        "folder": folder,
+        "folder": directory,
         "sealed": False,
         "sound": False,
         "problems": [],

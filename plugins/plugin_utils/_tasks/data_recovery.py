@@ -39,8 +39,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_recovery
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Events that are read at once.
-_FIRST_LOOK, _LONGEST_LOOK = 64, 1024
+#: The number of events that are read at once doubles from the first to the second of these values.
+_FIRST_LOOK = 64
+_LONGEST_LOOK = 1024
 _OUTCOME = {"unclosed": bool, "summary": str, "other_signer": str, "keys": list, "failed": int}
 
 
@@ -55,10 +56,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if (request_id is None) == (keys is None):
         raise OptionError("keys: is required, unless request_id selects the keys of a recovery request")
     if request_id is None:
-        return _fail_if_wanted(task, dict(task.call(protocol.DECRYPT_WITH_KEYS, None).raw))
+        reply = task.call(protocol.DECRYPT_WITH_KEYS, None)
+        return _fail_if_wanted(task, dict(reply.raw))
+
     if task.vault is None or task.params["seal"] is None:
         raise OptionError("request_id: requires vault, and seal with the directory for the decrypted data")
-    return _fail_if_wanted(task, _decrypt_requested(task, request_id))
+    result = _decrypt_requested(task, request_id)
+    return _fail_if_wanted(task, result)
 
 
 def _fail_if_wanted(task: ControllerTask[protocol.Options], result: TaskResult) -> TaskResult:
@@ -67,12 +71,22 @@ def _fail_if_wanted(task: ControllerTask[protocol.Options], result: TaskResult) 
     failed = sum(row["failed"] for row in rows)
     if not failed or task.params["on_failure"] != "fail":
         return result
+
     items = sum(row["items"] for row in rows)
-    source, first = next((row["src"], failure) for row in rows for failure in row["failures"])
-    place = f"{source}, {first['item']}" if first["item"] else source
-    reason = first["detail"] if first["detail"].startswith(source) else f"{place}: {first['detail']}"
+    reason = _describe_first_failure(rows)
     message = f"{failed} of {items} items were not decrypted; the first: {reason}. See results for all of them"
     return {**result, "failed": True, "error_class": DataError.__name__, "msg": message}
+
+
+def _describe_first_failure(rows: list[protocol.Row]) -> str:
+    """Return the location and error message of the first item that was not decrypted. There must be one."""
+    row = next(row for row in rows if row["failures"])
+    source = row["src"]
+    failure = row["failures"][0]
+    if failure["detail"].startswith(source):
+        return failure["detail"]
+    location = f"{source}, {failure['item']}" if failure["item"] else source
+    return f"{location}: {failure['detail']}"
 
 
 def _decrypt_requested(task: ControllerTask[protocol.Options], request_id: str) -> TaskResult:
@@ -80,21 +94,34 @@ def _decrypt_requested(task: ControllerTask[protocol.Options], request_id: str) 
     request_id = check_id(request_id, "request_id")
     with task.log.refusals_recorded("recover_data", []):
         key_ids = list(stored_requests.read_verified(task.vault, request_id).key_ids)
-    task, unread = key_recovery.take_approval_files(task, request_id)
-    with task.log.refusals_recorded("recover_data", key_ids), key_recovery.naming_damaged(unread):
-        known = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
-        reply = task.call(protocol.DECRYPT, KeysRequest(keys=key_recovery.remove_layers(task, known.keys)))
+    task, unreadable_files = key_recovery.take_approval_files(task, request_id)
+
+    with task.log.refusals_recorded("recover_data", key_ids), key_recovery.naming_damaged(unreadable_files):
+        contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
+        relayed_keys = key_recovery.remove_layers(task, contents.keys)
+        reply = task.call(protocol.DECRYPT, KeysRequest(keys=relayed_keys))
         outcome = _check(task, reply.relay)
         warnings = _compare_with_log(task.vault, request_id, outcome)
-        used = approving_agents.list_event_keys(outcome["keys"], known) if outcome["unclosed"] else []
-        warnings += approving_agents.warn_of_former(task.vault, outcome["keys"] if used else [], known)
-        used += [(key_id, "not recovered") for key_id in key_ids if key_id not in dict(used)]
+
+        event_keys = []
+        if outcome["unclosed"]:
+            event_keys = approving_agents.list_event_keys(outcome["keys"], contents)
+        validated_rows = outcome["keys"] if event_keys else []
+        warnings += approving_agents.warn_of_former(task.vault, validated_rows, contents)
+
+        recovered_ids = {key_id for key_id, _text in event_keys}
+        for key_id in key_ids:
+            if key_id not in recovered_ids:
+                event_keys.append((key_id, "not recovered"))
+
     if outcome["unclosed"] and not task.check_mode:
         detail = f"{_write_detail(request_id, outcome['summary'])}, {outcome['failed']} failed"
-        task.log.write("recover_data", "success", used, detail)
+        task.log.write("recover_data", "success", event_keys, detail)
         # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
         task.call(CLOSE, None)
-    return add_warnings(reply.raw, [*warnings, *known.problems, *unread, *known_heads.list_warnings(task.vault)])
+
+    head_warnings = known_heads.list_warnings(task.vault)
+    return add_warnings(reply.raw, [*warnings, *contents.problems, *unreadable_files, *head_warnings])
 
 
 def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptReply) -> list[str]:
@@ -106,44 +133,52 @@ def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptRe
     """
     if not outcome["summary"]:  # check mode, before anything is sealed
         return []
-    logged = _find_summary_in_log(vault, request_id)
-    if logged is None and outcome["other_signer"]:
+
+    logged_digest = _find_summary_in_log(vault, request_id)
+    if logged_digest is None:
+        if outcome["other_signer"]:
+            raise StateError(
+                f"the summary is signed by another requester's key ({outcome['other_signer'][:16]}...), and the event "
+                "log does not record it; specify that key and its certificate, or create a new request"
+            )
+        if outcome["unclosed"]:
+            return []
+        return [f"the event log has no event for summary {outcome['summary']}"]
+
+    if logged_digest != outcome["summary"]:
         raise StateError(
-            f"the summary is signed by another requester's key ({outcome['other_signer'][:16]}...), and the event "
-            "log does not record it; specify that key and its certificate, or create a new request"
-        )
-    if logged is None:
-        return [] if outcome["unclosed"] else [f"the event log has no event for summary {outcome['summary']}"]
-    if logged != outcome["summary"]:
-        raise StateError(
-            f"the directory's summary does not match the event log: it was sealed as {logged}, but summary.json is "
-            f"{outcome['summary']}, so it has been replaced. To decrypt again, create a new request"
+            f"the directory's summary does not match the event log: it was sealed as {logged_digest}, but "
+            f"summary.json is {outcome['summary']}, so it has been replaced. To decrypt again, create a new request"
         )
     return []
 
 
 def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
     """The digest in the newest event of this request, looked for from the log's end to the event of asking."""
-    high = event_log.read_head(vault).number
-    size = _FIRST_LOOK
-    sealed = _write_detail(request_id, "")
-    asked = f"request {request_id}:"
-    while high > 0:
-        names = [paths.event(number) for number in range(high, max(0, high - size), -1)]
+    newest_number = event_log.read_head(vault).number
+    batch_size = _FIRST_LOOK
+    recovery_prefix = _write_detail(request_id, "")
+    request_prefix = f"request {request_id}:"
+    while newest_number > 0:
+        numbers = range(newest_number, max(0, newest_number - batch_size), -1)
+        names = [paths.event(number) for number in numbers]
         objects = vault.read(names)
-        for event in event_statement.parse_all(map(objects.get, names)):
-            what = (event.action, event.outcome)
-            if what == ("recover_data", "success") and event.detail.startswith(sealed):
-                return event.detail[len(sealed) :].partition(",")[0]
-            if what == ("request", "success") and event.detail.startswith(asked):
+        for event in event_statement.parse_all(objects.get(name) for name in names):
+            if event.outcome != "success":
+                continue
+            if event.action == "recover_data" and event.detail.startswith(recovery_prefix):
+                digest, _comma, _failed_count = event.detail.removeprefix(recovery_prefix).partition(",")
+                return digest
+            if event.action == "request" and event.detail.startswith(request_prefix):
                 return None
-        high = high - size
-        size = min(2 * size, _LONGEST_LOOK)
+
+        newest_number -= batch_size
+        batch_size = min(2 * batch_size, _LONGEST_LOOK)
     return None
 
 
-def _write_detail(request_id: str, summary: str) -> str:
-    return f"request {request_id}: summary {summary}"
+def _write_detail(request_id: str, summary_digest: str) -> str:
+    return f"request {request_id}: summary {summary_digest}"
 
 
 def _check(task: ControllerTask[protocol.Options], outcome: object) -> protocol.DecryptReply:
@@ -153,8 +188,9 @@ def _check(task: ControllerTask[protocol.Options], outcome: object) -> protocol.
         FormatError: it has another.
     """
     if isinstance(outcome, dict):
-        outcome = {"other_signer": "", **outcome}  # it comes with what was sealed before
+        outcome = {"other_signer": "", **outcome}  # the host sends this member only for an already sealed directory
     canonical.check_fields(outcome, _OUTCOME, "the host's reply")
+
     checked = cast(protocol.DecryptReply, outcome)
     if checked["other_signer"]:
         check_digest(checked["other_signer"])

@@ -37,11 +37,11 @@ class _Layout(NamedTuple):
     leaf: str
 
 
-_LAYOUTS = {
-    **dict.fromkeys((14, 15), _Layout(461, 196, 512, 496, "<BBBB", "<III", "<IIHH")),  # Outlook 97 to 2002
-    **dict.fromkeys((21, 23), _Layout(513, 240, 512, 488, "<BBBB", "<QQQ", "<QQHH")),
-    36: _Layout(513, 240, 4096, 4056, "<HHBB", "<QQQ", "<QQHH"),  # .ost since Outlook 2013
-}
+_ANSI_LAYOUT = _Layout(461, 196, 512, 496, "<BBBB", "<III", "<IIHH")  # Outlook 97 to 2002
+_UNICODE_LAYOUT = _Layout(513, 240, 512, 488, "<BBBB", "<QQQ", "<QQHH")
+_UNICODE_4K_LAYOUT = _Layout(513, 240, 4096, 4056, "<HHBB", "<QQQ", "<QQHH")  # .ost since Outlook 2013
+#: The layout of each version of the file format.
+_LAYOUTS = {14: _ANSI_LAYOUT, 15: _ANSI_LAYOUT, 21: _UNICODE_LAYOUT, 23: _UNICODE_LAYOUT, 36: _UNICODE_4K_LAYOUT}
 _HEADER = 564
 _COMPRESSED = 36
 _AS_IT_IS = 0
@@ -54,79 +54,96 @@ PLAIN = bytes.fromhex(
     "3e4b1b9b4fe7f0eead3ab55904ea40552551e57a893868527bfc27aed7bdfa07f4cc8e5fef359c842b15d5773449b6120a7f7188"
     "fd9d18417d93d8582ccefe24afdeb836c8a180a69998a82f0e816573e4c2a28ad4e111d0088b2af2ed9a643fc16cf9ec"
 )
-_INTERNAL = 2  # a block that names others
+_INTERNAL = 2  # the bit in the ID of a block that only refers to other blocks
 _PIECE = 4 << 20
 
 
-def count_encrypted(file: int, size: int) -> int:
+def count_encrypted(descriptor: int, size: int) -> int:
     """How many encrypted messages an open data file of this size has.
 
     Raises:
         DataDamaged: its tree of blocks cannot be followed.
         DataUnsupported: it is in a form that is not read.
     """
-    begin = os.pread(file, _HEADER, 0)
-    if len(begin) < _HEADER:
+    header = os.pread(descriptor, _HEADER, 0)
+    if len(header) < _HEADER:
         raise DataDamaged("the Outlook data file is truncated")
-    version = int.from_bytes(begin[10:12], "little")
+
+    version = int.from_bytes(header[10:12], "little")
     layout = _LAYOUTS.get(version)
-    writing = begin[layout.writing] if layout else None
-    if layout is None or writing not in (_AS_IT_IS, _PERMUTED):
+    if layout is None or header[layout.writing] not in (_AS_IT_IS, _PERMUTED):
         raise DataUnsupported(
             "it is an Outlook data file in an unsupported format (an unknown version, or Outlook's \"high "
             'encryption"): copy its folders into a new data file with Outlook and use that file as the source'
         )
+
+    encoding = header[layout.writing]
     try:
-        return encrypted_marks.count_in_pieces(_read_pieces(file, size, layout, writing, version == _COMPRESSED))
+        chunks = _read_pieces(descriptor, size, layout, encoding, version == _COMPRESSED)
+        return encrypted_marks.count_in_pieces(chunks)
     except (struct.error, zlib.error, OverflowError) as error:
         raise DataDamaged("the Outlook data file is truncated or altered") from error
 
 
-def _read_pieces(file: int, size: int, layout: _Layout, writing: int, may_be_compressed: bool) -> Iterator[bytes]:
+def _read_pieces(
+    descriptor: int, size: int, layout: _Layout, encoding: int, may_be_compressed: bool
+) -> Iterator[bytes]:
     """What the blocks hold, many together, without the zeros that text has between its letters."""
-    waiting = []
-    waiting_size = 0
-    read = 0
-    for place, length, whole in _find_blocks(file, size, layout):
-        read += length
-        if read > size:
+    blocks = []
+    buffered_size = 0
+    total_size = 0
+    for offset, stored_size, uncompressed_size in _find_blocks(descriptor, size, layout):
+        total_size += stored_size
+        if total_size > size:
             raise DataDamaged("the Outlook data file has overlapping blocks")
-        block = os.pread(file, length, place)
-        if may_be_compressed and whole > length:
-            block = zlib.decompressobj().decompress(block, whole)
-        waiting.append(block)
-        waiting_size += len(block)
-        if waiting_size >= _PIECE:
-            yield _make_plain(waiting, writing)
-            waiting = []
-            waiting_size = 0
-    yield _make_plain(waiting, writing)
+
+        block = os.pread(descriptor, stored_size, offset)
+        if may_be_compressed and uncompressed_size > stored_size:
+            block = zlib.decompressobj().decompress(block, uncompressed_size)
+        blocks.append(block)
+        buffered_size += len(block)
+
+        if buffered_size >= _PIECE:
+            yield _make_plain(blocks, encoding)
+            blocks = []
+            buffered_size = 0
+    yield _make_plain(blocks, encoding)
 
 
-def _make_plain(blocks: list[bytes], writing: int) -> bytes:
+def _make_plain(blocks: list[bytes], encoding: int) -> bytes:
     content = b"".join(blocks)
-    return (content.translate(PLAIN) if writing == _PERMUTED else content).translate(None, b"\0")
+    if encoding == _PERMUTED:
+        content = content.translate(PLAIN)
+    return content.translate(None, b"\0")
 
 
-def _find_blocks(file: int, size: int, layout: _Layout) -> Iterator[tuple[int, int, int]]:
+def _find_blocks(descriptor: int, size: int, layout: _Layout) -> Iterator[tuple[int, int, int]]:
     """Place and sizes of every block of data, in the order of their numbers, which is that of their writing."""
-    (root,) = struct.unpack("<Q" if layout.leaf[1] == "Q" else "<I", _read_root(file, layout))
-    pages = [root]
-    seen = 0
-    while pages:
-        page = os.pread(file, layout.page, pages.pop())
-        seen += 1
-        if seen > size // layout.page:
+    pointer_format = "<Q" if layout.leaf[1] == "Q" else "<I"
+    (root_offset,) = struct.unpack(pointer_format, _read_root(descriptor, layout))
+    pending_offsets = [root_offset]
+    page_count = 0
+    while pending_offsets:
+        page_offset = pending_offsets.pop()
+        page = os.pread(descriptor, layout.page, page_offset)
+        page_count += 1
+        if page_count > size // layout.page:
             raise DataDamaged("the block tree of the Outlook data file does not end")
-        count, _most, row_size, level = struct.unpack_from(layout.counts, page, layout.about)
-        if count * row_size > layout.about:
+
+        entry_count, _capacity, entry_size, level = struct.unpack_from(layout.counts, page, layout.about)
+        if entry_count * entry_size > layout.about:
             raise DataDamaged("the block tree of the Outlook data file is damaged")
-        rows = [struct.unpack_from(layout.branch if level else layout.leaf, page, n * row_size) for n in range(count)]
+        entry_format = layout.branch if level else layout.leaf
+        entries = [struct.unpack_from(entry_format, page, index * entry_size) for index in range(entry_count)]
+
         if level:
-            pages += [row[-1] for row in reversed(rows)]
+            pending_offsets += [entry[-1] for entry in reversed(entries)]
             continue
-        yield from ((place, length, whole) for number, place, length, whole in rows if not number & _INTERNAL)
+        for block_id, offset, stored_size, uncompressed_size in entries:
+            if not block_id & _INTERNAL:
+                yield offset, stored_size, uncompressed_size
 
 
-def _read_root(file: int, layout: _Layout) -> bytes:
-    return os.pread(file, 8 if layout.leaf[1] == "Q" else 4, layout.tree)
+def _read_root(descriptor: int, layout: _Layout) -> bytes:
+    pointer_size = 8 if layout.leaf[1] == "Q" else 4
+    return os.pread(descriptor, pointer_size, layout.tree)

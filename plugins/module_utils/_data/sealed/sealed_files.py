@@ -51,35 +51,46 @@ def sum_inputs(inputs: Iterable[Input]) -> Iterator[tuple[str, str]]:
     Raises:
         FileError: one cannot be read, or is not as it was.
     """
-    by_path: dict[str, list[Input]] = {}
+    sources_by_path: dict[str, list[Input]] = {}
     for source in inputs:
-        by_path.setdefault(source.path, []).append(source)
-    for path, same in sorted(by_path.items()):
-        states = [source.read for source in same if source.read]
+        sources_by_path.setdefault(source.path, []).append(source)
+
+    for path, sources in sorted(sources_by_path.items()):
         if os.path.isdir(path):
-            yield from ((file, _hash_input(file, [])) for file, status in walk(path) if stat.S_ISREG(status.st_mode))
-            for source in same:
-                if source.read:
-                    _require_as_read(path, source.take_state(path), source.read)
-        else:
-            place = os.path.realpath(path) if any(source.is_volume for source in same) else path
-            yield path, _hash_input(place, states)
+            yield from _hash_input_directory(path, sources)
+            continue
+
+        resolved_path = path
+        if any(source.is_volume for source in sources):
+            resolved_path = os.path.realpath(path)
+        expected_states = [source.read for source in sources if source.read]
+        yield path, _hash_input(resolved_path, expected_states)
 
 
-def walk(folder: str) -> Iterator[tuple[str, os.stat_result]]:
+def _hash_input_directory(directory: str, sources: list[Input]) -> Iterator[tuple[str, str]]:
+    """Yield the path and SHA-256 digest of each regular file in a source directory, then check that it is unchanged."""
+    for path, status in walk(directory):
+        if stat.S_ISREG(status.st_mode):
+            yield path, _hash_input(path, [])
+    for source in sources:
+        if source.read:
+            _require_as_read(directory, source.take_state(directory), source.read)
+
+
+def walk(directory: str) -> Iterator[tuple[str, os.stat_result]]:
     """Everything below the folder but folders, sorted, with ``lstat``; links are among it and not followed.
 
     Raises:
         FileError: a folder cannot be read.
     """
 
-    def failed(error: OSError) -> None:
+    def raise_file_error(error: OSError) -> None:
         raise explain_error(error, str(error.filename))
 
-    for parent, folders, names in os.walk(folder, onerror=failed):
-        folders.sort()
-        links = [name for name in folders if os.path.islink(os.path.join(parent, name))]
-        for name in sorted([*names, *links]):
+    for parent, subdirectories, names in os.walk(directory, onerror=raise_file_error):
+        subdirectories.sort()
+        links = [name for name in subdirectories if os.path.islink(os.path.join(parent, name))]
+        for name in sorted(names + links):
             path = os.path.join(parent, name)
             with contextlib.suppress(FileNotFoundError):
                 yield path, os.lstat(path)
@@ -101,26 +112,27 @@ def digest_of(path: str) -> str:
         os.close(descriptor)
 
 
-def _hash_input(path: str, states: list[FileState]) -> str:
+def _hash_input(path: str, expected_states: list[FileState]) -> str:
     """Of what was opened, and not of what has its name a moment later."""
     with safe_directories.opened(os.path.dirname(path)) as parent:
         try:
             descriptor = os.open(os.path.basename(path), _READ, dir_fd=parent)
         except OSError as error:
             raise explain_error(error, path) from error
+
     try:
-        for state in states:
-            _require_as_read(path, streamed_output.state_of(descriptor), state)
-        before = streamed_output.state_of(descriptor)
+        for expected_state in expected_states:
+            _require_as_read(path, streamed_output.state_of(descriptor), expected_state)
+        state_before = streamed_output.state_of(descriptor)
         digest = _hash_open_file(descriptor, path)
-        _require_as_read(path, streamed_output.state_of(descriptor), before)
+        _require_as_read(path, streamed_output.state_of(descriptor), state_before)
         return digest
     finally:
         os.close(descriptor)
 
 
-def _require_as_read(path: str, state: FileState, read: FileState) -> None:
-    if state != read:
+def _require_as_read(path: str, state: FileState, expected_state: FileState) -> None:
+    if state != expected_state:
         raise FileError(
             f"{path}: it has changed since it was read, and nothing was sealed; stop what writes to it and run again"
         )

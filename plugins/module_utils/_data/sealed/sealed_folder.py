@@ -119,23 +119,25 @@ class Verified:
     problems: tuple[str, ...]
 
 
-def check_free(folder: str, dests: Iterable[str]) -> None:
+def check_free(directory: str, output_paths: Iterable[str]) -> None:
     """Raise FileError when the folder holds something that this case does not put there, or others may look into it."""
     try:
-        status = os.lstat(folder)
+        status = os.lstat(directory)
     except FileNotFoundError:
         return
-    if not stat.S_ISDIR(status.st_mode) or stat.S_IMODE(status.st_mode) & 0o077 or status.st_uid != os.geteuid():
-        raise FileError(f"{folder}: it must not exist yet, or be a directory that this user owns, with mode 0700")
-    expected = [os.path.normpath(dest) for dest in dests]
-    own = {os.path.join(folder, name) for name in (OUTPUTS, SOURCES, SUMMARY)}
-    for path, dummy in walk(folder):
-        inside = any(path == dest or path.startswith(dest + "/") for dest in expected)
-        if not inside and path not in own and not is_leftover(os.path.basename(path)):
+    is_accessible_to_others = stat.S_IMODE(status.st_mode) & 0o077
+    if not stat.S_ISDIR(status.st_mode) or is_accessible_to_others or status.st_uid != os.geteuid():
+        raise FileError(f"{directory}: it must not exist yet, or be a directory that this user owns, with mode 0700")
+
+    expected = [os.path.normpath(dest) for dest in output_paths]
+    seal_files = {os.path.join(directory, name) for name in (OUTPUTS, SOURCES, SUMMARY)}
+    for path, _status in walk(directory):
+        is_output = any(path == dest or path.startswith(dest + "/") for dest in expected)
+        if not is_output and path not in seal_files and not is_leftover(os.path.basename(path)):
             raise FileError(f"{path}: it does not belong to this case, but would be signed with it; move it away")
 
 
-def seal(folder: str, inputs: Iterable[Input], case: Case, signing_key: Any) -> str:
+def seal(directory: str, inputs: Iterable[Input], case: Case, signing_key: Any) -> str:
     """Make the folder read-only, write both lists and the signed summary; returns the summary's digest.
 
     Args:
@@ -145,26 +147,26 @@ def seal(folder: str, inputs: Iterable[Input], case: Case, signing_key: Any) -> 
         FileError: something in the folder is no regular file, a file cannot be read or written, or a source is not as
             it was when it was read.
     """
-    _make_read_only(folder)
-    inputs_list = _write_list(os.path.join(folder, SOURCES), sum_inputs(inputs))
-    outputs_list = _write_list(os.path.join(folder, OUTPUTS), _sum_below(folder))
-    members = {
-        **vars(case),
-        "keys": tuple(UsedKey(**key) for key in case.keys),
-        "missing": tuple(MissingKey(**key) for key in case.missing),
-    }
+    _make_read_only(directory)
+    inputs_list = _write_list(os.path.join(directory, SOURCES), sum_inputs(inputs))
+    outputs_list = _write_list(os.path.join(directory, OUTPUTS), _sum_below(directory))
+
+    members = dict(vars(case))
+    members["keys"] = tuple(UsedKey(**key) for key in case.keys)
+    members["missing"] = tuple(MissingKey(**key) for key in case.missing)
     summary = RecoveredData(**members, created=times.write_time(times.now()), outputs=outputs_list, inputs=inputs_list)
+
     envelope = summary.sign(signing_key)
-    safe_files.replace(NewFile(os.path.join(folder, SUMMARY), envelope, 0o400))
+    safe_files.replace(NewFile(os.path.join(directory, SUMMARY), envelope, 0o400))
     return canonical.hash_bytes(envelope)
 
 
-def is_sealed(folder: str) -> bool:
+def is_sealed(directory: str) -> bool:
     """Whether there is a summary; nothing is verified."""
-    return os.path.lexists(os.path.join(folder, SUMMARY))
+    return os.path.lexists(os.path.join(directory, SUMMARY))
 
 
-def verify(folder: str, certificate: bytes | None) -> Verified:
+def verify(directory: str, certificate: bytes | None) -> Verified:
     """The summary of a sealed folder, and everything that is not as it says.
 
     Args:
@@ -176,58 +178,72 @@ def verify(folder: str, certificate: bytes | None) -> Verified:
         FormatError: it is none of this version.
         SignatureInvalid: it was not signed with this certificate's key.
     """
-    envelope = safe_files.read_file(os.path.join(folder, SUMMARY), _SUMMARY_LIMIT)
-    named = RecoveredData.read_unverified(envelope).requester_certificate
-    signer = certificate or named
-    if key_id_of_certificate(signer) != key_id_of_certificate(named):  # of the same key, it may have been renewed since
-        RecoveredData.verify(envelope, named)
+    envelope = safe_files.read_file(os.path.join(directory, SUMMARY), _SUMMARY_LIMIT)
+    embedded_certificate = RecoveredData.read_unverified(envelope).requester_certificate
+    signer = certificate or embedded_certificate
+
+    # The keys are compared, because the certificate may have been renewed since.
+    signer_key_id = key_id_of_certificate(signer)
+    embedded_key_id = key_id_of_certificate(embedded_certificate)
+    if signer_key_id != embedded_key_id:
+        RecoveredData.verify(envelope, embedded_certificate)
         raise SignatureInvalid(
-            f"it is signed by another requester's key ({key_id_of_certificate(named)[:16]}...): give its certificate"
+            f"it is signed by another requester's key ({embedded_key_id[:16]}...): give its certificate"
         )
-    summary: Summary = json.loads(RecoveredData.verify(envelope, signer).dump())
-    return Verified(summary, signer, canonical.hash_bytes(envelope), tuple(_find_problems(folder, summary)))
+
+    statement = RecoveredData.verify(envelope, signer)
+    summary: Summary = json.loads(statement.dump())
+    problems = tuple(_find_problems(directory, summary))
+    return Verified(summary, signer, canonical.hash_bytes(envelope), problems)
 
 
-def _find_problems(folder: str, summary: Summary) -> Iterator[str]:
-    for name, listed in ((OUTPUTS, summary["outputs"]), (SOURCES, summary["inputs"])):
+def _find_problems(directory: str, summary: Summary) -> Iterator[str]:
+    for name, signed_list in ((OUTPUTS, summary["outputs"]), (SOURCES, summary["inputs"])):
         try:
-            if digest_of(os.path.join(folder, name)) != listed["sha256"]:
+            if digest_of(os.path.join(directory, name)) != signed_list["sha256"]:
                 yield f"{name}: it is not the list that was signed"
                 return
         except KeyopsError as error:
             yield str(error)
             return
-    expected = _read_list(os.path.join(folder, OUTPUTS))
+
+    expected_digests = _read_list(os.path.join(directory, OUTPUTS))
     reported = 0
-    for path, status in walk(folder):
-        name = os.path.relpath(path, folder)
+    for path, status in walk(directory):
+        name = os.path.relpath(path, directory)
         if name in (OUTPUTS, SUMMARY):
             continue
-        wanted = expected.pop(name, None)
-        problem = _problem_of(path, status, wanted)
+        expected_digest = expected_digests.pop(name, None)
+        problem = _problem_of(path, status, expected_digest)
         if problem and reported < _MOST_REPORTED:
             reported += 1
             yield f"{show(name)}: {problem}"
-    for name in sorted(expected)[: _MOST_REPORTED - reported]:
+
+    missing_names = sorted(expected_digests)
+    for name in missing_names[: _MOST_REPORTED - reported]:
         yield f"{show(name)}: it is missing"
 
 
-def _problem_of(path: str, status: os.stat_result, wanted: str | None) -> str:
-    if wanted is None:
+def _problem_of(path: str, status: os.stat_result, expected_digest: str | None) -> str:
+    if expected_digest is None:
         return "it was added after the directory was sealed"
-    if not stat.S_ISREG(status.st_mode) or digest_of(path) != wanted:
+    if not stat.S_ISREG(status.st_mode) or digest_of(path) != expected_digest:
         return "its content changed after it was sealed"
-    return "" if stat.S_IMODE(status.st_mode) == 0o400 else "its mode is not 0400"
+    if stat.S_IMODE(status.st_mode) != 0o400:
+        return "its mode is not 0400"
+    return ""
 
 
-def _make_read_only(folder: str) -> None:
-    # The folder is this user's own with mode 0700 (check_free), so nobody exchanges a file between look and change.
-    for parent, folders, dummy in os.walk(folder):
+def _make_read_only(directory: str) -> None:
+    # This user owns the directory, with mode 0700 (``check_free``), so no other user can swap a file after its check.
+    for parent, subdirectories, _names in os.walk(directory):
         safe_files.sweep_leftovers(parent)
-        for name in folders:
-            if not os.path.islink(os.path.join(parent, name)):
-                os.chmod(os.path.join(parent, name), 0o700)
-    for path, status in walk(folder):
+        for name in subdirectories:
+            subdirectory = os.path.join(parent, name)
+            if not os.path.islink(subdirectory):
+                os.chmod(subdirectory, 0o700)
+
+    for path, status in walk(directory):
         if not stat.S_ISREG(status.st_mode):
             raise FileError(f"{path}: it is not a regular file, so it cannot be sealed; move it away")
         if is_leftover(os.path.basename(path)):
@@ -238,36 +254,41 @@ def _make_read_only(folder: str) -> None:
             os.chmod(path, 0o400)
 
 
-def _sum_below(folder: str) -> Iterator[tuple[str, str]]:
-    for path, dummy in walk(folder):
-        if is_leftover(os.path.relpath(path, folder)):  # the list's own draft has a name without O_TMPFILE, as on NFS
+def _sum_below(directory: str) -> Iterator[tuple[str, str]]:
+    for path, _status in walk(directory):
+        name = os.path.relpath(path, directory)
+        if is_leftover(name):  # without O_TMPFILE, as on NFS, the temporary file of the list itself is visible
             continue
-        name = os.path.relpath(path, folder)
         if name not in (OUTPUTS, SUMMARY):
             yield name, digest_of(path)
 
 
-def _write_list(path: str, sums: Iterable[tuple[str, str]]) -> ChecksumList:
+def _write_list(path: str, checksums: Iterable[tuple[str, str]]) -> ChecksumList:
     """Write a list as sha256sum does; returns its digest and its number of files."""
     count = 0
-    listed = hashlib.sha256()
-    with drafts_of([NewFile(path, b"", 0o400)]) as (drafts, folders):
-        for name, digest in sums:
+    list_digest = hashlib.sha256()
+    with drafts_of([NewFile(path, b"", 0o400)]) as (drafts, directories):
+        for name, digest in checksums:
             line = _write_line(name, digest)
             count += 1
-            listed.update(line)
+            list_digest.update(line)
             while line:
-                line = line[os.write(drafts[0].descriptor, line) :]
+                written_size = os.write(drafts[0].descriptor, line)
+                line = line[written_size:]
+
         sync([drafts[0].descriptor])
         drafts[0].rename()
-        sync(folders)
-    return ChecksumList(count, listed.hexdigest())
+        sync(directories)
+    return ChecksumList(count, list_digest.hexdigest())
 
 
 def _write_line(name: str, digest: str) -> bytes:
-    raw = os.fsencode(name)
-    escaped = raw.replace(b"\\", b"\\\\").replace(b"\n", b"\\n").replace(b"\r", b"\\r")
-    return (b"\\" if escaped != raw else b"") + digest.encode() + b"  " + escaped + b"\n"
+    raw_name = os.fsencode(name)
+    escaped_name = raw_name.replace(b"\\", b"\\\\").replace(b"\n", b"\\n").replace(b"\r", b"\\r")
+    line = digest.encode() + b"  " + escaped_name + b"\n"
+    if escaped_name != raw_name:
+        return b"\\" + line
+    return line
 
 
 def _read_list(path: str) -> dict[str, str]:
@@ -275,16 +296,28 @@ def _read_list(path: str) -> dict[str, str]:
     digests = {}
     with open(path, "rb") as file:
         for line in file:
-            escaped = line.startswith(b"\\")
-            digest, dummy, raw = line[escaped:].rstrip(b"\n").partition(b"  ")
-            if escaped:
-                parts = [part.replace(b"\\n", b"\n").replace(b"\\r", b"\r") for part in raw.split(b"\\\\")]
-                raw = b"\\".join(parts)
-            digests[os.fsdecode(raw)] = digest.decode("ascii", "replace")
+            entry = line.removeprefix(b"\\").rstrip(b"\n")
+            digest, _separator, raw_name = entry.partition(b"  ")
+            if line.startswith(b"\\"):
+                raw_name = _unescape_name(raw_name)
+            digests[os.fsdecode(raw_name)] = digest.decode("ascii", "replace")
     return digests
+
+
+def _unescape_name(escaped_name: bytes) -> bytes:
+    """Undo sha256sum's escaping of backslashes and line breaks in a file name."""
+    parts = []
+    for part in escaped_name.split(b"\\\\"):
+        parts.append(part.replace(b"\\n", b"\n").replace(b"\\r", b"\r"))
+    return b"\\".join(parts)
 
 
 def show(name: str) -> str:
     """A file's name as it can stand in a message and in JSON, whatever its bytes are."""
-    text = os.fsencode(name).decode("utf-8", "backslashreplace")
-    return "".join(char if char.isprintable() else char.encode("unicode_escape").decode() for char in text)
+    characters = []
+    for character in os.fsencode(name).decode("utf-8", "backslashreplace"):
+        if character.isprintable():
+            characters.append(character)
+        else:
+            characters.append(character.encode("unicode_escape").decode())
+    return "".join(characters)

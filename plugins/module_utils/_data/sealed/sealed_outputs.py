@@ -24,46 +24,49 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import is_leftover
 
 
-def require_made(folder: str, made: Iterable[Made], reports: Iterable[str]) -> None:
+def require_made(directory: str, outputs: Iterable[Made], report_paths: Iterable[str]) -> None:
     """See that every file of the folder is one of this work.
 
     Raises:
         FileError: one is not, or cannot be looked at.
     """
-    outputs = {output.source.dest: output for output in made}
-    ours = {os.path.join(folder, name) for name in (OUTPUTS, SOURCES)} | set(reports)
-    fits: dict[str, Callable[[str], bool]] = {}
-    for path, dummy in walk(folder):
-        if path in ours or is_leftover(os.path.basename(path)):
+    output_by_dest = {output.source.dest: output for output in outputs}
+    exempt_paths = {os.path.join(directory, OUTPUTS), os.path.join(directory, SOURCES)}
+    exempt_paths.update(report_paths)
+
+    matcher_by_dest: dict[str, Callable[[str], bool]] = {}
+    for path, _status in walk(directory):
+        if path in exempt_paths or is_leftover(os.path.basename(path)):
             continue
-        dest = _dest_of(path, folder, outputs)
-        if dest not in fits:
-            fits[dest] = _fits(outputs.get(dest))
-        if not fits[dest](path):
+        dest = _dest_of(path, directory, output_by_dest)
+        if dest not in matcher_by_dest:
+            matcher_by_dest[dest] = _fits(output_by_dest.get(dest))
+        is_expected = matcher_by_dest[dest]
+        if not is_expected(path):
             raise FileError(
                 f"{path}: it was not written by this recovery or has changed since, but would be signed with the "
                 "outputs; move it away and run again"
             )
 
 
-def _dest_of(path: str, folder: str, outputs: dict[str, Made]) -> str:
+def _dest_of(path: str, directory: str, output_by_dest: dict[str, Made]) -> str:
     """The output that a file is, or lies in; empty when there is none."""
-    while path != folder:
-        if path in outputs:
+    while path != directory:
+        if path in output_by_dest:
             return path
         path = os.path.dirname(path)
     return ""
 
 
-def _fits(made: Made | None) -> Callable[[str], bool]:
-    if made is None:
-        return lambda path: False
-    if made.source.kind in ("ntfs", "folder"):
-        return made.files.__contains__
-    if made.source.kind == "maildir":
-        mails = _Mails(made.source)
-        return lambda path: path in made.files or mails.has(path)
-    return lambda path: path == made.source.dest and streamed_output.read_state_at(path) == made.after
+def _fits(output: Made | None) -> Callable[[str], bool]:
+    if output is None:
+        return lambda _path: False
+    if output.source.kind in ("ntfs", "folder"):
+        return lambda path: path in output.files
+    if output.source.kind == "maildir":
+        mails = _Mails(output.source)
+        return lambda path: path in output.files or mails.has(path)
+    return lambda path: path == output.source.dest and streamed_output.read_state_at(path) == output.after
 
 
 class _Mails:
@@ -75,23 +78,25 @@ class _Mails:
     def __init__(self, source: Source) -> None:
         self._src = source.src
         self._dest = source.dest
-        self._left = Counter(
-            mail.base
-            for mail in maildir_contents.list_mails(self._src)
-            if not os.path.lexists(os.path.join(self._dest, mail.path))
-        )
+        #: By name without flags, the number of source mails that have no output with the same path.
+        self._left: Counter[str] = Counter()
+        for mail in maildir_contents.list_mails(self._src):
+            if not os.path.lexists(os.path.join(self._dest, mail.path)):
+                self._left[mail.base] += 1
 
     def has(self, path: str) -> bool:
-        below, name = os.path.split(os.path.relpath(path, self._dest))
-        folder, part = os.path.split(below)
-        original = os.path.join(self._src, below, name)
-        if part in maildir_contents.MAILS:
-            if os.path.isfile(original) and not os.path.islink(original) and not name.startswith("."):
+        relative_directory, name = os.path.split(os.path.relpath(path, self._dest))
+        mail_folder, subdirectory = os.path.split(relative_directory)
+        source_path = os.path.join(self._src, relative_directory, name)
+
+        if subdirectory in maildir_contents.MAILS:
+            if os.path.isfile(source_path) and not os.path.islink(source_path) and not name.startswith("."):
                 return True
-            base = maildir_contents.Mail(folder, part, name, 0, 0).base
+            base = maildir_contents.Mail(mail_folder, subdirectory, name, 0, 0).base
             self._left[base] -= 1
             return self._left[base] >= 0
+
         if name not in maildir_contents.LISTS:
             return False
-        existing = safe_files.read_existing(original)
-        return existing is not None and existing.content == safe_files.read_file(path)
+        source_file = safe_files.read_existing(source_path)
+        return source_file is not None and source_file.content == safe_files.read_file(path)
