@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Archives of files (.zip, .tar, compressed or not): whether something in them is encrypted, and their files.
+"""Search ZIP and tar archives, compressed or not, for encrypted content, and extract their files.
 
-- A document of an office program is a .zip, too, and is none here: it is one file for its reader.
-- Only regular files come out, below the folder that is given, whatever an archive calls them. Those that do not (under
-  a password, links, names that lead elsewhere) are counted.
-- No more comes out than mail and files are worth when they are compressed (``_MOST_TIMES``).
+- An office document is also a ZIP file, but it counts as one file and not as an archive.
+- Only regular files are extracted, and only below the given directory, whatever names the archive gives them. The other
+  members (password-protected files, links, and names that lead elsewhere) are counted.
+- No more is extracted than is plausible for compressed mail and files (``_MOST_TIMES``).
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_d
 
 #: The magic numbers of 7z and RAR.
 _NOT_READ = (b"7z\xbc\xaf\x27\x1c", b"Rar!\x1a\x07")
-#: These may hold what nobody sees from outside.
+#: The magic numbers of formats that can hide encrypted content from a search: ZIP, Outlook data files, and compression.
 _MAY_HOLD = (ZIP, b"!BDN", *compression.BEGINNINGS)
 #: An archive may expand to this many bytes, or to ``_MOST_TIMES`` times its size if that is more.
 _LEAST_UNPACKED = 1 << 30
 _MOST_TIMES = 100
 _MOST_FILES = 1_000_000
 _PIECE = 1 << 20
-#: What the readers of archives raise for content that is cut off or altered; gzip and bzip2 do so with an OSError.
+#: The exceptions that the archive readers raise for truncated or altered content; gzip and bzip2 raise OSError.
 _DAMAGES = (
     OSError,
     EOFError,
@@ -53,7 +53,7 @@ _DAMAGED = "the archive is truncated or altered"
 
 
 def require_read(first_bytes: bytes) -> None:
-    """Raise DataUnsupported for a file that begins as an archive that nobody here looks into."""
+    """Raise DataUnsupported if these bytes are the start of a 7z or RAR archive."""
     if first_bytes.startswith(_NOT_READ):
         raise DataUnsupported(
             "it is an unsupported archive (.7z or .rar): unpack it (7z x) and use the directory as the source"
@@ -61,30 +61,31 @@ def require_read(first_bytes: bytes) -> None:
 
 
 def has_encrypted(archive_file: Any, surely: bool = True) -> bool:
-    """Whether something in an archive is encrypted.
+    """Return whether a ZIP or tar archive has encrypted content, or a member that cannot be read.
 
     Args:
-        content: a file, open at its beginning.
-        surely: archives and the like in it, which nobody sees through from outside, do not count.
+        archive_file: The open archive, positioned at its start.
+        surely: If false, a nested archive or compressed file also counts, because it may hide encrypted content.
 
     Raises:
-        DataDamaged, DataTooLarge: it cannot be read; it is a bomb.
-        DataUnsupported: it is packed in a way that is not read here.
+        DataDamaged: The archive cannot be read.
+        DataTooLarge: The archive is a decompression bomb.
+        DataUnsupported: The archive uses an unsupported compression method.
     """
     return any(_is_encrypted(member, surely) for member in _read_members(archive_file))
 
 
 @contextlib.contextmanager
 def unpack(archive_file: Any, parent: str | None) -> Iterator[unpacked.Unpacked | None]:
-    """The files of an archive, as long as the context lasts; None when nothing in it is encrypted.
+    """Extract an archive into a temporary directory and yield that, or yield None if nothing in it can be encrypted.
 
     Args:
-        content: the file, open at its beginning.
-        beside: as of ``unpacked.hidden_folder``.
+        archive_file: The open archive, positioned at its start.
+        parent: The directory in which to create the temporary directory, or None for the system's default.
 
     Raises:
-        DataDamaged, DataTooLarge, DataUnsupported: as of ``has_encrypted``.
-        FileError: the disk is full.
+        DataDamaged, DataTooLarge, DataUnsupported: See ``has_encrypted``.
+        FileError: The disk is full.
     """
     if not has_encrypted(archive_file, surely=False):
         yield None
@@ -109,7 +110,7 @@ class _ExtractionBudget:
 
 
 class _Member:
-    """One file of an archive: its name, and an open reader; None when it does not come out."""
+    """A member of an archive. Its ``reader`` is None if it is password-protected or not a regular file."""
 
     def __init__(self, name: str, reader: Any, budget: _ExtractionBudget) -> None:
         self.name = name
@@ -117,6 +118,7 @@ class _Member:
         self._budget = budget
 
     def read(self, size: int) -> bytes:
+        """Read up to ``size`` bytes of the member, and raise DataTooLarge if the archive exceeds its size limit."""
         try:
             chunk = bytes(self.reader.read(size))
         except _DAMAGES as error:
@@ -129,6 +131,7 @@ class _Member:
 
 
 def _read_members(archive_file: Any) -> Iterator[_Member]:
+    """Yield the members of a ZIP or tar archive, except directories, and enforce the limits on number and size."""
     archive_size = os.fstat(archive_file.fileno()).st_size
     budget = _ExtractionBudget(max(_LEAST_UNPACKED, _MOST_TIMES * archive_size))
     first_bytes = archive_file.read(16)
@@ -161,6 +164,7 @@ def _detect_compression(first_bytes: bytes) -> str:
 
 
 def _read_zip(archive_file: Any) -> Iterator[tuple[str, Any]]:
+    """Yield the name and an open reader of each file in a ZIP archive. A password-protected file has no reader."""
     with zipfile.ZipFile(archive_file) as archive:
         for info in archive.infolist():
             if info.is_dir():
@@ -173,6 +177,7 @@ def _read_zip(archive_file: Any) -> Iterator[tuple[str, Any]]:
 
 
 def _read_tar(archive_file: Any, compression_kind: str) -> Iterator[tuple[str, Any]]:
+    """Yield the name and an open reader of each file in a tar archive. A link or special file has no reader."""
     stream_context: contextlib.AbstractContextManager[Any] = contextlib.nullcontext(archive_file)
     if compression_kind:
         stream_context = compression.opened(compression_kind, archive_file)
@@ -186,6 +191,10 @@ def _read_tar(archive_file: Any, compression_kind: str) -> Iterator[tuple[str, A
 
 
 def _is_encrypted(member: _Member, certain_only: bool) -> bool:
+    """Return whether an archive member is unreadable or contains an encrypted message.
+
+    Unless ``certain_only`` is set, a nested archive or compressed file also counts.
+    """
     if member.reader is None:
         return True
     first_chunk = member.read(_PIECE)
@@ -197,7 +206,7 @@ def _is_encrypted(member: _Member, certain_only: bool) -> bool:
 
 
 def _write(member: _Member, directory: str) -> bool:
-    """Whether the file came out."""
+    """Extract an archive member below a directory. Return False if it is unreadable or its name is unusable."""
     posix_name = member.name.replace("\\", "/")
     parts = [part for part in posix_name.split("/") if part not in ("", ".")]
     if member.reader is None or not parts or ".." in parts or "\0" in member.name:
@@ -220,6 +229,7 @@ def _write(member: _Member, directory: str) -> bool:
 
 
 def _explain(count: int) -> DataUnsupported:
+    """Build the error that reports how many members of an archive could not be extracted."""
     plural = "s" if count > 1 else ""
     return DataUnsupported(
         f"{count} file{plural} in the archive could not be extracted (password-protected, a link, or an "

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What is compressed: mails of a Maildir as Dovecot keeps them, attachments, whole mailboxes.
+"""Decompress and recompress Dovecot's Maildir mails, attachments and whole mailboxes.
 
-Gzip, bzip2 and xz come with Python; Zstandard is done by the program ``zstd``. No more is decompressed than was asked
-for. What is compressed here has no time in it: the same content gives the same bytes.
+Python provides gzip, bzip2 and xz; Zstandard requires the program ``zstd``. No more is decompressed than the caller
+requests. Compressed output contains no timestamp, so the same content always gives the same bytes.
 """
 
 from __future__ import annotations
@@ -48,11 +48,11 @@ _OPENERS: dict[str, Callable[..., Any]] = {GZIP: gzip.open, BZIP2: bz2.open, XZ:
 
 
 def decompress(kind: str, content: bytes, max_size: int) -> tuple[bytes, bool]:
-    """What is compressed, up to so many bytes, and whether that is all of it.
+    """Return at most ``max_size`` bytes of the decompressed content, and whether that is all of it.
 
     Raises:
-        DataDamaged: it is cut off or altered.
-        DataUnsupported: this host cannot do it.
+        DataDamaged: The content is truncated or altered.
+        DataUnsupported: The content needs the program ``zstd``, which is not installed.
     """
     with memory_file.opened(content) as file, opened(kind, file) as reader:
         decompressed = read_exactly(reader, max_size + 1)
@@ -61,10 +61,10 @@ def decompress(kind: str, content: bytes, max_size: int) -> tuple[bytes, bool]:
 
 
 def read_exactly(reader: Any, size: int) -> bytes:
-    """So many bytes, or all that are left.
+    """Read ``size`` bytes from a decompressing reader, or fewer at the end of the data.
 
     Raises:
-        DataDamaged: what is compressed is cut off or altered.
+        DataDamaged: The compressed data is truncated or altered.
     """
     chunks = []
     remaining = size
@@ -81,10 +81,10 @@ def read_exactly(reader: Any, size: int) -> bytes:
 
 
 def begin_compression(kind: str) -> Any:
-    """What compresses piece by piece (``compress``, ``flush``).
+    """Return an incremental compressor for this format, with the methods ``compress`` and ``flush``.
 
     Raises:
-        DataUnsupported: only whole contents are compressed in this way.
+        DataUnsupported: The format is Zstandard, which is supported only for content that is in memory.
     """
     if kind == GZIP:
         return zlib.compressobj(wbits=31)
@@ -98,7 +98,7 @@ def begin_compression(kind: str) -> Any:
 
 
 def compress(kind: str, content: bytes) -> bytes:
-    """The content, compressed in the same way."""
+    """Compress the content with gzip, bzip2, xz or Zstandard."""
     if kind == ZSTD:
         with memory_file.opened(content) as file:
             command = [_find_zstd(), "-qc"]
@@ -110,7 +110,7 @@ def compress(kind: str, content: bytes) -> bytes:
 
 @contextlib.contextmanager
 def opened(kind: str, file: Any) -> Iterator[Any]:
-    """A reader of what an open file holds compressed."""
+    """Yield a reader of the decompressed content of an open file."""
     if kind != ZSTD:
         with _OPENERS[kind](file) as reader:
             yield reader
@@ -124,12 +124,13 @@ def opened(kind: str, file: Any) -> Iterator[Any]:
 
 
 class _Checked:
-    """The output of a program, whose end counts only when the program says that it was one."""
+    """A reader of a process's standard output that accepts the end of the output only if the process succeeds."""
 
     def __init__(self, process: subprocess.Popen[bytes]) -> None:
         self._process = process
 
     def read(self, size: int) -> bytes:
+        """Read up to ``size`` bytes of the process's output. At its end, raise EOFError if the process has failed."""
         chunk = self._process.stdout.read(size) if self._process.stdout else b""
         if chunk:
             return chunk
@@ -140,6 +141,7 @@ class _Checked:
 
 
 def _find_zstd() -> str:
+    """Return the path of the program ``zstd``, or raise DataUnsupported if it is not installed."""
     program = optional_programs.find(optional_programs.ZSTD)
     if program is None:
         raise DataUnsupported("it is compressed with Zstandard, which requires the program zstd: install the package")

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What was decrypted before: one file per source below the state folder, and one with the items of a mailbox.
+"""Record the outcome of each decrypted source in the state directory.
 
-So a run that finds everything done needs no key for it, and the report can be written again at any time. They hold no
-content. A source that changed since, an output that is not as it was left, or new keys where something failed, make the
-work necessary again.
+Each source has one file with its outcome, and a mailbox has another with its report lines. With them, a run that finds
+all work done needs no key, and the report can be rewritten at any time. The files contain no decrypted content. A
+source is decrypted again if it or its output has changed, or if items failed and new keys are available.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _FIELDS = {
 
 
 class _StoredOutcome(TypedDict):
-    """The content of a source's file."""
+    """The JSON content of a source's outcome file."""
 
     format: str
     src: str
@@ -55,16 +55,16 @@ class _StoredOutcome(TypedDict):
 
 @dataclass(frozen=True)
 class Done:
-    """One source as it was done.
+    """The recorded outcome of decrypting one source.
 
     Attributes:
-        source: with its kind.
-        before: the source's state then (``output.state_of``).
-        after: the output's; empty when there is none.
-        key_ids: of all keys that were there, used or not, and need not be tried again; none where something of this
-            host stood in the way.
-        facts: counts and failures, as in the result.
-        lines: the items' lines of a report, where they are not in a file of their own.
+        source: The source, with its detected kind.
+        before: The source's file state when it was read.
+        after: The output's file state; empty if there is no output.
+        key_ids: The IDs of all keys that were available, used or not, which need not be tried again. It is empty if a
+            problem on this host caused a failure.
+        facts: The counts and failures, as in the module's result.
+        lines: The source's report lines, unless they are in a separate file.
     """
 
     source: Source
@@ -76,17 +76,17 @@ class Done:
 
 
 def find_folder(state_dir: str) -> str:
-    """Where these files are."""
+    """Return the subdirectory of the state directory that holds the records of data recovery."""
     return os.path.join(state_dir, "data")
 
 
 def name_items_file(state_dir: str, source: Source) -> str:
-    """The file with the items of a source."""
+    """Return the path of the state file with a source's report lines, one per item."""
     return os.path.join(find_folder(state_dir), f"{_make_name(source)}.items")
 
 
 def name_made_file(state_dir: str, source: Source) -> str:
-    """The file with what was made of a volume (``efs_outputs``)."""
+    """Return the path of the journal that lists the files written for a directory or volume (``efs_outputs``)."""
     return os.path.join(find_folder(state_dir), f"{_make_name(source)}.made")
 
 
@@ -96,9 +96,12 @@ def _build_outcome_path(state_dir: str, source: Source) -> str:
 
 
 def read(state_dir: str, source: Source, of_any_kind: bool = False) -> Done | None:
-    """What was done with this source and output; None when nothing is known, or it cannot be read.
+    """Return the outcome that an earlier run recorded for this source and output path, or None.
 
-    A file that is not as it should be costs no more than doing the work again.
+    An invalid record is ignored, which only means that the work is repeated.
+
+    Args:
+        of_any_kind: Accept the record even if the earlier run treated the source as another kind.
     """
     existing = safe_files.read_existing(_build_outcome_path(state_dir, source))
     if existing is None:
@@ -123,13 +126,13 @@ def read(state_dir: str, source: Source, of_any_kind: bool = False) -> Done | No
 
 
 def is_ours(state_dir: str, source: Source, state: FileState) -> bool:
-    """Whether an output of this state was left by an earlier run, of this source."""
+    """Return whether an earlier run wrote an output with this size, modification time and inode from this source."""
     outcome = read(state_dir, source, of_any_kind=True)  # a run may have copied the source before its kind was given
     return outcome is not None and outcome.after == state
 
 
 def read_facts(state_dir: str, source: Source) -> SourceFacts | Origin:
-    """The counts of the run that wrote this source's output; empty if they are unknown."""
+    """Return the item counts of the run that wrote this source's output; they are empty if they are unknown."""
     outcome = read(state_dir, source, of_any_kind=True)
     if outcome and outcome.after:
         return outcome.facts
@@ -137,10 +140,10 @@ def read_facts(state_dir: str, source: Source) -> SourceFacts | Origin:
 
 
 def write(state_dir: str, outcomes: Sequence[Done]) -> None:
-    """Keep what was done.
+    """Record the outcomes of decrypted sources in the state directory.
 
     Raises:
-        FileError: the state folder cannot be used.
+        FileError: The state directory cannot be used.
     """
     if not outcomes:
         return
@@ -165,15 +168,15 @@ def write(state_dir: str, outcomes: Sequence[Done]) -> None:
 
 
 def has_lines(state_dir: str, outcome: Done) -> bool:
-    """Whether the items of a source are known, as a report needs them."""
+    """Return whether the report lines of a decrypted source are available, in its outcome or in a separate file."""
     return bool(outcome.lines) or os.path.isfile(name_items_file(state_dir, outcome.source))
 
 
 def read_lines(state_dir: str, outcome: Done) -> Iterator[bytes]:
-    """The items of a source, as lines of JSON.
+    """Yield the recorded report lines of a decrypted source, one JSON object per item.
 
     Raises:
-        FileError: they cannot be read.
+        FileError: The file with the lines cannot be read.
     """
     if outcome.lines:
         for line in outcome.lines:
@@ -189,10 +192,10 @@ def read_lines(state_dir: str, outcome: Done) -> Iterator[bytes]:
 
 
 def forget(state_dir: str, sources: Sequence[Source]) -> None:
-    """Remove what is known of these sources: something else says that they are done (a sealed folder).
+    """Remove the records of these sources from the state directory, once a signed summary shows that they are done.
 
     Raises:
-        FileError: it cannot be removed.
+        FileError: A record cannot be removed.
     """
     for source in sources:
         paths = (
@@ -206,4 +209,5 @@ def forget(state_dir: str, sources: Sequence[Source]) -> None:
 
 
 def _make_name(source: Source) -> str:
+    """Return the base name of a source's state files, which is a hash of its input and output paths."""
     return canonical.hash_bytes(canonical.dumps([source.src, source.dest]))

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What is still encrypted in an output, whatever its format is: found by the marks with which encrypted messages begin.
+"""Find content that is still encrypted in an output of any format, by the markers that begin encrypted messages.
 
-This is the last look at everything that comes out, and knows nothing of what reads mails and mailboxes. So what that
-overlooks is noticed here: in a form that is not read, in a place where nobody looks, or in a container. Base64 is seen
-through at each of the three places that a byte can have in it, and across line ends.
+This is the last check of every output, and it is independent of the parsers for mails and mailboxes. It therefore
+notices what they overlook: an unsupported format, an unexpected location, or a container. Markers are also found in
+base64, at each of the three alignments that a byte can have there, and across line breaks.
 """
 
 from __future__ import annotations
@@ -20,22 +20,23 @@ from typing import Any, NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported
 
-#: An object identifier of CMS that says "encrypted to recipients", with the beginning of what follows it.
+#: The CMS object identifiers of EnvelopedData and AuthEnvelopedData, each with the tag that follows it.
 _ENVELOPED = bytes.fromhex("06092a864886f70d010703a0")
 _AUTH_ENVELOPED = bytes.fromhex("060b2a864886f70d0109100117a0")
-#: A mail that Microsoft's rights management protects, in its file message.rpmsg.
+#: The start of the attachment message.rpmsg, in a mail that Microsoft's rights management protects.
 RIGHTS_MANAGED = bytes.fromhex("76e80460c411e386")
 _OPENPGP = b"-----BEGIN PGP MESSAGE-----"
 _LINE_ENDS = b"\r\n"
 _PIECE = 4 << 20
-#: What all object identifiers of CMS begin with.
+#: The common prefix of the CMS object identifiers.
 _PKCS = bytes.fromhex("2a864886f70d01")
 
 
 def _write_forms(marker: bytes) -> tuple[bytes, ...]:
-    """A mark as it stands in a content without line ends, which are bytes like others there; and in base64.
+    """Return the byte patterns that find a marker, raw or in base64, in content whose CR and LF bytes were removed.
 
-    Of base64 these are the digits that it has whatever stands around it, for each place that it can begin at.
+    There is one base64 pattern for each of the three alignments. It has only the digits that do not depend on the bytes
+    around the marker.
     """
     patterns = [marker.translate(None, _LINE_ENDS)]
     for shift in range(3):
@@ -86,12 +87,13 @@ _LONGEST = max(len(pattern) for pattern in _PATTERNS)
 
 
 def count_encrypted(content: Any) -> dict[str, int]:
-    """What is still encrypted in a content: how many of each kind."""
-    # Without line ends: a mark may lie across two lines of base64.
+    """Count the encrypted CMS, RMS and OpenPGP messages in bytes-like content, by kind."""
+    # Line breaks are removed, because a marker may span two lines of base64.
     return _count(bytes(content).translate(None, _LINE_ENDS))
 
 
 def _count(text: bytes) -> dict[str, int]:
+    """Count the markers of encrypted messages in content without line breaks, by kind, after a quick first search."""
     for stem in _STEMS:
         if stem in text:
             return _count_patterns(text)
@@ -109,7 +111,7 @@ def _count_patterns(text: bytes) -> dict[str, int]:
 
 
 def count_in_pieces(chunks: Iterable[bytes]) -> int:
-    """How many encrypted messages a content has that comes in pieces."""
+    """Count the encrypted messages in streamed content, including those whose marker spans two chunks."""
     total = 0
     overlap = b""
     for chunk in chunks:
@@ -121,14 +123,14 @@ def count_in_pieces(chunks: Iterable[bytes]) -> int:
 
 
 def count_in_file(descriptor: int, start: int, size: int) -> int:
-    """How many encrypted messages so many bytes of an open file have; memory does not grow with them."""
+    """Count the encrypted messages in a byte range of an open file, using constant memory."""
     end = start + size
     chunks = (os.pread(descriptor, min(_PIECE, end - offset), offset) for offset in range(start, end, _PIECE))
     return count_in_pieces(chunks)
 
 
 def find_leftovers(output: Any) -> DataUnsupported | None:
-    """What is to be reported of an output that was thought to be whole; None when nothing in it is encrypted."""
+    """Return the error to report if a supposedly decrypted output still contains encrypted messages, or else None."""
     content = output
     is_utf16 = bytes(output[:2]) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
     if is_utf16:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a file is, by how it begins: an archive, a mail, a mailbox, an encrypted file, Outlook's data file."""
+"""Detect from a file's first bytes whether it is an archive, a mail, a mailbox, a CMS file or an Outlook data file."""
 
 from __future__ import annotations
 
@@ -23,15 +23,18 @@ MBOX = "mbox"
 OUTLOOK = "pst"
 ARCHIVE = "archive"
 OTHER = "other"
-#: These are many files each.
+#: The kinds that contain many files.
 CONTAINERS = (OUTLOOK, ARCHIVE)
-#: How much of a file says what it is.
+#: The number of bytes at the start of a file that determine its kind.
 LOOKED_AT = 64 * 1024
 _USUAL_FIELDS = {b"from", b"to", b"subject", b"date", b"received", b"message-id", b"mime-version", b"content-type"}
 
 
 def recognise(first_bytes: bytes) -> str:
-    """The kind of a file that begins so, in its compression if it has one; empty when nothing says it."""
+    """Return the kind of a file (archive, message, mbox, cms or pst) from its first bytes; empty if it is unknown.
+
+    A compressed or UTF-16 file is classified by its content.
+    """
     if archive_marks.begins_archive(first_bytes):
         return ARCHIVE
     if mail_files.begins_utf16(first_bytes):
@@ -62,6 +65,7 @@ def recognise(first_bytes: bytes) -> str:
 
 
 def _decompress_beginning(kind: str, first_bytes: bytes) -> bytes:
+    """Return the first kilobyte of a compressed file's content, or no bytes if it cannot be decompressed."""
     try:
         decompressed, _is_complete = compression.decompress(kind, first_bytes, 1024)
     except DataError:

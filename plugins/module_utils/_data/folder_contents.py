@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What is below a folder: every file, and what tells one state of all of them from another.
+"""List the files below a source directory, and compute a fingerprint of their metadata.
 
-A file stands for a folder that has it alone.
+A source that is a single file is treated as a directory that contains only that file.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_d
 
 @dataclass(frozen=True)
 class File:
-    """A file below the folder; ``is_regular`` is false for links and devices."""
+    """A file with its path relative to the source directory. ``is_regular`` is false for links and devices."""
 
     path: str
     size: int
@@ -30,17 +30,17 @@ class File:
 
 
 def find_root(src: str) -> str:
-    """The folder that the paths of the files begin at."""
+    """Return the directory to which a source's file paths are relative: the source, or its parent if it is a file."""
     if os.path.isfile(src):
         return os.path.dirname(src)
     return src
 
 
 def list_files(src: str) -> Iterator[File]:
-    """Every file below a folder, sorted by folder and name.
+    """Yield every file and link below a directory, sorted by directory and name. Links are not followed.
 
     Raises:
-        FileError: a folder cannot be read.
+        FileError: A directory cannot be read.
     """
 
     def raise_file_error(error: OSError) -> None:
@@ -58,6 +58,7 @@ def list_files(src: str) -> Iterator[File]:
 
 
 def _describe(path: str, root: str) -> File:
+    """Return a file's size, modification time and path relative to ``root``, without following a link."""
     status = os.lstat(path)
     is_regular = stat.S_ISREG(status.st_mode)
     size = status.st_size if is_regular else 0
@@ -65,10 +66,10 @@ def _describe(path: str, root: str) -> File:
 
 
 def take_fingerprint(src: str) -> streamed_output.FileState:
-    """What tells one state of a folder from another without reading its files.
+    """Return a fingerprint of the names, sizes and times of a directory's files, to detect changes without reading.
 
     Raises:
-        FileError: a folder cannot be read.
+        FileError: A directory cannot be read.
     """
     if os.path.isfile(src):
         return streamed_output.read_state_at(src) or {}

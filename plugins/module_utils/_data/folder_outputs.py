@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Writes the small files of a directory in batches. It replaces neither somebody else's file nor plaintext."""
+"""Write the outputs of a directory's small files in batches. Unrelated files and plaintext are never overwritten."""
 
 from __future__ import annotations
 
@@ -22,7 +22,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_d
 
 @dataclass(frozen=True)
 class Job:
-    """What is decrypted, and what the processes know."""
+    """A directory to decrypt, with everything that the worker processes need.
+
+    Attributes:
+        made: The journal of the outputs that this run and earlier runs have written.
+    """
 
     src: str
     dest: str
@@ -32,13 +36,22 @@ class Job:
 
     @property
     def root(self) -> str:
-        """The folder that the paths of the files begin at."""
+        """The directory to which the paths of the source's files are relative."""
         return find_root(self.src)
 
 
 @dataclass(frozen=True)
 class Result:
-    """What came of a file, and where it belongs; ``kind`` is set of one that is done by itself."""
+    """The outcome for one file of a directory.
+
+    Attributes:
+        dest: The output path; empty if the file has no output.
+        content: The content of the output.
+        before: The content of the source file.
+        kind: The file's kind if it still has to be processed on its own: a mailbox, a container or a large file.
+        changed: Whether the output was written, or would be in check mode.
+        is_written: Whether an earlier run has decrypted the file, and its output is to be kept.
+    """
 
     file: File
     item: Item
@@ -51,7 +64,7 @@ class Result:
 
 
 def write_outputs(job: Job, results: list[Result]) -> list[Result]:
-    """Write what is not as it should be."""
+    """Write the missing or outdated output files, and return the results in the same order, without their content."""
     finished: list[Result] = []
     to_create: list[Result] = []
     to_replace: list[Result] = []
@@ -85,6 +98,7 @@ def write_outputs(job: Job, results: list[Result]) -> list[Result]:
 
 
 def _write_group(job: Job, group: list[Result], write: Callable[[list[safe_files.NewFile]], object]) -> list[Result]:
+    """Write a group of output files with ``write``, and add them to the journal. An error fails the whole group."""
     if not group or job.check_mode:
         return [replace(result, changed=True) for result in group]
 
@@ -110,10 +124,12 @@ def _write_group(job: Job, group: list[Result], write: Callable[[list[safe_files
 
 
 def _set_time(result: Result) -> None:
+    """Give an output file the modification time of its source file, if possible."""
     parent, name = os.path.split(result.dest)
     with safe_directories.opened(parent) as directory, contextlib.suppress(OSError):
         os.utime(name, ns=(result.file.mtime, result.file.mtime), dir_fd=directory, follow_symlinks=False)
 
 
 def _fail(result: Result, error: KeyopsError) -> Result:
+    """Return a copy of a file's result that reports this error and has no output."""
     return replace(result, item=describe_failure(error, result.file.path), dest="")

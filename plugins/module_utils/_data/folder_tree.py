@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A folder with everything below it, decrypted into another: mails, mailboxes and encrypted files, each under its name.
+"""Decrypt the mails, mailboxes and encrypted files of a directory tree into another directory, under the same names.
 
-- What a file is, its content says. What is neither mail nor encrypted is copied as it is, so that the output is whole.
-- ``contract.pdf.p7m`` becomes ``contract.pdf``, unless the source has that name as well.
-- An archive (.zip, .tar) and Outlook's data file (.pst) stay as they are. If something in them is encrypted, what they
-  hold comes out beside them, in a folder.
-- Many small files are done together, on every core; mailboxes and large files one after the other, each on every core.
-- A file that was not made here is never replaced (``efs_outputs.Made`` notes what was). No link is followed.
+- A file's content determines its kind. A file that is neither mail nor encrypted is copied, so the output is complete.
+- ``contract.pdf.p7m`` becomes ``contract.pdf``, unless the source also has a file with that name.
+- An archive (.zip, .tar) or Outlook data file (.pst) is copied unchanged. If it has encrypted content, its files are
+  also decrypted into a directory next to the copy.
+- Small files are processed in batches on all cores. Mailboxes and large files follow one by one, each on all cores.
+- A file is never replaced unless an earlier run wrote it, which ``efs_outputs.Made`` records. No link is followed.
 """
 
 from __future__ import annotations
@@ -55,24 +55,23 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
 _ENCRYPTED_NAMES = (".p7m", ".p7")
-#: Behind the name of a file, for the folder with what it holds.
+#: By kind of container, the suffix that turns its name into the name of the directory for its content.
 _INSIDE = {file_kinds.OUTLOOK: ".mails", file_kinds.ARCHIVE: ".files"}
 
 
 def recover(
     job: Job, tally: Tally, progress: Callable[[int], object], files: list[File] | None = None
 ) -> tuple[bool, set[str]]:
-    """Decrypt everything below a folder; whether something was written, or would be, and the outputs.
+    """Decrypt the files below a directory, and return whether any output changed or would, and the output paths.
 
     Args:
-        job: what is decrypted.
-        tally: gets every item.
-        progress: called with the bytes that are done.
-        files: those that are meant, if not all.
+        tally: Receives the outcome of every item.
+        progress: Called with the number of bytes processed so far.
+        files: The files to decrypt; all files by default.
 
     Raises:
-        FileError: a folder cannot be used.
-        HostError: a process failed, or a file is missing in the output.
+        FileError: A directory cannot be used, or an output was removed during the run.
+        HostError: A worker process failed, or the items do not cover all of the source.
     """
     if files is None:
         files = list(list_files(job.src))
@@ -114,7 +113,7 @@ def recover(
 
 
 def list_outputs(dest: str, journal_path: str) -> set[str]:
-    """The outputs that earlier runs made below a folder, and that are as they were left."""
+    """Return the paths of the files that earlier runs wrote below an output directory, and that are unmodified."""
     journal = Made(journal_path, {}, check_mode=True)
     outputs = set()
     for file in list_files(dest):
@@ -126,11 +125,17 @@ def list_outputs(dest: str, journal_path: str) -> set[str]:
 
 
 def _recover_batch(job: Job, source_paths: set[str], batch: list[File]) -> list[Result]:
+    """Decrypt a batch of a directory's files, and write their outputs."""
     results = [_recover_file(job, source_paths, file) for file in batch]
     return write_outputs(job, results)
 
 
 def _recover_file(job: Job, source_paths: set[str], file: File) -> Result:
+    """Decrypt one file in memory, and choose its output path. A mailbox, container or large file is only classified.
+
+    Args:
+        source_paths: The relative paths of all source files, which a renamed output must not collide with.
+    """
     src = os.path.join(job.root, file.path)
     dest = os.path.join(job.dest, file.path)
     if not file.is_regular:
@@ -173,6 +178,10 @@ def _detect_file_kind(src: str, file: File) -> str:
 
 
 def _decrypt(src: str, data: bytes, kind: str, keys: Sequence[Decryptor]) -> tuple[Item, bytes | None]:
+    """Return the outcome for a file's content and its plaintext, which is None if the file is to be copied unchanged.
+
+    A file of unknown kind fails if it has encrypted content, or is an unsupported archive or a Windows disk image.
+    """
     if kind:
         item, content = single_messages.decrypt(data, kind, keys)
         if item.reason == NotEncrypted.__name__:  # such as a signature, which the operator never declared as encrypted
@@ -193,7 +202,7 @@ def _decrypt(src: str, data: bytes, kind: str, keys: Sequence[Decryptor]) -> tup
 
 
 def _name_content(path: str, source_paths: set[str]) -> str:
-    """The name of what an encrypted file holds."""
+    """Return the path without its suffix .p7m or .p7, if another suffix remains and no source file has that path."""
     for suffix in _ENCRYPTED_NAMES:
         if not path.lower().endswith(suffix):
             continue
@@ -205,6 +214,7 @@ def _name_content(path: str, source_paths: set[str]) -> str:
 
 
 def _recover_whole(job: Job, result: Result, tally: Tally, progress: Callable[[int], object]) -> bool:
+    """Stream a mailbox, container or large file to its output, and return whether that changed or would change."""
     file_tally = FileTally(tally, result.file.path)
 
     def record_output(_source_state: FileState, output_state: FileState) -> None:
@@ -232,7 +242,11 @@ def _recover_whole(job: Job, result: Result, tally: Tally, progress: Callable[[i
 def _recover_container(
     job: Job, result: Result, tally: Tally, progress: Callable[[int], object]
 ) -> tuple[bool, set[str]]:
-    """What a file holds that is many files, below a folder beside it; as ``recover``."""
+    """Decrypt the files in an archive or Outlook data file into a directory next to its copy in the output.
+
+    Returns:
+        Whether any output changed or would change, and the output paths.
+    """
     name = result.file.path
     temporary_parent = None if job.check_mode else os.path.dirname(result.dest)
     try:
@@ -256,7 +270,8 @@ def _recover_container(
 
 
 def _find_unpacker(kind: str) -> Callable[[Any, str | None], AbstractContextManager[Unpacked | None]]:
-    # Not at the top: it is rarely needed.
+    """Return the function that extracts this kind of container: an archive or an Outlook data file."""
+    # Imported lazily, because it is rarely needed.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import mails
 
     if kind == file_kinds.ARCHIVE:

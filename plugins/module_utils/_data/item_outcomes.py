@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What comes of the items of a source: counted, listed, and none of their content kept.
+"""Count and list the outcomes of a source's items, without keeping any of their content.
 
-An item is one message or file of a source. ``decrypted`` came out; ``kept`` has nothing to decrypt and is as it was;
-``failed`` has the class of its error (``_errors.DataError`` and others) as its reason. A mailbox keeps failed items as
-they were.
+An item is one message or file of a source. Its status is ``decrypted``; ``kept`` if it has nothing to decrypt and is
+unchanged; or ``failed``, with the class of its error (``_errors.DataError`` and others) as the reason. A mailbox keeps
+its failed items unchanged.
 """
 
 from __future__ import annotations
@@ -25,23 +25,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_re
 DECRYPTED = "decrypted"
 KEPT = "kept"
 FAILED = "failed"
-#: Failures that a result lists; the report has all of them.
+#: The maximum number of failures that a result lists. The report has all of them.
 MOST_FAILURES = 100
 
 
 def _names(error_class: type[HostError]) -> Iterator[str]:
+    """Yield the names of an error class and of all its direct and indirect subclasses."""
     yield error_class.__name__
     for subclass in error_class.__subclasses__():
         yield from _names(subclass)
 
 
-#: Reasons that lie in this host, a file or a token, and not in the data: mended, the same item may come out.
+#: The error classes for problems with this host, a file or a token, not with the data. After a fix, a retry may work.
 OBSTACLES = frozenset(_names(HostError))
 
 
 @dataclass(frozen=True)
 class Source:
-    """One item of ``sources``: absolute paths, and what kind of source it is (``auto`` until it was looked at)."""
+    """An entry of the option ``sources``, with absolute paths. Its kind may be ``auto`` until it has been inspected."""
 
     src: str
     dest: str
@@ -51,13 +52,13 @@ class Source:
 
 @dataclass(frozen=True)
 class Made:
-    """What came of a source.
+    """The outputs of one source.
 
     Attributes:
-        source: with its kind.
-        after: the state of its output, where that is one file; empty: there is none.
-        files: of a volume or folder, the paths of the files that were made, now or before; of a Maildir, of those that
-            are no mails.
+        source: The source, with its detected kind.
+        after: The file state of the output, if that is a single file; empty if there is no output.
+        files: For a volume or a directory, the paths of the files that this run or an earlier one wrote. For a Maildir,
+            the paths of those that are not mails.
     """
 
     source: Source
@@ -67,16 +68,17 @@ class Made:
 
 @dataclass(frozen=True)
 class Item:
-    """What came of one item.
+    """The outcome for one message or file of a source.
 
     Attributes:
-        name: which one in its source: a file's path below it, or the number of a mail, from 1; "" when it is alone.
+        name: A file's path within the source, or a mail's number, from 1; empty if the source has only this item.
         status: DECRYPTED, KEPT or FAILED.
-        reason, detail: class of the error, and one sentence.
-        key_ids: of the keys that opened it or parts of it.
-        message_id: of a mail, as its header says.
-        offset: of a mail in its mailbox, in bytes; -1 elsewhere.
-        signers: who signed what was taken out of a signature, when that was asked for.
+        reason: The name of the error class.
+        detail: The error message, in one sentence.
+        key_ids: The IDs of the keys that decrypted the item or parts of it.
+        message_id: A mail's Message-ID header.
+        offset: A mail's byte offset in its mailbox; -1 for other items.
+        signers: The signers of content that was extracted from a signature, with the option ``unwrap_signatures``.
     """
 
     name: str
@@ -89,8 +91,8 @@ class Item:
     signers: tuple[str, ...] = ()
 
     def public(self) -> ItemRow:
-        """As it is reported: without what says nothing."""
-        # A file name may be no UTF-8.
+        """Return the item's outcome as a row for results and reports, without the members that are empty."""
+        # A file name may not be valid UTF-8.
         name = self.name.encode("utf-8", "surrogateescape").decode("utf-8", "backslashreplace")
         row: ItemRow = {"item": name, "status": self.status}
         if self.reason:
@@ -109,22 +111,31 @@ class Item:
 
 
 def describe_failure(error: KeyopsError, name: str = "") -> Item:
-    """The item that an error is the reason of."""
+    """Return the outcome for a message or file that failed with this error."""
     return Item(name, FAILED, type(error).__name__, str(error))
 
 
 def line_of(src: str, item: Item) -> bytes:
-    """An item as a line of the report."""
+    """Format the outcome for one message or file of the source ``src`` as a line of the JSON report."""
     row = {"src": src, **item.public()}
     return json.dumps(row, ensure_ascii=True, sort_keys=True).encode() + b"\n"
 
 
 @dataclass
 class Tally:
-    """The items of the source ``src``, counted. ``line`` gets every item as a line of the report, in their order.
+    """The running counts of the item outcomes of one source.
 
-    ``obstacles`` counts those that failed for a reason of ``OBSTACLES``; ``obstacle`` is the first, as people read it.
-    ``read`` and ``written`` are the bytes of all items, in the source and in the output.
+    Attributes:
+        src: The path of the source.
+        line: Receives each item as a line of the report, in order.
+        counts: The number of items with each status.
+        failures: The first failed items.
+        key_ids: The number of items that each key decrypted.
+        reasons: The number of failures of each error class.
+        obstacles: The number of items that failed because of a problem on this host (``OBSTACLES``).
+        obstacle: A human-readable description of the first such problem.
+        read: The total size of the items in the source, in bytes.
+        written: The total size of the items in the output, in bytes.
     """
 
     src: str = ""
@@ -139,7 +150,7 @@ class Tally:
     written: int = 0
 
     def add(self, item: Item, read: int = 0, written: int = 0) -> None:
-        """Count one item, which has so many bytes in the source and in the output."""
+        """Count the outcome for one message or file, with its sizes in bytes in the source and in the output."""
         self.counts[item.status] += 1
         self.read += read
         self.written += written
@@ -162,12 +173,12 @@ class Tally:
             self.line(line_of(self.src, item))
 
     def require_complete(self, source_size: int, output_size: int | None = None) -> None:
-        """See at the end of a source that its items are all of it, and all of the output.
+        """Check that the counted items cover every byte of the source and, if its size is given, of the output.
 
-        Whatever form a source has: what is in no item would be missing without a word.
+        Whatever the source's format, data that belongs to no item would otherwise be lost silently.
 
         Raises:
-            HostError: bytes are missing. The output gets no name.
+            HostError: The sizes differ. The output is then not moved to its final path.
         """
         self._require_covered("source", self.read, source_size)
         if output_size is not None:
@@ -182,7 +193,7 @@ class Tally:
             )
 
     def facts(self) -> SourceFacts:
-        """For the result: counts, the keys that were used, the reasons of failures, and the first of these."""
+        """Return the source's totals for the result: item counts by status, key and error, and the first failures."""
         facts: SourceFacts = {
             "items": sum(self.counts.values()),
             "decrypted": self.counts[DECRYPTED],
@@ -200,7 +211,7 @@ class Tally:
 
 
 class FileTally(Tally):
-    """The items of one file in a folder, which count for the folder as well."""
+    """The counts for one file in a directory, such as a mailbox. Its items also count for the directory."""
 
     def __init__(self, directory_tally: Tally, path: str) -> None:
         super().__init__(os.path.join(directory_tally.src, path))
@@ -208,6 +219,7 @@ class FileTally(Tally):
         self._path = path
 
     def add(self, item: Item, read: int = 0, written: int = 0) -> None:
+        """Count an item for this file, and for its directory under a name that begins with the file's path."""
         super().add(item, read, written)
         qualified_name = f"{self._path}:{item.name}" if item.name else self._path
         self._whole.add(replace(item, name=qualified_name))

@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Plaintext is never replaced by ciphertext.
+"""Ensure that plaintext is never replaced by ciphertext.
 
-A result with failures still contains ciphertext. It replaces an earlier output only if each key has decrypted at least
-as many items as it did there. What the keys did counts, not which were offered: a certificate or token may be missing.
+An output with failed items still contains ciphertext. It replaces an earlier output only if each key has decrypted at
+least as many items as it did in that output. What counts is what the keys have decrypted, not which keys were given,
+because a certificate or a token may be missing.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_re
 
 
 class Origin(TypedDict, total=False):
-    """What is recorded about the output of one file; empty if nothing is."""
+    """The record of how one file's output was decrypted; empty if there is no record."""
 
     #: The number of items that each key decrypted.
     key_ids: dict[str, int]
@@ -28,10 +29,11 @@ class Origin(TypedDict, total=False):
 
 
 def require_no_loss(dest: str, earlier: Origin | SourceFacts, outcome: Tally | Item) -> None:
-    """Raise FileError if replacing an output could lose plaintext.
+    """Raise FileError if replacing an earlier output with this run's output could lose plaintext.
 
     Args:
-        earlier: what is recorded about the output. Without ``key_ids``, any of it may be plaintext.
+        earlier: The record of the earlier output. Without ``key_ids``, any part of that output may be plaintext.
+        outcome: This run's outcome for the file: the counts of its items, or its only item.
     """
     if isinstance(outcome, Tally):
         has_failures = outcome.counts[FAILED] > 0
@@ -56,7 +58,7 @@ def require_no_loss(dest: str, earlier: Origin | SourceFacts, outcome: Tally | I
 
 
 def describe(item: Item, source: bytes) -> Origin:
-    """What to record about the output of one item."""
+    """Build the record of a file's output: the keys that were used and, if all was decrypted, the source's digest."""
     origin = Origin(key_ids=dict.fromkeys(item.key_ids, 1))
     if item.status == DECRYPTED:
         origin["source"] = canonical.hash_bytes(source)
@@ -64,7 +66,7 @@ def describe(item: Item, source: bytes) -> Origin:
 
 
 def find_decrypted(earlier: Origin, item: Item, source: bytes) -> Item | None:
-    """The item as an earlier run left it, if that run decrypted all of the same content."""
+    """Return a successful outcome for a file if an earlier run fully decrypted the same content, or else None."""
     if earlier.get("source") != canonical.hash_bytes(source):
         return None
     return Item(item.name, DECRYPTED, key_ids=tuple(earlier["key_ids"]), message_id=item.message_id)

@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Programs and libraries that open what is rare. A host without them says so, and tries again when it has them."""
+"""Find the optional programs and libraries that rare formats need.
+
+A host that lacks one reports the affected items as failed, and retries them after it has been installed.
+"""
 
 from __future__ import annotations
 
@@ -15,17 +18,17 @@ MSGCONVERT = "msgconvert"
 READPST = "readpst"
 #: For Zstandard compression.
 ZSTD = "zstd"
-#: PyCryptodome: RC2 and DES.
+#: PyCryptodome, for RC2 and DES.
 _LIBRARY = "Cryptodome"
 
 
 def find(name: str) -> str | None:
-    """The path of a program; None when the host does not have it."""
+    """Return the path of a program, or None if it is not installed."""
     return shutil.which(name)
 
 
 def list_missing() -> list[str]:
-    """Those that the host does not have."""
+    """Return the names of the optional programs and libraries that are not installed on this host."""
     missing = [name for name in (MSGCONVERT, READPST, ZSTD) if find(name) is None]
     if importlib.util.find_spec(_LIBRARY) is None:
         missing.append(_LIBRARY)

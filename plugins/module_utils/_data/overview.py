@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What came of the data, for people who have to work with it: how much can be read, how much not, why, what to do.
+"""Format the human-readable overview of recovered data: how much is readable, why the rest is not, and what to do.
 
-The first screen says all of that; behind it are the sources and the first items that cannot be read. No time is in it,
-so the same work gives the same text.
+All of that fits on the first screen. The sources and the first unreadable items follow. The text has no timestamp, so
+the same work always gives the same text.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from collections.abc import Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceRow
 
 _WIDTH = 100
-#: For each class of error: what it means, and what to do. Others are obstacles of the host, whose detail says it.
+#: The meaning and the remedy of each error class. Any other class is a problem on the host, which its detail explains.
 _REASONS = {
     "NoKeyForData": (
         "encrypted to somebody else, or to a key that was not provided",
@@ -42,12 +42,12 @@ _OBSTACLE = (
 
 
 def write_overview(rows: Sequence[SourceRow], report_path: str | None, request_facts: Mapping[str, str]) -> str:
-    """The text.
+    """Return the text of the human-readable overview of a data recovery.
 
     Args:
-        rows: what came of each source, as in the result.
-        report: the file with every item, if there is one.
-        case: what the recovery request says of it, by what that is; empty without a request.
+        rows: The outcome of each source, as in the module's result.
+        report_path: The JSON report that lists every item, if there is one.
+        request_facts: The facts about the recovery request, by label; empty without a request.
     """
     items = sum(row["items"] for row in rows)
     decrypted = sum(row["decrypted"] for row in rows)
@@ -84,7 +84,7 @@ def write_overview(rows: Sequence[SourceRow], report_path: str | None, request_f
 
 
 def _explain_failures(rows: Sequence[SourceRow]) -> list[str]:
-    """Each reason with its number, the most frequent first."""
+    """Return text lines with the count, meaning and remedy of each reason for failure, the most frequent first."""
     counts: Counter[tuple[str, str]] = Counter()
     for row in rows:
         for reason, count in row["reasons"].items():
@@ -99,6 +99,7 @@ def _explain_failures(rows: Sequence[SourceRow]) -> list[str]:
 
 
 def _list_failures(rows: Sequence[SourceRow]) -> list[str]:
+    """Return text lines that name the first failed items of each source, with their error messages."""
     lines = []
     for row in rows:
         for failure in row["failures"]:

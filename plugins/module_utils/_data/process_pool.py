@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Work on every core, in processes that have the keys in their memory from the fork on.
+"""Decrypt on all cores, in forked worker processes that inherit the keys in memory.
 
-- Tasks are handed out and results come back in one order, in turn; so many are under way that no process waits, and so
-  few that memory does not depend on how much there is to do.
-- A private key is never sent anywhere: the processes are forked when the keys are open, and nothing is executed.
-- Keys on a token are used by the one process that has logged in (C_Initialize does not survive a fork).
-- A process that dies ends the work with an error: nothing of it got a name.
+- Tasks are assigned to the workers in turn, and results are returned in the order of the tasks. Enough tasks are
+  pending that no worker is idle, and few enough that memory use does not depend on the amount of work.
+- A private key is never sent anywhere: the workers are forked after the keys are loaded, and execute no other program.
+- Keys on a token are used only by the process that has logged in, because C_Initialize does not survive a fork.
+- If a worker dies, the work stops with an error, and the unfinished output is not moved to its final path.
 - When the parent dies, even by SIGKILL, its pipes close: an idle worker exits at once, a busy one after its task.
 
 ``concurrent.futures.ProcessPoolExecutor`` cannot report every death. Its workers share one pipe for results. When one
@@ -31,30 +31,34 @@ from typing import Any, Callable
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, KeyopsError
 
-#: An answer fits into its pipe nearly always, so that no process waits until others' answers have been read. As much as
-#: Linux gives to anybody (pipe(7)).
+#: The capacity of a result pipe, which is the most that Linux allows an unprivileged process (pipe(7)). Nearly every
+#: result fits, so a worker does not have to wait until the results of other workers have been read.
 _PIPE = 1 << 20
 _SET_PIPE_SIZE = 1031  # fcntl.F_SETPIPE_SZ, which Python has since 3.10
-#: Tasks under way for each process. A task is small and fits in a pipe; a result may be large, and is waited for.
+#: The number of pending tasks per worker. A task is small and fits in a pipe; a large result blocks until it is read.
 _UNDER_WAY = 2
 _BATCH_ITEMS = 32
 _BATCH_BYTES = 2 << 20
 
 
 def count_processes() -> int:
-    """One for each core."""
+    """Return the default number of worker processes, which is one per core."""
     return _platform.count_cores()
 
 
 def count_processes_for(keys: Sequence[Any]) -> int:
-    """How many processes decrypt with these ``Decryptor``s."""
+    """Return how many processes may decrypt with these decryptors: one if a key is on a token, else one per core."""
     if any(key.on_token for key in keys):
         return 1
     return count_processes()
 
 
 def make_batches(items: Iterable[Any], part_of: Callable[[Any], Any] = lambda _item: None) -> Iterator[list[Any]]:
-    """Items that have a ``size``, in their order: as many together as make a task, and only those of one part."""
+    """Group consecutive items, which have a ``size`` in bytes, into batches of limited length and total size.
+
+    Args:
+        part_of: Returns an item's group. Items of different groups never share a batch.
+    """
     batch: list[Any] = []
     size = 0
     for item in items:
@@ -70,16 +74,16 @@ def make_batches(items: Iterable[Any], part_of: Callable[[Any], Any] = lambda _i
 
 
 def work_in_order(work: Callable[[Any], Any], tasks: Iterable[Any], process_count: int) -> Iterator[Any]:
-    """What ``work`` makes of each task, in the order of the tasks.
+    """Apply ``work`` to each task in forked worker processes, and yield the results in the order of the tasks.
 
     Args:
-        work: called in another process, unless ``count`` is 1; what it raises ends the work.
-        tasks: small (some kilobytes each); taken as they are needed.
-        count: processes.
+        work: The function to apply. An exception from it stops the work. With only one process or one task, it runs in
+            this process.
+        tasks: Small values, of some kilobytes each, which are consumed lazily.
 
     Raises:
-        HostError: a process ended without an answer.
-        KeyopsError: what ``work`` raised.
+        HostError: A worker exited without a result.
+        KeyopsError: ``work`` raised this error.
     """
     remaining = iter(tasks)
     first = next(remaining, None)
@@ -106,13 +110,14 @@ def work_in_order(work: Callable[[Any], Any], tasks: Iterable[Any], process_coun
 
 
 def _chain(first: Any, second: Any, rest: Iterator[Any]) -> Iterator[Any]:
+    """Yield the two tasks that were read ahead, followed by the remaining tasks."""
     yield first
     yield second
     yield from rest
 
 
 class _Worker:
-    """The parent's end of one process."""
+    """The parent's handle of one worker process: its process ID and the pipes for tasks and results."""
 
     def __init__(self, pid: int, task_pipe: int, result_pipe: int) -> None:
         self.process = pid
@@ -120,12 +125,14 @@ class _Worker:
         self._answers = result_pipe
 
     def send(self, task: Any) -> None:
+        """Send a task to the worker process, and raise HostError if that has exited."""
         try:
             _write(self._tasks, pickle.dumps(task, pickle.HIGHEST_PROTOCOL))
         except OSError as error:
             raise self._explain_death() from error
 
     def answer(self) -> Any:
+        """Wait for the worker's oldest pending task, and return its result or raise its error."""
         content = _read(self._answers)
         if content is None:
             raise self._explain_death()
@@ -135,16 +142,19 @@ class _Worker:
         return result
 
     def close(self) -> None:
+        """Close the pipes to the worker process, which makes it exit."""
         for descriptor in (self._tasks, self._answers):
             with contextlib.suppress(OSError):
                 os.close(descriptor)
 
     def _explain_death(self) -> HostError:
+        """Build the error for a worker process that has exited unexpectedly."""
         return HostError("a decryption process exited unexpectedly, possibly for lack of memory. Run again")
 
 
 @contextlib.contextmanager
 def _started(work: Callable[[Any], Any], count: int) -> Iterator[list[_Worker]]:
+    """Fork and yield ``count`` worker processes, and kill and reap them when the context exits."""
     workers: list[_Worker] = []
     try:
         for _index in range(count):
@@ -160,6 +170,7 @@ def _started(work: Callable[[Any], Any], count: int) -> Iterator[list[_Worker]]:
 
 
 def _fork(work: Callable[[Any], Any], other_workers: list[_Worker]) -> _Worker:
+    """Fork a worker process that applies ``work`` to its tasks, and return its handle. The child never returns."""
     task_reader, task_writer = os.pipe()
     result_reader, result_writer = os.pipe()
     with contextlib.suppress(OSError):  # a smaller pipe is only slower
@@ -187,6 +198,7 @@ def _fork(work: Callable[[Any], Any], other_workers: list[_Worker]) -> _Worker:
 
 
 def _serve(work: Callable[[Any], Any], task_pipe: int, result_pipe: int) -> None:
+    """Run a worker's main loop: apply ``work`` to each task and send back its result or error, until the pipe ends."""
     while True:
         content = _read(task_pipe)
         if content is None:
@@ -207,6 +219,7 @@ def _serve(work: Callable[[Any], Any], task_pipe: int, result_pipe: int) -> None
 
 
 def _write(descriptor: int, content: bytes) -> None:
+    """Write a length-prefixed message to a pipe."""
     os.write(descriptor, len(content).to_bytes(8, "big"))
     remaining = memoryview(content)
     while remaining:
@@ -215,7 +228,7 @@ def _write(descriptor: int, content: bytes) -> None:
 
 
 def _read(descriptor: int) -> bytes | None:
-    """The next content; None at the end."""
+    """Read a length-prefixed message from a pipe, or return None if the pipe is closed."""
     header = _read_exactly(descriptor, 8)
     if header is None:
         return None
@@ -223,6 +236,7 @@ def _read(descriptor: int) -> bytes | None:
 
 
 def _read_exactly(descriptor: int, size: int) -> bytes | None:
+    """Read exactly ``size`` bytes from a pipe, or return None if it is closed before that."""
     content = bytearray(size)
     view = memoryview(content)
     offset = 0

@@ -2,9 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""How far long work is: one small file in the state folder, written every few seconds and gone at the end.
+"""Report the progress of a long decryption in a small file in the state directory.
 
-It holds numbers and the path of the source: what ``cat`` or a monitoring agent may see.
+The file is rewritten every few seconds and removed at the end. It contains only numbers, the start time and the path of
+the source, so an operator or a monitoring agent may read it.
 """
 
 from __future__ import annotations
@@ -18,12 +19,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcom
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
-#: Seconds between two writes.
+#: The minimum number of seconds between two writes.
 EVERY = 5.0
 
 
 class _Position(TypedDict):
-    """Which source is being decrypted."""
+    """The source that is being decrypted: ``source`` is its number, from 1, and ``sources`` is the total."""
 
     sources: int
     source: int
@@ -41,7 +42,7 @@ class _SourceProgress(TypedDict, total=False):
 
 
 class Progress:
-    """The file ``progress-<process>.json`` in a folder; nothing at all when the folder is None."""
+    """The file ``progress-<process ID>.json`` in a directory. If the directory is None, nothing is written."""
 
     def __init__(self, directory: str | None, source_count: int) -> None:
         self._path: str | None = None
@@ -60,22 +61,23 @@ class Progress:
         return self
 
     def __exit__(self, *_exception: object) -> None:
+        """Remove the progress file."""
         if self._written and self._path is not None:
             safe_files.remove(self._path)
 
     def begin(self, src: str) -> None:
-        """The next source is worked on."""
+        """Record that the decryption of the next source has started."""
         self._facts["source"] += 1
         self._facts["src"] = src
 
     def items(self, count: int) -> None:
-        """So many sources that are one file each are done."""
+        """Report that ``count`` more sources, each a single message or file, have been decrypted."""
         self._facts["source"] += count
         self._facts["src"] = ""
         self._write({})
 
     def bytes_of(self, size: int, tally: Tally) -> Callable[[int], None]:
-        """What a source calls with the bytes of it that are done."""
+        """Return a callback that reports how many of a source's ``size`` bytes have been processed."""
 
         def report_progress(processed_bytes: int) -> None:
             source_progress: _SourceProgress = {
@@ -89,6 +91,7 @@ class Progress:
         return report_progress
 
     def _write(self, source_progress: _SourceProgress) -> None:
+        """Rewrite the progress file, unless it was written less than ``EVERY`` seconds ago."""
         if self._path is None or time.monotonic() < self._next:
             return
         self._next = time.monotonic() + EVERY

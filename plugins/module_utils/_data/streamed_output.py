@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Outputs that are written as they come, and appear whole: the streamed kind of ``_files``.
+"""Write output files as a stream, and make them appear atomically. This is the streaming form of ``safe_files``.
 
-- The file has a hidden name, mode 0600 and a lock while it is written; after ``kill -9`` the next writer in that folder
-  removes it (``safe_directories.sweep``).
-- It gets its name when all of it is on disk. What has this name already is replaced only when the caller says so.
-- Nothing follows a symbolic link in the last component, nor another user's on the way.
+- While it is written, a file has a hidden name, mode 0600 and a lock. After ``kill -9``, the next writer in that
+  directory removes it (``safe_directories.sweep``).
+- A file is moved to its final path when all of it is on disk. An existing file is replaced only if the caller asks.
+- No symbolic link is followed in the last path component, and none of another user in the other components.
 """
 
 from __future__ import annotations
@@ -40,10 +40,11 @@ class FileState(TypedDict, total=False):
 
 @contextlib.contextmanager
 def opened(path: str) -> Iterator[int]:
-    """A descriptor of a regular file, for reading.
+    """Open a regular file for reading, without following a link, and yield its descriptor.
 
     Raises:
-        FileMissing, FileError: there is none, or it is something else.
+        FileMissing: The file does not exist.
+        FileError: The path is not a regular file, or cannot be opened.
     """
     parent, name = os.path.split(path)
     with safe_directories.opened(parent) as directory:
@@ -63,15 +64,15 @@ def opened(path: str) -> Iterator[int]:
 
 
 def state_of(descriptor: int) -> FileState:
-    """Size, time and inode of an open file: what tells one content from another without reading it."""
+    """Return the size, modification time and inode of an open file, which reveal a change without reading it."""
     return _describe_state(os.fstat(descriptor))
 
 
 def read_state_at(path: str) -> FileState | None:
-    """As ``state_of``, of a regular file at a place, or None.
+    """Return the size, modification time and inode of the regular file at a path, or None if the path does not exist.
 
     Raises:
-        FileError: there is something else.
+        FileError: The path is not a regular file, or cannot be inspected.
     """
     try:
         status = os.lstat(path)
@@ -85,18 +86,19 @@ def read_state_at(path: str) -> FileState | None:
 
 
 def _describe_state(status: os.stat_result) -> FileState:
+    """Return the size, modification time and inode from a ``stat`` result."""
     return {"size": status.st_size, "mtime": str(status.st_mtime_ns), "inode": str(status.st_ino)}
 
 
 def require_same(path: str, content: bytes) -> None:
-    """Raise FileError unless the file at the place holds exactly this."""
+    """Raise FileError unless the file at this path has exactly this content."""
     state = read_state_at(path)
     if state is None or state["size"] != len(content) or safe_files.read_file(path, len(content)) != content:
         raise FileError(f"{path}: it exists with different content; choose another path, or move it away")
 
 
 def holds(path: str, content: bytes) -> bool:
-    """Whether the file at the place holds exactly this."""
+    """Return whether the file at this path is readable and has exactly this content."""
     try:
         require_same(path, content)
     except FileError:
@@ -105,22 +107,22 @@ def holds(path: str, content: bytes) -> bool:
 
 
 class Nowhere:
-    """An output that is not kept (check mode): it has a size and a digest."""
+    """An output that keeps only the size and SHA-256 digest of its content, for check mode and for comparisons."""
 
     def __init__(self) -> None:
         self.size = 0
         self._digest = hashlib.sha256()
 
     def write(self, content: bytes | memoryview) -> None:
-        """Take the next bytes."""
+        """Add bytes to the output's size and digest."""
         self.size += len(content)
         self._digest.update(content)
 
     def copy(self, descriptor: int, offset: int, size: int) -> None:
-        """Take the next bytes from a place of an open file.
+        """Append a byte range of an open file to the output.
 
         Raises:
-            FileError: it is shorter.
+            FileError: The file ends before the end of the range.
         """
         while size:
             chunk = os.pread(descriptor, min(size, _CHUNK), offset)
@@ -131,23 +133,23 @@ class Nowhere:
             size -= len(chunk)
 
     def restart(self) -> None:
-        """Forget what was written."""
+        """Discard everything that has been written to the output."""
         self.size = 0
         self._digest = hashlib.sha256()
 
     def finish(self) -> FileState:
-        """Nothing is kept."""
+        """Return an empty file state, because this output has no file to flush."""
         return {}
 
     def name(self, replacing: bool) -> None:
-        """Nothing gets a name."""
+        """Do nothing, because this output has no file to move to a final path."""
 
     def is_at(self, path: str) -> bool:
-        """Whether a file at this place has exactly what was written."""
+        """Return whether the file at this path has exactly the content that was written to this output."""
         return has(path, [self])
 
     def _is_next(self, descriptor: int) -> bool:
-        """Whether an open file goes on with exactly what was written."""
+        """Read the next bytes of an open file, and return whether they equal the content written to this output."""
         digest = hashlib.sha256()
         remaining = self.size
         while remaining:
@@ -160,10 +162,10 @@ class Nowhere:
 
 
 def has(path: str, parts: Sequence[Nowhere]) -> bool:
-    """Whether a file has exactly what was written to these, one after the other.
+    """Return whether a file's content is exactly the concatenation of what was written to these outputs.
 
     Raises:
-        FileMissing, FileError: it cannot be read.
+        FileMissing, FileError: The file cannot be read.
     """
     try:
         with opened(path) as descriptor:
@@ -176,7 +178,7 @@ def has(path: str, parts: Sequence[Nowhere]) -> bool:
 
 
 class Output(Nowhere):
-    """A file that is being written."""
+    """An output file that is being written under a hidden temporary name."""
 
     def __init__(self, path: str, directory: int, temporary_name: str, descriptor: int) -> None:
         super().__init__()
@@ -188,10 +190,10 @@ class Output(Nowhere):
         self._waiting_size = 0
 
     def write(self, content: bytes | memoryview) -> None:
-        """Write the next bytes.
+        """Append bytes to the file, through a buffer.
 
         Raises:
-            FileError: the disk is full, or fails.
+            FileError: The disk is full or has failed.
         """
         super().write(content)
         self._waiting.append(content)
@@ -200,7 +202,7 @@ class Output(Nowhere):
             self._flush()
 
     def restart(self) -> None:
-        """Forget what was written."""
+        """Discard everything that has been written, and truncate the temporary file."""
         super().restart()
         self._waiting = []
         self._waiting_size = 0
@@ -211,7 +213,7 @@ class Output(Nowhere):
             raise explain_error(error, self.path) from error
 
     def finish(self) -> FileState:
-        """Put all of it on disk; the file's state, which a name does not change."""
+        """Flush the file to disk, and return its size, modification time and inode, which renaming does not change."""
         self._flush()
         try:
             os.fsync(self._descriptor)
@@ -220,10 +222,10 @@ class Output(Nowhere):
         return state_of(self._descriptor)
 
     def name(self, replacing: bool) -> None:
-        """Give it its name.
+        """Move the temporary file to its final path atomically.
 
         Raises:
-            FileError: there is something (unless ``replacing``).
+            FileError: The path exists and ``replacing`` is false, or the file cannot be moved.
         """
         target = os.path.basename(self.path)
         try:
@@ -239,6 +241,7 @@ class Output(Nowhere):
             raise explain_error(error, self.path) from error
 
     def _flush(self) -> None:
+        """Write the buffered bytes to the file."""
         remaining = memoryview(b"".join(self._waiting))
         self._waiting = []
         self._waiting_size = 0
@@ -252,7 +255,10 @@ class Output(Nowhere):
 
 @contextlib.contextmanager
 def written(path: str) -> Iterator[Output]:
-    """A file to write, below its hidden name until ``Output.name``; missing folders are made with mode 0700."""
+    """Yield a new output file under a temporary name. It is removed unless ``Output.name`` moves it to ``path``.
+
+    Missing directories are created with mode 0700.
+    """
     parent = os.path.dirname(path)
     safe_files.make_private_folder(parent)
     with safe_directories.opened(parent, to_write=True) as directory:
@@ -272,7 +278,7 @@ def written(path: str) -> Iterator[Output]:
 
 @contextlib.contextmanager
 def written_or_not(path: str, check_mode: bool) -> Iterator[Nowhere]:
-    """As ``written``, and nothing at all in check mode."""
+    """Yield a new output file as ``written`` does; in check mode, yield an output that only hashes its content."""
     if check_mode:
         yield Nowhere()
         return

@@ -2,9 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Files that were taken out of another one, until they are decrypted: in a folder for root alone, next to the output.
+"""Keep the files extracted from an archive in a private temporary directory until they are decrypted.
 
-What is in it is as encrypted as before. It goes at the end; what a killed run left, the next run removes.
+The directory is next to the output, and its files are as encrypted as they were in the archive. It is removed at the
+end, and the next run removes any directory that a killed run has left.
 """
 
 from __future__ import annotations
@@ -22,13 +23,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Da
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
-#: With less free space the disk may have been full.
+#: With fewer free bytes than this, the disk may have been full.
 _LEAST_FREE = 1 << 20
 
 
 @dataclass(frozen=True)
 class Unpacked:
-    """The folder with the files, and what is to be reported of those that did not come out."""
+    """The directory with the extracted files, and the error to report if some files could not be extracted."""
 
     folder: str
     problem: DataUnsupported | None = None
@@ -36,13 +37,13 @@ class Unpacked:
 
 @contextlib.contextmanager
 def hidden_folder(parent: str | None) -> Iterator[str]:
-    """A new folder, which goes with the context.
+    """Create and yield a hidden temporary directory with mode 0700, and remove it when the context exits.
 
     Args:
-        beside: the folder that it is in; None: where temporary files are.
+        parent: The directory in which to create it, or None for the system's temporary directory.
 
     Raises:
-        FileError: it cannot be made.
+        FileError: The directory cannot be created.
     """
     if parent is None:
         with tempfile.TemporaryDirectory() as directory:
@@ -67,14 +68,14 @@ def hidden_folder(parent: str | None) -> Iterator[str]:
 
 
 def require_space(directory: str) -> None:
-    """Raise FileError when the disk is full: not every program that writes there says so."""
+    """Raise FileError if the disk with this directory is full, which not every external program reports."""
     space = os.statvfs(directory)
     if space.f_bavail * space.f_frsize < _LEAST_FREE:
         raise FileError(f"{directory}: the disk is full; free some space and run again")
 
 
 def _sweep(parent: str) -> None:
-    """Remove what killed runs left: a living one holds a lock on its folder."""
+    """Remove the temporary directories that killed runs have left. A live run holds a lock on its directory."""
     for name in os.listdir(parent):
         if not safe_directories.is_leftover(name):
             continue

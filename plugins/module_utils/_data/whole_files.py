@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""One file made of another in one go, whatever its size: a mailbox, or an encrypted file that memory does not hold."""
+"""Stream one file of any size into one output file: a mailbox, or an encrypted file that does not fit in memory."""
 
 from __future__ import annotations
 
@@ -38,7 +38,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceFacts
 
-#: Mail servers take no larger mails; several copies of one item are in memory at once. What is larger is done here.
+#: The largest item that is decrypted in memory, which needs several copies of it. Mail servers accept no larger mails.
+#: Larger files are streamed by this module.
 LARGEST = 128 << 20
 #: A compressed mailbox may expand to this many bytes, or to ``_MOST_TIMES`` times its size if that is more.
 _MOST_UNPACKED = 256 << 20
@@ -49,13 +50,13 @@ _PIECE = 1 << 20
 
 @dataclass(frozen=True)
 class WholeFile:
-    """What is made of what.
+    """A file to decrypt as a stream, and its output.
 
     Attributes:
-        kind: ``file_kinds.MBOX``, ``CMS`` or another.
-        keep: gets the states of source and output before the output gets its name.
-        is_ours: whether an output of this state was made here.
-        earlier: what is recorded about that output (``kept_plaintext``).
+        kind: A kind from ``file_kinds``, such as ``MBOX`` or ``CMS``.
+        keep: Receives the file states of the source and the output, before the output is moved to its final path.
+        is_ours: Returns whether an earlier run wrote an output with this file state.
+        earlier: The record of that earlier output (``kept_plaintext``).
     """
 
     src: str
@@ -69,11 +70,11 @@ class WholeFile:
 
 
 def recover(job: WholeFile, tally: Tally, progress: Callable[[int], object]) -> bool:
-    """Decrypt the file; whether the output was written, or would be.
+    """Decrypt a mailbox or large file as a stream, and return whether its output changed or would change.
 
     Raises:
-        FileError: it changes while it is read, the output is somebody else's, or the disk is full.
-        KeyopsError: as ``mbox.recover``.
+        FileError: The source changes while it is read, an unrelated file is at the output path, or the disk is full.
+        KeyopsError: See ``mbox.recover``.
     """
     existing_state = streamed_output.read_state_at(job.dest)
     with (
@@ -105,7 +106,7 @@ def recover(job: WholeFile, tally: Tally, progress: Callable[[int], object]) -> 
 
 
 def require_unchanged(path: str, before: FileState, after: FileState) -> None:
-    """Raise FileError unless a source is after the work as it was before."""
+    """Raise FileError if a source's metadata has changed while the source was read."""
     if before != after:
         raise FileError(f"{path}: it changed while it was read; stop what writes to it and run again")
 
@@ -113,6 +114,7 @@ def require_unchanged(path: str, before: FileState, after: FileState) -> None:
 def _recover_mailbox(
     job: WholeFile, descriptor: int, size: int, output: Nowhere, tally: Tally, progress: Callable[[int], object]
 ) -> None:
+    """Decrypt the mails of an mbox file into the output. A compressed mailbox is compressed again in its format."""
     first_bytes = os.pread(descriptor, 64, 0)
     if mail_files.begins_utf16(first_bytes):
         _recover_utf16(job, descriptor, size, output, tally, progress)
@@ -140,7 +142,10 @@ def _recover_mailbox(
 def _recover_utf16(
     job: WholeFile, descriptor: int, size: int, output: Nowhere, tally: Tally, progress: Callable[[int], object]
 ) -> None:
-    """What is decrypted may be text in any encoding, so the mailbox comes out in UTF-8; as it was, if nothing is."""
+    """Decrypt a UTF-16 mbox file into a UTF-8 output, or copy it unchanged if no mail in it is decrypted.
+
+    The output cannot be UTF-16, because a decrypted mail may be text in any encoding.
+    """
     with _open_scratch(job) as converted:
         try:
             _write_utf8(descriptor, size, converted)
@@ -157,7 +162,7 @@ def _recover_utf16(
 
 
 def _open_scratch(job: WholeFile) -> IO[bytes]:
-    """A file without a name, where the output will be; in check mode there may be no such folder yet."""
+    """Open an anonymous temporary file in the output's directory, or in the system's if that does not exist yet."""
     directory = os.path.dirname(job.dest)
     if not os.path.isdir(directory):  # in check mode
         return tempfile.TemporaryFile()
@@ -165,8 +170,8 @@ def _open_scratch(job: WholeFile) -> IO[bytes]:
 
 
 def _recover_large(job: WholeFile, descriptor: int, size: int, output: Nowhere, tally: Tally) -> None:
-    """A file that is decrypted as it is read."""
-    # Not at the top: mailboxes need none of it.
+    """Decrypt a large CMS file as a stream. Copy any other large file, and report it if it may be encrypted."""
+    # Imported lazily, because mailboxes need none of these.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import large_messages
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import disk_image
@@ -190,14 +195,14 @@ def _recover_large(job: WholeFile, descriptor: int, size: int, output: Nowhere, 
 
 
 def _copy(descriptor: int, size: int, output: Nowhere, tally: Tally, error: DataError) -> None:
-    """What is not decrypted is in the output as it was."""
+    """Replace the partial output with an unchanged copy of the source, and count the source as failed."""
     output.restart()
     output.copy(descriptor, 0, size)
     tally.add(describe_failure(error), size, output.size)
 
 
 class _Packed(Nowhere):
-    """An output that compresses what it gets."""
+    """An output that compresses its content into another output. Its ``size`` counts the uncompressed bytes."""
 
     def __init__(self, kind: str, output: Nowhere) -> None:
         super().__init__()
@@ -205,20 +210,21 @@ class _Packed(Nowhere):
         self._output = output
 
     def write(self, content: bytes | memoryview) -> None:
+        """Compress bytes and append them to the underlying output."""
         super().write(content)
         self._output.write(self._packer.compress(content))
 
     def close(self) -> None:
-        """Write what the compression has held back."""
+        """Write the bytes that the compressor has buffered."""
         self._output.write(self._packer.flush())
 
 
 def _unpack(kind: str, descriptor: int, size: int, target: IO[bytes]) -> None:
-    """Write what a file holds compressed.
+    """Decompress an open file of ``size`` bytes into the file ``target``.
 
     Raises:
-        DataDamaged: it is cut off or altered.
-        DataTooLarge: it is far larger than mail can be: a bomb.
+        DataDamaged: The file is truncated or altered.
+        DataTooLarge: The content expands far more than mail can, so it is a decompression bomb.
     """
     size_limit = max(_MOST_UNPACKED, _MOST_TIMES * size)
     with os.fdopen(os.dup(descriptor), "rb") as source, compression.opened(kind, source) as reader:
@@ -230,10 +236,10 @@ def _unpack(kind: str, descriptor: int, size: int, target: IO[bytes]) -> None:
 
 
 def _write_utf8(descriptor: int, size: int, target: IO[bytes]) -> None:
-    """Write what a file holds in UTF-16.
+    """Convert an open UTF-16 file to UTF-8, and write the result to the file ``target``.
 
     Raises:
-        DataDamaged: it ends within a character.
+        DataDamaged: The file ends within a character.
     """
     decoder = codecs.getincrementaldecoder("utf-16")("surrogatepass")
     try:

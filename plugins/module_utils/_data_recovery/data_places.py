@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The places of a task of data_recovery: what it reads and what it writes, and that they lie apart.
+"""Read the input and output paths of a data_recovery task, and check that they do not overlap.
 
-An output is never a source, a key, a certificate, a list of the sealed folder, part of the state folder or another
-output, and none of them lies in another: the report is an output like those of the sources.
+An output is never a source, a key, a certificate, a checksum list or summary of the sealed directory, a part of the
+state directory or another output. No output contains any of these or is inside one. The reports count as outputs.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_re
 
 @dataclass(frozen=True)
 class Places:
-    """Absolute paths, each in its one spelling.
+    """The normalized absolute paths of a task.
 
     Attributes:
-        sources: with their outputs.
-        state_dir: where the host's state is.
-        report: the file that gets a line for every item, or None.
-        overview: the file for people, or None.
-        folder: the one that is sealed, or None.
+        sources: The sources, each with its output path.
+        state_dir: The host's state directory.
+        report: The JSON report with one line per item, if requested.
+        overview: The human-readable overview, if requested.
+        folder: The directory to seal with a signed summary, if requested.
     """
 
     sources: Sequence[Source]
@@ -41,10 +41,10 @@ class Places:
 
 
 def read(params: Options) -> Places:
-    """The options that name places.
+    """Validate and return the paths in the task's options.
 
     Raises:
-        OptionError: a path is not absolute, or an output lies in what is read or in another output.
+        OptionError: A path is not absolute, or an output overlaps an input or another output.
     """
     sources = []
     for number, item in enumerate(params["sources"]):
@@ -69,10 +69,10 @@ def read(params: Options) -> Places:
 
 
 def read_path(path: str, option: str) -> str:
-    """A path in its one spelling.
+    """Return the normalized form of a path option.
 
     Raises:
-        OptionError: it is not absolute.
+        OptionError: The path is not absolute, or contains ``..``, a null character or a line break.
     """
     if not os.path.isabs(path) or "\0" in path or "\n" in path or ".." in path.split("/"):
         raise OptionError(f"{option}: give an absolute path, without '..'")
@@ -87,7 +87,7 @@ def _read_optional_path(path: str | None, option: str) -> str | None:
 
 
 def _find_read(params: Options, task_paths: Places) -> dict[str, str]:
-    """Every place that nothing may be written to, with the option that names it."""
+    """Map each input path, to which nothing may be written, to the name of its option."""
     option_by_path = {os.path.normpath(os.path.abspath(task_paths.state_dir)): "state_dir"}
     for option, value in _list_key_options(params):
         if os.path.isabs(value):  # otherwise it is a key on a token, or a certificate as text
@@ -113,6 +113,7 @@ def _list_key_options(params: Options) -> list[tuple[str, str]]:
 
 
 def _find_written(task_paths: Places) -> dict[str, str]:
+    """Map each output path to the name of its option, and raise OptionError if two outputs have the same path."""
     outputs = [(f"sources[{number}].dest", source.dest) for number, source in enumerate(task_paths.sources)]
     if task_paths.report:
         outputs.append(("report", task_paths.report))
@@ -131,6 +132,7 @@ def _find_written(task_paths: Places) -> dict[str, str]:
 
 
 def _require_apart(inputs: dict[str, str], outputs: dict[str, str]) -> None:
+    """Raise OptionError if an output overlaps an input or another output. Both arguments map paths to option names."""
     _require_outside(inputs, outputs)
     _require_outside(outputs, inputs)
     _require_outside(outputs, outputs)
@@ -151,7 +153,7 @@ def _require_outside(option_by_path: dict[str, str], others: dict[str, str]) -> 
 
 
 def _list_ancestors(path: str) -> Iterator[str]:
-    """The path, and all folders above it."""
+    """Yield the path and all of its parent directories except the root."""
     while path not in ("/", ""):
         yield path
         path = os.path.dirname(path)

@@ -2,12 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The reports of data_recovery, put together from what is known of every source: a line of JSON for every item, and the
-overview for people.
+"""Write the report files of data_recovery: the JSON report with one line per item, and the human-readable overview.
 
-An existing file is replaced only when it is the report that an earlier run left: the state folder keeps the state
-(size, time, inode) of what was written. It is noted before the report gets its name, beside the state of the one that
-it replaces. So the report is known whenever a run is killed.
+An existing file is replaced only if it is the report that an earlier run wrote. To recognize that report, the state
+directory records its file state (size, modification time and inode). The new state is recorded, together with that of
+the old report, before the new report is moved to its final path. The report is thus recognized however a run is killed.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ _FORMAT = "keyops-data-report/1"
 
 
 class Report:
-    """The file, or none at all when ``path`` is None."""
+    """A report file. If ``path`` is None, the report was not requested."""
 
     def __init__(self, state_dir: str, path: str | None, option: str = "report") -> None:
         self._path = path or ""
@@ -35,23 +34,23 @@ class Report:
 
     @property
     def is_wanted(self) -> bool:
-        """Whether there is one to write."""
+        """Whether the task requests this report."""
         return bool(self._path)
 
     def require_ours(self) -> None:
-        """Raise FileError when something else has the report's name."""
+        """Raise FileError if the report's path exists and is not the unmodified report of an earlier run."""
         if self._path:
             self._read_state()
 
     def update(self, parts: Sequence[streamed_output.Nowhere], lines: Iterable[bytes], check_mode: bool) -> bool:
-        """Write it whole, unless it has these lines already; whether it was written, or would be.
+        """Write the report atomically unless it is up to date, and return whether it changed or would change.
 
         Args:
-            parts: the lines of each source, as they were written elsewhere.
-            lines: all of them.
+            parts: The size and digest of each source's lines, to compare with the existing file.
+            lines: The lines of all sources.
 
         Raises:
-            FileError: something else has its name, or it cannot be read or written.
+            FileError: Another file is at the report's path, or the report cannot be read or written.
         """
         exists = streamed_output.read_state_at(self._path) is not None
         if exists and streamed_output.has(self._path, parts):
@@ -61,13 +60,14 @@ class Report:
         return True
 
     def update_text(self, text: str, check_mode: bool) -> bool:
-        """As ``update``, of a text that is in memory."""
+        """Write a text to the report file unless it is up to date, and return whether it changed or would change."""
         content = text.encode("utf-8", "backslashreplace")
         hashed_content = streamed_output.Nowhere()
         hashed_content.write(content)
         return self.update([hashed_content], [content], check_mode)
 
     def _write(self, lines: Iterable[bytes]) -> None:
+        """Write the lines to a temporary file, record its state, and move it to the report's path."""
         with streamed_output.written(self._path) as report:
             for line in lines:
                 report.write(line)
@@ -80,15 +80,16 @@ class Report:
             report.name(replacing=old_state is not None)
 
     def forget(self) -> None:
-        """Remove what is known of it.
+        """Remove the record of this report from the state directory.
 
         Raises:
-            FileError: it cannot be removed.
+            FileError: The record cannot be removed.
         """
         if self._path and os.path.lexists(self._noted):
             safe_files.remove(self._noted)
 
     def _read_state(self) -> FileState | None:
+        """Return the existing report's file state, or None. Raise FileError unless an earlier run wrote the file."""
         state = streamed_output.read_state_at(self._path)
         if state is not None and state not in self._read_known():
             raise FileError(
@@ -98,6 +99,7 @@ class Report:
         return state
 
     def _read_known(self) -> list[object]:
+        """Return the file states that an earlier run recorded for this report; an invalid record counts as empty."""
         existing = safe_files.read_existing(self._noted)
         if existing is None:
             return []
@@ -107,6 +109,7 @@ class Report:
             return []
 
     def _note(self, states: list[FileState]) -> None:
+        """Record the file states by which a later run recognizes the report as its own."""
         safe_files.make_private_folder(os.path.dirname(self._noted))
         content = canonical.dumps({"format": _FORMAT, "states": states})
         safe_files.replace(safe_files.NewFile(self._noted, content))

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The sources of data_recovery as they are found: readable, of which kind, and whether they are as they were."""
+"""Inspect the sources of data_recovery: whether they are readable, their kind, and whether they have changed."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_d
 
 
 def recognise_kind(source: Source) -> Source:
-    """The source with its kind, which its content says where it is ``auto``.
+    """Check that a source is readable, and return it with the kind ``auto`` replaced by the kind of its content.
 
     Raises:
-        FileMissing, FileError: it cannot be read.
-        DataDamaged: its content is of no kind that is known.
+        FileMissing, FileError: The source cannot be read.
+        DataDamaged: The kind of the content is not recognized.
     """
     if source.kind == "auto":
         return replace(source, kind=_recognise(source.src))
@@ -41,6 +41,7 @@ def recognise_kind(source: Source) -> Source:
 
 
 def _recognise(path: str) -> str:
+    """Detect the kind of source at a path, such as ``ntfs``, ``maildir`` or ``mbox``, from its content."""
     if volume_image.is_image(path):
         return "ntfs"
     if os.path.isdir(path):
@@ -62,13 +63,16 @@ def _recognise(path: str) -> str:
 
 
 def is_large(source: Source) -> bool:
-    """Whether a source that is one file is too large to be in memory."""
+    """Return whether a single-file source is too large to be decrypted in memory."""
     state = streamed_output.read_state_at(source.src)
     return state is not None and state["size"] > single_messages.LARGEST
 
 
 def is_as_left(outcome: Done) -> bool:
-    """Whether source and output are as they were when the work was done; a run that failed left no output."""
+    """Return whether a source and its output are unchanged since an earlier run recorded this outcome.
+
+    A run that failed has left no output, so the output must still be absent.
+    """
     source = outcome.source
     if source.kind == "ntfs":  # a volume keeps its own record of each output file
         return False

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The keys with which data is decrypted, each as a ``Decryptor``: from files, and on tokens (one login for each token).
+"""Load the keys that decrypt data, each as a ``Decryptor``, from files and from tokens (with one login per token).
 
-Other ways to a key (a recovery request, whose keys are in memory only) are other functions like ``opened``: a context
-that gives decryptors, which can be used within it only.
+The decryptors may be used only within the context of ``opened``. The keys of a recovery request, which exist only in
+memory, are turned into decryptors in recovery_case.py.
 """
 
 from __future__ import annotations
@@ -30,14 +30,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_re
 
 @contextmanager
 def opened(items: Sequence[KeyItem], lock_in: str | None = None) -> Iterator[list[Decryptor]]:
-    """The decryptors of the option ``keys``, in its order.
+    """Load the private keys in the option ``keys``, and yield their decryptors in the same order.
 
     Args:
-        lock_in: as in ``card.opened``.
+        lock_in: The state directory whose lock serializes token logins, or None for no lock.
 
     Raises:
-        KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError, OptionError, TokenError: with the
-            option's name in front.
+        KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError, OptionError, TokenError: A key cannot
+            be loaded. The message begins with the option's name.
     """
     for number, item in enumerate(items):
         _check_options(item, f"keys[{number}]")
@@ -56,7 +56,7 @@ def opened(items: Sequence[KeyItem], lock_in: str | None = None) -> Iterator[lis
         yield _build_decryptors(items, keys, certificates)
         return
 
-    # Not at the top: a host with key files loads nothing of tokens.
+    # Imported lazily, so that a host with only key files does not load the token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card
 
     requested = []
@@ -76,7 +76,7 @@ def _build_decryptors(
 
 
 def _read(item: KeyItem, option: str, reader: KeyReader, certificates: list[bytes]) -> Any:
-    """The key; ``known`` gets its certificates in the same file."""
+    """Load a private key from a file, and append its certificates from the same file to ``certificates``."""
     try:
         key = reader.load(item["key"], item["passphrase"])
         certificates += [facts.der for facts in reader.certificates if facts.key_id == key.facts.key_id]
@@ -88,6 +88,7 @@ def _read(item: KeyItem, option: str, reader: KeyReader, certificates: list[byte
 
 
 def _check_options(item: KeyItem, option: str) -> None:
+    """Raise OptionError if a key on a token has a passphrase, or a key file has a PIN."""
     on_token = reference.is_token(item["key"])
     if on_token and item["passphrase"] is not None:
         raise OptionError(f"{option}.passphrase: the key is on a token, which takes a PIN: give pin")
@@ -96,6 +97,7 @@ def _check_options(item: KeyItem, option: str) -> None:
 
 
 def _parse_uri(text: str, number: int) -> Any:
+    """Parse the PKCS#11 URI of the item ``keys[number]``."""
     try:
         return reference.parse(text).uri
     except KeyReferenceError as error:
@@ -103,6 +105,7 @@ def _parse_uri(text: str, number: int) -> Any:
 
 
 def _read_certificates(paths: Sequence[str], option: str) -> list[bytes]:
+    """Read PEM or DER certificate files, and return their certificates in DER."""
     certificates: list[bytes] = []
     for path in paths:
         try:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Folders, Maildirs and volumes whose items are decrypted: what is in them must not change meanwhile."""
+"""Decrypt the items of a directory, a Maildir or an NTFS volume. The source must not change in the meantime."""
 
 from __future__ import annotations
 
@@ -22,12 +22,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 
 
 def recover(job: Job, progress: Progress) -> None:
-    """Decrypt all items; raises as ``mailboxes.recover``."""
+    """Decrypt all items of a directory, a Maildir or an NTFS volume.
+
+    Raises:
+        KeyopsError: The source cannot be read as its kind, or a problem on this host prevents the work.
+    """
     function_by_kind = {"maildir": _recover_maildir, "folder": _recover_folder, "ntfs": _recover_volume}
     function_by_kind[job.source.kind](job, progress)
 
 
 def _recover_folder(job: Job, progress: Progress) -> None:
+    """Decrypt all files below the source directory, check that it has not changed, and record the outcome."""
     source = job.source
     source_state = folder_contents.take_fingerprint(source.src)
     _recover_files(job, list(folder_contents.list_files(source.src)), progress)
@@ -40,6 +45,7 @@ def _recover_folder(job: Job, progress: Progress) -> None:
 
 
 def _recover_files(job: Job, files: list[folder_contents.File], progress: Progress) -> None:
+    """Decrypt these files of the source directory, and store the paths of their outputs in the job."""
     source = job.source
     journal_path = earlier_outcomes.name_made_file(job.state_dir, source)
     journal = efs_outputs.Made(journal_path, {}, job.check_mode)
@@ -54,6 +60,7 @@ def _recover_files(job: Job, files: list[folder_contents.File], progress: Progre
 
 
 def _recover_maildir(job: Job, progress: Progress) -> None:
+    """Decrypt the mails of a Maildir and any other files in it, and record the outcome."""
     src = job.source.src
     dest = job.source.dest
     source_state = maildir_contents.take_fingerprint(src)
@@ -73,7 +80,8 @@ def _recover_maildir(job: Job, progress: Progress) -> None:
 
 
 def _recover_volume(job: Job, progress: Progress) -> None:
-    # Not at the top: folders need nothing of file systems.
+    """Decrypt the EFS files of an NTFS volume, check that the volume has not changed, and record the outcome."""
+    # Imported lazily, because directories do not need the NTFS reader.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_volume
 
     report_progress = progress.bytes_of(0, job.tally)

@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Sources of many items, read from begin to end: files here, folders and volumes in folders_and_volumes.py."""
+"""Decrypt a source that is streamed rather than held in memory.
+
+Mailboxes and other large files are handled here; directories and volumes are passed to folders_and_volumes.py.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +20,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.so
 
 
 def recover(job: Job, progress: Progress) -> None:
-    """Decrypt all items.
+    """Decrypt all items of a mailbox, a large file, a directory or a volume.
 
     Raises:
-        KeyopsError: the source cannot be read as what it is, or something of this host stands in the way.
+        KeyopsError: The source cannot be read as its kind, or a problem on this host prevents the work.
     """
     source = job.source
     if source.kind in ("maildir", "folder", "ntfs"):
-        # Not at the top: most mailboxes are files.
+        # Imported lazily, because most mailboxes are files.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import folders_and_volumes
 
         folders_and_volumes.recover(job, progress)

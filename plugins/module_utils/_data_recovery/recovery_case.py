@@ -2,21 +2,25 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Data that is decrypted into a sealed folder, straight from a recovery request where there is one.
+"""Decrypt data into a sealed directory, with the keys of a recovery request or with those in the option ``keys``.
+
+To seal a directory is to make it read-only and to add a signed summary of its files (sealed_folder.py).
 
 Step ``decrypt``:
 
-1. The requester's key and certificate are read first: whatever follows ends in something that it can sign. For a
-   request they must be of the key that signed it, renewed or not: whom the agents saw is who vouches for what comes.
-2. A folder that is sealed already, for this request, and is as it was sealed, needs no key and is left alone.
-3. The request is this host's own copy, within its time. Its keys are opened with the shares of a quorum, and are in
-   the memory of this process only: no file, no result, no message ever holds one.
-4. The sources are decrypted (data_recovery.py). Where something of this host stood in the way, a full disk say, the
-   folder is not sealed and the request stays open: the same work again may give all. Otherwise the folder is sealed,
-   and the summary is the last that is written. What the state folder knew of the sources, Message-IDs among it, goes
-   after that.
+1. The requester's key and certificate are read first, so that the result of the work can be signed. With a recovery
+   request, they must belong to the key that signed the request, although the certificate may have been renewed: the
+   requester whom the agents saw is the one who vouches for the result.
+2. A directory that is already sealed for this request, and has not changed since, needs no key and is left alone.
+3. The recovery request is this host's own copy, and must not have expired. Its keys are recovered with the shares of a
+   quorum, and exist only in the memory of this process: no file, result or message ever contains one.
+4. The sources are decrypted (data_recovery.py). After a problem on this host, such as a full disk, the directory is
+   not sealed and the request stays pending, because another run may decrypt everything. Otherwise the directory is
+   sealed, and the summary is written last. After that, the state directory's records of the sources, which include
+   Message-IDs, are removed.
 
-Step ``close``, when the controller has written the event: the one-time key is removed, with those whose time is over.
+Step ``close`` runs after the controller has written the event. It removes the request's ephemeral key, and those of
+expired requests.
 """
 
 from __future__ import annotations
@@ -73,7 +77,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import 
 
 @dataclass(frozen=True)
 class _Seal:
-    """The option ``seal``, read."""
+    """The validated option ``seal``: the directory to seal, and the requester's signing key and DER certificate."""
 
     folder: str
     signing_key: Any = field(repr=False)
@@ -82,7 +86,14 @@ class _Seal:
 
 @dataclass
 class _Keys:
-    """What is decrypted with, and what the summary says about it."""
+    """The decryption keys, and what the summary states about them.
+
+    Attributes:
+        used: The summary's row for each available key.
+        problems: A warning for each requested key that was not recovered.
+        missing: The summary's row for each requested key that was not recovered.
+        request: The pending recovery request, or None if the keys come from the option ``keys``.
+    """
 
     decryptors: list[Decryptor]
     used: list[UsedKeyRow]
@@ -92,7 +103,7 @@ class _Keys:
 
 
 def run(task: HostTask[protocol.Options], task_paths: Places) -> AnyFlowResult:
-    """See the module's docstring."""
+    """Run one step: return the recovery request's ML-KEM key, close the request, or decrypt and seal the data."""
     state_dir = task_paths.state_dir
     request_id = ""
     if task.params["request_id"] is not None:
@@ -110,6 +121,7 @@ def run(task: HostTask[protocol.Options], task_paths: Places) -> AnyFlowResult:
 def _decrypt(
     task: HostTask[protocol.Options], task_paths: Places, request_id: str
 ) -> FlowResult[protocol.DecryptReply, protocol.Row]:
+    """Decrypt the sources into the output directory and sign a summary of it, unless an earlier run has done so."""
     state_dir = task_paths.state_dir
     sources = task_paths.sources
     # This file runs only if there is a directory to seal, so the option is set.
@@ -158,10 +170,11 @@ def _decrypt(
 
 
 def _open_keys(task: HostTask[protocol.Options], state_dir: str, request_id: str, stack: contextlib.ExitStack) -> _Keys:
+    """Return the keys of the recovery request, or else those in the option ``keys``, valid until ``stack`` closes."""
     if request_id:
         return _recover_keys(task, state_dir, request_id)
 
-    # Not at the top: keys from a request need nothing of key files and tokens.
+    # Imported lazily, because keys from a recovery request need no code for key files and tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import decryption_keys
 
     lock_directory = lock_folder(state_dir, task.check_mode)
@@ -171,16 +184,23 @@ def _open_keys(task: HostTask[protocol.Options], state_dir: str, request_id: str
 
 
 def _forget(task_paths: Places) -> None:
+    """Remove the state directory's records of the task's sources and reports."""
     earlier_outcomes.forget(task_paths.state_dir, task_paths.sources)
     for path in _list_reports(task_paths):
         Report(task_paths.state_dir, path).forget()
 
 
 def _list_reports(task_paths: Places) -> list[str]:
+    """Return the paths of the JSON report and of the overview, as far as the task requests them."""
     return [path for path in (task_paths.report, task_paths.overview) if path]
 
 
 def _read_seal(options: protocol.SealOption, task_paths: Places) -> _Seal:
+    """Validate the option ``seal``, and load the key and certificate that sign the summary.
+
+    Raises:
+        OptionError: An output is outside the directory to seal, or the certificate does not match the key.
+    """
     directory = str(task_paths.folder)
     for source in task_paths.sources:
         if not source.dest.startswith(directory + "/"):
@@ -194,6 +214,7 @@ def _read_seal(options: protocol.SealOption, task_paths: Places) -> _Seal:
 
 
 def _describe_input(state_dir: str, source: Source, kind: str) -> sealed_files.Input:
+    """Describe a source for the signed list of inputs, with the file state that it had when it was decrypted."""
     outcome = earlier_outcomes.read(state_dir, source)
     state_when_read: FileState = outcome.before if outcome else {}
 
@@ -204,7 +225,7 @@ def _describe_input(state_dir: str, source: Source, kind: str) -> sealed_files.I
 
 
 def _require_requester(certificate: bytes, seal: _Seal) -> None:
-    """Raise RequestMismatch unless the summary is signed with the key that signed the request."""
+    """Raise RequestMismatch unless the key that will sign the summary is the key that signed the recovery request."""
     if key_id_of_certificate(certificate) != key_id_of_certificate(seal.certificate):
         raise RequestMismatch(
             "seal.signing_key: another requester created the recovery request; sign the summary with the key that "
@@ -215,6 +236,11 @@ def _require_requester(certificate: bytes, seal: _Seal) -> None:
 def _report_sealed(
     seal: _Seal, request_id: str, sources: Sequence[Source], is_pending: bool
 ) -> FlowResult[protocol.DecryptReply, protocol.Row]:
+    """Verify a directory that an earlier run has sealed, and build the task's result from its signed summary.
+
+    Raises:
+        StateError: The summary is invalid or is for another recovery request or other sources, or a file has changed.
+    """
     # A requester's key is rotated eventually. With a recovery request, any signer is therefore accepted here, because
     # the controller checks in the event log which summary is the genuine one.
     required_signer = None if request_id else seal.certificate
@@ -250,12 +276,17 @@ def _report_sealed(
 
 
 def _read_keys_at_hand(decryptors: list[Decryptor]) -> _Keys:
-    """Keys that nobody had to approve."""
+    """Describe keys that the task supplies directly, and that therefore have no archive record or approvals."""
     used = [UsedKeyRow(key_id=key.key_id, record=0, group="", agents=[], agent_ids=[]) for key in decryptors]
     return _Keys(decryptors, used)
 
 
 def _recover_keys(task: HostTask[protocol.Options], state_dir: str, request_id: str) -> _Keys:
+    """Recover the keys of a recovery request in memory, with the agents' approvals that the controller has sent.
+
+    Raises:
+        KeyopsError: The first failure, if no key was recovered or ``on_missing_key`` is ``fail``.
+    """
     relay = task.read_relay(protocol.DECRYPT)
     pending = opened_keys.load_open(state_dir, request_id, [])
     keys = _Keys([], [], request=pending)
@@ -289,6 +320,7 @@ def _recover_keys(task: HostTask[protocol.Options], state_dir: str, request_id: 
 
 
 def _make_decryptor(key_id: str, recovered: approved_keys.Opened, encoded_records: list[str]) -> Decryptor:
+    """Build the decryptor for a recovered private key, with the usable certificates from its archive records."""
     if recovered.key is None:
         raise AssertionError("a key of a request without a place in a token comes out of it")
     private_key = key_file.to_cryptography(recovered.key)
@@ -308,6 +340,7 @@ def _make_decryptor(key_id: str, recovered: approved_keys.Opened, encoded_record
 def _describe_case(
     task: HostTask[protocol.Options], result: FlowResult[None, protocol.Row], keys: _Keys, seal: _Seal
 ) -> sealed_folder.Case:
+    """Collect the facts for the signed summary: the recovery request, the keys, and the outcome of each source."""
     source_rows: list[protocol.SourceRow] = []
     failures: list[protocol.FailureRow] = []
     for row in result.results:
@@ -337,7 +370,7 @@ def _describe_case(
 
 
 def _as_text(value: Any) -> Any:
-    """The value with texts that canonical JSON has: file names may be any bytes."""
+    """Escape undecodable file name bytes in all strings of a value, so that canonical JSON can represent it."""
     if isinstance(value, str):
         return value.encode("utf-8", "surrogateescape").decode("utf-8", "backslashreplace")
     if isinstance(value, dict):

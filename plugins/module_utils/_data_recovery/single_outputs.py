@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The outputs of sources that are one file each: which are to be written, and their writing, many at once.
+"""Decide which outputs of single-file sources need to be written, and write them in batches.
 
-A file that was not made here from this source is never replaced.
+A file is never replaced unless an earlier run wrote it from the same source.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 
 
 def is_fresh(state_dir: str, single: single_messages.Single) -> bool:
-    """Whether the output is to be written: it does not exist, or is ours and of what the source was before.
+    """Return whether a source's output needs to be written: it is absent, or is an outdated output of an earlier run.
 
     Raises:
-        FileError: there is something else, or plaintext that would be lost.
+        FileError: Another file is at the output path, or replacing the output could lose plaintext.
     """
     source = single.source
     state = streamed_output.read_state_at(source.dest)
@@ -44,7 +44,7 @@ def is_fresh(state_dir: str, single: single_messages.Single) -> bool:
 
 
 def create(state_dir: str, singles: dict[int, single_messages.Single]) -> dict[int, KeyopsError]:
-    """Write the outputs, all at once; what could not be written, and why."""
+    """Write the outputs of these sources in one batch, and return the error of each failed one by source index."""
     if not singles:
         return {}
     files = {}
@@ -70,6 +70,6 @@ def create(state_dir: str, singles: dict[int, single_messages.Single]) -> dict[i
 
 
 def _is_ours(state_dir: str, source: Source) -> bool:
-    """Whether the output is an earlier run's; another process may have written it since ``is_fresh``."""
+    """Return whether the output path holds an earlier run's output; another process may have just written there."""
     state = streamed_output.read_state_at(source.dest)
     return state is not None and earlier_outcomes.is_ours(state_dir, source, state)

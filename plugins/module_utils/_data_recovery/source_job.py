@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The inputs and results of decrypting one source of many items."""
+"""The inputs and results of decrypting one streamed source: a mailbox, a large file, a directory or a volume."""
 
 from __future__ import annotations
 
@@ -16,13 +16,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_ou
 
 @dataclass
 class Job:
-    """One source, and what comes of it.
+    """One source to decrypt, and the results that the decryption adds.
 
     Attributes:
-        tally: gets every item.
-        keep: is called once, with the states of source and output, before a file gets its name.
-        changed: whether something was written, or would be; true also when an error came after it.
-        files: of a folder or a volume, the paths of the files that are as they should be.
+        tally: Receives the outcome of every item.
+        keep: Records the outcome. It is called once, with the file states of the source and the output, before an
+            output file is moved to its final path.
+        changed: Whether anything was written, or would be in check mode, even if an error followed.
+        files: For a directory or a volume, the paths of the output files that are up to date.
     """
 
     source: Source

@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The sources of a task of data_recovery, one after the other: what earlier runs did, and what came of the rest.
+"""Decrypt the sources of a data_recovery task in turn, and skip those that earlier runs have finished.
 
-Outputs appear whole, and what is known of a source is kept before its output gets its name (``earlier_outcomes``),
-so a kill between the two costs the work, and no more. A file that was not made here from this source is never replaced.
+Outputs appear atomically. A source's outcome is recorded (``earlier_outcomes``) before its output is moved to the final
+path, so a kill between the two steps only means that the work is repeated. A file is never replaced unless an earlier
+run wrote it from the same source.
 """
 
 from __future__ import annotations
@@ -42,19 +43,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_re
 
 #: The kinds of source that consist of one item.
 _SINGLES = ("message", "cms")
-#: Sources that are one file each: so many are decrypted together, and so many bytes of them are written together.
+#: The number of single-item sources that a worker process decrypts in one task.
 _BATCH = 16
 #: The outputs of single-item sources are buffered, and are written together once they exceed this many bytes.
 _MOST_WAITING = 64 << 20
 
 
 class Work:
-    """All sources of a task: what is done, and what came of them."""
+    """The decryption of all sources of a task. A source is identified by its index in the option ``sources``."""
 
     def __init__(self, task: HostTask[Options], task_paths: Places) -> None:
-        """
+        """Check the report paths, and load the outcomes of earlier runs that are still valid.
+
         Raises:
-            FileError: something else is at the place of the report.
+            FileError: A report's path holds a file that is not the report of an earlier run.
         """
         self._task = task
         self._state_dir = task_paths.state_dir
@@ -64,7 +66,7 @@ class Work:
         self._report.require_ours()
         self._overview.require_ours()
 
-        #: What the overview says of the case, by what that is.
+        #: The facts about the recovery request that head the overview, by label.
         self.case: Mapping[str, str] = {}
         self._unwraps = bool(task.params.get("unwrap_signatures"))
         self._keys: Sequence[Decryptor] = ()
@@ -97,16 +99,16 @@ class Work:
         )
 
     def is_done(self) -> bool:
-        """Whether earlier runs decrypted all of it."""
+        """Return whether earlier runs have decrypted all sources without a failure."""
         if len(self._done) != len(self._sources):
             return False
         return not any(outcome.facts["failed"] for outcome in self._done.values())
 
     def look(self) -> None:
-        """See that every source that is not done can be read, and what kind it is: before a key is opened.
+        """Check that every unfinished source is readable, and detect its kind. Call this before loading any key.
 
         Raises:
-            FileMissing, FileError: some cannot. The message has the first, and how many more there are.
+            FileMissing, FileError: A source cannot be read. The message names the first one and counts the others.
         """
         read_errors: list[FileError] = []
         for number, source in enumerate(self._sources):
@@ -125,7 +127,7 @@ class Work:
             raise type(first_error)(f"sources: {first_error}{more}; nothing was decrypted")
 
     def decrypt(self, keys: Sequence[Decryptor]) -> None:
-        """Do what is not done, after ``look``."""
+        """Decrypt the unfinished sources with these keys. Call ``look`` first."""
         self._keys = keys
         self._key_ids = tuple(sorted(key.key_id for key in keys))
 
@@ -150,7 +152,7 @@ class Work:
             self._decrypt_singles(singles, detection_errors)
 
     def require_no_obstacle(self) -> None:
-        """Raise HostError when something failed that lies in this host, a file or a token, and not in the data."""
+        """Raise HostError if an item failed because of this host, a file or a token, and not because of its data."""
         tallies = list(self._obstacles.values())
         count = sum(tally.obstacles for tally in tallies)
         if not count:
@@ -163,7 +165,7 @@ class Work:
         )
 
     def result(self) -> FlowResult[None, Row]:
-        """What the module returns; the report is written here."""
+        """Write the report and the overview, and return the module's result with one row per source."""
         rows = [self._make_row(number) for number in range(len(self._sources))]
         warnings = []
         for row in rows:
@@ -176,7 +178,7 @@ class Work:
         return FlowResult(changed, rows, warnings=warnings)
 
     def made(self) -> list[Made]:
-        """What came of every source, for whoever seals the folder."""
+        """Return the outputs of each source, with which the caller checks the output directory before signing it."""
         outputs = []
         for number in range(len(self._sources)):
             outcome = self._done[number]
@@ -184,16 +186,19 @@ class Work:
         return outputs
 
     def _list_files(self, number: int) -> set[str]:
+        """Return the paths of the files written for a source that is a directory or volume; empty for other kinds."""
         source = self._done[number].source
         if number in self._files or source.kind not in ("folder", "maildir"):
             return self._files.get(number, set())
 
-        # An earlier run did it, and was killed before the folder was sealed. Not at the top: few sources are folders.
+        # An earlier run decrypted the source, and was killed before it sealed the directory.
+        # Imported lazily, because few sources are directories.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data import folder_tree
 
         return folder_tree.list_outputs(source.dest, earlier_outcomes.name_made_file(self._state_dir, source))
 
     def _has_tried_all_keys(self, number: int) -> bool:
+        """Return whether a source needs no retry: it succeeded, or failed with all current keys and helper programs."""
         outcome = self._done.get(number)
         if outcome is None:
             return False
@@ -207,6 +212,7 @@ class Work:
         return set(self._key_ids) <= set(outcome.key_ids)
 
     def _make_row(self, number: int) -> Row:
+        """Build the result row for the source with this index."""
         outcome = self._done[number]
         source = outcome.source
         changed = number in self._changed
@@ -215,6 +221,10 @@ class Work:
     # --- Single-item sources, which are decrypted in memory ---
 
     def _decrypt_singles(self, sources: dict[int, Source], detection_errors: dict[int, KeyopsError]) -> None:
+        """Decrypt sources that are one message or CMS file each, in parallel, and write their outputs in batches.
+
+        A source with an entry in ``detection_errors`` is copied unchanged and reported as failed.
+        """
         numbers = sorted(sources)
         batches = [numbers[start : start + _BATCH] for start in range(0, len(numbers), _BATCH)]
 
@@ -237,6 +247,7 @@ class Work:
         self._write_singles(buffered)
 
     def _write_singles(self, singles: dict[int, single_messages.Single]) -> None:
+        """Write the missing or outdated outputs of these single-item sources, and record their outcomes."""
         items = {number: single.item for number, single in singles.items()}
         to_write: dict[int, single_messages.Single] = {}
         for number, single in singles.items():
@@ -261,6 +272,7 @@ class Work:
             earlier_outcomes.write(self._state_dir, outcomes)
 
     def _make_single_outcome(self, number: int, single: single_messages.Single, item: Item) -> Done:
+        """Build the outcome of a single-item source. ``item`` is ``single.item``, unless writing the output failed."""
         tally = Tally(single.source.src)
         tally.add(item)
 
@@ -273,7 +285,8 @@ class Work:
     # --- Streamed sources ---
 
     def _decrypt_many(self, number: int, source: Source) -> None:
-        # Not at the top: single mails need nothing of mailboxes and volumes.
+        """Decrypt a mailbox, a large file, a directory or a volume, and record an error as the source's failure."""
+        # Imported lazily, because single messages need no code for mailboxes and volumes.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import mailboxes, source_job
 
         self._progress.begin(source.src)
@@ -302,6 +315,7 @@ class Work:
         source_state: FileState,
         output_state: FileState,
     ) -> None:
+        """Record a source's outcome and its report lines in the state directory; in check mode, only in memory."""
         self._done[number] = self._make_outcome(number, source, source_state, output_state, tally)
         if self._task.check_mode:
             self._lines[number] = items_file
@@ -311,6 +325,7 @@ class Work:
         earlier_outcomes.write(self._state_dir, [self._done[number]])
 
     def _fail(self, number: int, source: Source, error: KeyopsError) -> None:
+        """Record in memory that a whole source has failed with this error."""
         self._lines.pop(number, None)
         item = describe_failure(error)
         tally = Tally(source.src)
@@ -327,6 +342,7 @@ class Work:
         tally: Tally,
         lines: tuple[str, ...] = (),
     ) -> Done:
+        """Build a source's outcome from its item counts, and remember whether a problem on this host affected it."""
         self._obstacles.pop(number, None)
         tried_key_ids = self._key_ids
         if tally.obstacles:
@@ -341,7 +357,7 @@ class Work:
     # --- Reports ---
 
     def _write_report(self) -> bool:
-        """Whether the report was written, or would be."""
+        """Write the JSON report if it is requested and outdated, and return whether it changed or would change."""
         if not self._report.is_wanted:
             return False
         parts = [self._lines_of(number) for number in range(len(self._sources))]
@@ -353,16 +369,18 @@ class Work:
             yield from earlier_outcomes.read_lines(self._state_dir, self._done[number])
 
     def _write_overview(self, rows: list[Row]) -> bool:
+        """Write the human-readable overview if it is requested and outdated; return whether it changed or would."""
         if not self._overview.is_wanted:
             return False
 
-        # Not at the top: few want it.
+        # Imported lazily, because few tasks request an overview.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data import overview
 
         text = overview.write_overview(rows, self._task.params["report"], self.case)
         return self._overview.update_text(text, self._task.check_mode)
 
     def _lines_of(self, number: int) -> streamed_output.Nowhere:
+        """Return the size and digest of a source's report lines, computing them on first use."""
         if number not in self._lines:
             hashed_lines = streamed_output.Nowhere()
             self._lines[number] = hashed_lines

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Declare the options, steps, relays and rows of data_recovery. It also has the steps in approvals.py."""
+"""Declare the options, steps, relays and rows of data_recovery. The module also uses the steps in approvals.py."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ class _OptionalDecryptReply(TypedDict, total=False):
 
 
 class DecryptReply(_OptionalDecryptReply):
-    """What the event log records about a sealed directory."""
+    """The facts about a sealed directory that the event log records."""
 
     #: Whether the recovery request is still pending on the host.
     unclosed: bool

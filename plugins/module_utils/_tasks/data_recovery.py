@@ -2,21 +2,22 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Decrypt messages, mailboxes and files with the keys of their owner.
+"""The host side of data_recovery: decrypt messages, mailboxes and files with their owner's keys.
 
-1. The options are checked before a key is opened; nothing that is written lies in what is read, or in one another.
-2. One run at a time works on the same outputs: one whose controller is gone may still be at work.
-3. A source whose output is as an earlier run left it is done: no key is needed for it (``earlier_outcomes``).
-4. Sources that cannot be read are an error. Then the keys are opened (``decryption_keys``), in memory or on a token.
-5. Every source is decrypted by what knows its kind. What cannot be decrypted is an item with its reason, and the rest
-   comes out; sources are only read.
-6. Outputs appear whole, with mode 0600. A file that was not made here from this source is never
-   replaced. What is known of a source is kept before its output gets its name: a kill between the two costs the work,
-   and no more.
-7. The report is put together from what is kept, so it is complete whichever run did the work; it replaces nothing but
-   an earlier one.
+1. The options are checked before a key is loaded. No output may overlap an input or another output.
+2. Only one run at a time works on the same outputs, because a run may continue after it has lost its controller.
+3. A source is finished if it and its output are unchanged since an earlier run (``earlier_outcomes``). It needs no key.
+4. An unreadable source is an error. After that check, the keys are loaded (``decryption_keys``), into memory or on a
+   token.
+5. Each source is decrypted according to its kind. An item that cannot be decrypted is reported with its reason, and the
+   other items are still decrypted. Sources are only read.
+6. Outputs appear atomically, with mode 0600. A file is never replaced unless an earlier run wrote it from the same
+   source. A source's outcome is recorded before its output is moved to the final path, so a kill between the two steps
+   only means that the work is repeated.
+7. The report is assembled from the recorded outcomes, so it is complete whichever run did the work. It replaces only an
+   earlier report.
 
-In check mode everything is decrypted, too, and nothing is written: so it tells what can be opened.
+Check mode also decrypts everything, but writes nothing, so it shows what can be decrypted.
 """
 
 from __future__ import annotations
@@ -30,12 +31,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, LAYER_KEY
 
-#: Seconds to wait for another run. It may take hours, so whoever waits gets an error instead.
+#: The seconds to wait for another run. That run may take hours, so the waiting run then fails.
 PATIENCE = 60.0
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """See the module's docstring."""
+    """Validate the task's paths, lock its outputs against other runs, and decrypt its sources."""
     task_paths = data_places.read(task.params)  # 1
     if task.check_mode or task.step in (CLOSE.name, LAYER_KEY.name):  # these write nothing, or only remove a file
         return _run(task, task_paths)
@@ -46,8 +47,9 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _run(task: HostTask[protocol.Options], task_paths: data_places.Places) -> AnyFlowResult:
+    """Decrypt the task's sources with the option ``keys``, or delegate a task with the option ``seal``."""
     if task_paths.folder is not None:
-        # Not at the top: who decrypts with keys at hand gets none of the code that opens archived ones.
+        # Imported lazily, so that a task that supplies its keys does not load the code that recovers archived keys.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import recovery_case
 
         return recovery_case.run(task, task_paths)
@@ -59,7 +61,7 @@ def _run(task: HostTask[protocol.Options], task_paths: data_places.Places) -> An
         raise OptionError("keys: name the keys to decrypt with, or a request_id with vault and seal")
     work.look()
 
-    # Not at the top: who has keys from a request needs nothing of key files and tokens.
+    # Imported lazily, because keys from a recovery request need no code for key files and tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import decryption_keys
 
     lock_directory = lock_folder(task_paths.state_dir, task.check_mode)
@@ -69,6 +71,7 @@ def _run(task: HostTask[protocol.Options], task_paths: data_places.Places) -> An
 
 
 def _list_outputs(task: HostTask[protocol.Options], task_paths: data_places.Places) -> list[str]:
+    """Return the names to lock: the directory to seal and its recovery request, or else the set of output paths."""
     if task_paths.folder is None:
         output_paths = sorted(source.dest for source in task_paths.sources)
         return ["\0".join(output_paths)]
@@ -81,6 +84,7 @@ def _list_outputs(task: HostTask[protocol.Options], task_paths: data_places.Plac
 
 
 def _explain_blocked(_lock_name: str, holder: str) -> StateError:
+    """Build the error for outputs that another run, described by ``holder``, has locked."""
     return StateError(
         f"another run is working on the same data ({holder}; its controller may be gone). Wait for it to finish, or "
         "stop it, and run again"

@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Verify folders of recovered data; change nothing.
+"""Verify directories of recovered data, without changing anything.
 
-Per folder: whether there is a summary, whether its requester signed it, and whether every file is as it was sealed.
-What is wrong is reported and is no failure. While this host has the request open, the work is not finished.
+For each directory, report whether it has a summary, whether its requester signed that, and whether every file is
+unchanged since it was sealed. Problems are reported, and do not fail the task. While the recovery request is still
+pending on this host, the work is not finished.
 """
 
 from __future__ import annotations
@@ -21,13 +22,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import 
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """See the module's docstring."""
+    """Verify each directory of recovered data against its signed summary, and return one row per directory."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     rows = [_look(item, state_dir) for item in task.params["folders"]]
     return FlowResult(False, rows)
 
 
 def _look(item: protocol.FolderItem, state_dir: str) -> protocol.Row:
+    """Verify one directory of recovered data against its signed summary, and return its result row."""
     directory = item["folder"]
     if not directory.startswith("/"):
         raise OptionError(f"folders: {directory!r} is not an absolute path; begin it with /")
@@ -66,6 +68,7 @@ def _look(item: protocol.FolderItem, state_dir: str) -> protocol.Row:
 
 
 def _make_unsealed_row(directory: str) -> protocol.Row:
+    """Build the result row for a directory that has no signed summary."""
     return {
         "folder": directory,
         "sealed": False,

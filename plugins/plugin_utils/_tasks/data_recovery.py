@@ -2,14 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller's half of decrypting data. With keys at hand the host does it all, and no vault is needed.
+"""The controller side of data_recovery. With the option ``keys``, the host does all the work and no vault is needed.
 
-With a request, the keys are opened on the host. As in key_recovery.py, records, sealed keys and approvals pass here,
-all of it ciphertext or public; nothing of the data comes back but counts and reasons.
+With a recovery request, the keys are recovered on the host. As in key_recovery.py, archive records, sealed keys and
+approvals pass through the controller, and all of them are ciphertext or public. Of the data, only counts and reasons
+for failures come back.
 
-A folder that is sealed already is compared with the event log: its summary is the one of the newest event of this
-request, so nobody writes another one unseen who has the requester's key, and not the vault. Where the log names it, the
-requester may have another key since.
+A directory that is already sealed is compared with the event log: its summary must be the one in the newest event of
+this recovery request. An attacker who has the requester's key but no access to the vault therefore cannot replace the
+summary unnoticed. If the log names the summary, the requester may have changed keys since then.
 """
 
 from __future__ import annotations
@@ -46,10 +47,10 @@ _OUTCOME = {"unclosed": bool, "summary": str, "other_signer": str, "keys": list,
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Decrypt on the host; with a request, carry what its keys take, write the event, and end the request.
+    """Have the host decrypt its data, with the keys in the task's options or with those of a recovery request.
 
     Raises:
-        OptionError: options that do not belong together.
+        OptionError: The combination of options is invalid.
     """
     request_id = task.params["request_id"]
     keys = task.params["keys"]
@@ -66,7 +67,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _fail_if_wanted(task: ControllerTask[protocol.Options], result: TaskResult) -> TaskResult:
-    """The result, which fails when something was not decrypted and ``on_failure`` says so."""
+    """Return the result, marked as failed if an item was not decrypted and the option ``on_failure`` is ``fail``."""
     rows: list[protocol.Row] = result["results"]
     failed = sum(row["failed"] for row in rows)
     if not failed or task.params["on_failure"] != "fail":
@@ -90,7 +91,10 @@ def _describe_first_failure(rows: list[protocol.Row]) -> str:
 
 
 def _decrypt_requested(task: ControllerTask[protocol.Options], request_id: str) -> TaskResult:
-    """Carry what the request's keys take, write the event, and end the request; returns the host's result."""
+    """Have the host decrypt its data with the keys of a recovery request, log the event, and close the request.
+
+    The host receives the archive records, sealed keys and approvals. Its result is returned with added warnings.
+    """
     request_id = check_id(request_id, "request_id")
     with task.log.refusals_recorded("recover_data", []):
         key_ids = list(stored_requests.read_verified(task.vault, request_id).key_ids)
@@ -117,7 +121,7 @@ def _decrypt_requested(task: ControllerTask[protocol.Options], request_id: str) 
     if outcome["unclosed"] and not task.check_mode:
         detail = f"{_write_detail(request_id, outcome['summary'])}, {outcome['failed']} failed"
         task.log.write("recover_data", "success", event_keys, detail)
-        # The one-time key goes last: a kill before this leaves the request open, and the next run comes here again.
+        # The ephemeral key is removed last. After an earlier kill the request is pending, and the next run gets here.
         task.call(CLOSE, None)
 
     head_warnings = known_heads.list_warnings(task.vault)
@@ -125,11 +129,13 @@ def _decrypt_requested(task: ControllerTask[protocol.Options], request_id: str) 
 
 
 def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptReply) -> list[str]:
-    """Warnings, when the log has no event of a summary that was sealed by an earlier run.
+    """Compare the digest of the host's signed summary with the event log, and return any warnings.
+
+    There is a warning if the recovery request is closed, but the log has no event for the summary.
 
     Raises:
-        StateError: the newest event of this request names another summary, or there is none of a summary that another
-            key than the requester's has signed.
+        StateError: The newest event of this recovery request names another summary, or the log has no event for a
+            summary that was signed with another key than the requester's.
     """
     if not outcome["summary"]:  # check mode, before anything is sealed
         return []
@@ -154,7 +160,10 @@ def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptRe
 
 
 def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
-    """The digest in the newest event of this request, looked for from the log's end to the event of asking."""
+    """Return the summary digest in the newest data recovery event of a recovery request, or None if there is none.
+
+    The log is searched backwards, and only as far as the event that created the request.
+    """
     newest_number = event_log.read_head(vault).number
     batch_size = _FIRST_LOOK
     recovery_prefix = _write_detail(request_id, "")
@@ -178,14 +187,15 @@ def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
 
 
 def _write_detail(request_id: str, summary_digest: str) -> str:
+    """Format the start of the event log text for a data recovery, which ``_find_summary_in_log`` parses."""
     return f"request {request_id}: summary {summary_digest}"
 
 
 def _check(task: ControllerTask[protocol.Options], outcome: object) -> protocol.DecryptReply:
-    """What the host says, when it has its form: it goes into a log that others read.
+    """Validate and return the host's reply about a data recovery, because it is written to the shared event log.
 
     Raises:
-        FormatError: it has another.
+        FormatError: The reply is malformed.
     """
     if isinstance(outcome, dict):
         outcome = {"other_signer": "", **outcome}  # the host sends this member only for an already sealed directory

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""How much is encrypted in Outlook's data file (.pst, .ost), whatever its mails look like.
+"""Count the encrypted messages in an Outlook data file (.pst, .ost), without parsing its mails.
 
-The file is a heap of blocks with a tree that says which are in use ([MS-PST] section 2.2.2). All of these are looked at
-for the marks of encrypted messages, and nothing is made of them. So who takes the mails out of the file can be held to
-the number: a mail that is left out without a word is missed.
+The file is a heap of blocks, with a B-tree that lists the blocks in use ([MS-PST] section 2.2.2). All these blocks are
+searched for the markers of encrypted messages, and are not interpreted further. The count is a check on the program
+that extracts the mails: it reveals a mail that was skipped silently.
 """
 
 from __future__ import annotations
@@ -22,10 +22,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Da
 
 
 class _Layout(NamedTuple):
-    """Where things are: of the file how its content is written, and the tree; of a page its size and its counts.
+    """The offsets and ``struct`` formats of one version of the file format.
 
-    ``branch`` and ``leaf`` are rows of the tree: the place of a page is the last number of a branch. A leaf has number,
-    place and size of a block, and in the newest form the size that it has without its compression.
+    Attributes:
+        writing: The offset, in the file's header, of the byte that specifies the encoding of blocks.
+        tree: The offset, in the file's header, of the pointer to the root page of the block tree.
+        page: The size of a page of the tree.
+        about: The offset, in a page, of its metadata.
+        counts: The format of that metadata: the number of entries, their maximum number, their size, and the level.
+        branch: The format of an entry in an inner page. Its last number is the offset of a child page.
+        leaf: The format of an entry in a leaf page: a block's ID, offset and size, and, in the newest version, its
+            uncompressed size.
     """
 
     writing: int
@@ -46,7 +53,7 @@ _HEADER = 564
 _COMPRESSED = 36
 _AS_IT_IS = 0
 _PERMUTED = 1
-#: What each byte stands for in a file that is written so ([MS-PST] section 5.1); it hides nothing from anybody.
+#: The decoding table of the permutative encoding ([MS-PST] section 5.1), which has no key and protects nothing.
 PLAIN = bytes.fromhex(
     "47f1b4e60b6a7248854e9eebe2f89453e0bba002e85a09abdbe3bac67cc310dd39059630f53760828cc9134a6b1df3fb8f2697ca"
     "911701c4322d6e3195ffd923d1005e79dc443b1a28c5615720903d83b943be67d2464276c06d5b7eb20f16293ca903540dda5ddf"
@@ -59,11 +66,11 @@ _PIECE = 4 << 20
 
 
 def count_encrypted(descriptor: int, size: int) -> int:
-    """How many encrypted messages an open data file of this size has.
+    """Count the encrypted messages in an open Outlook data file of this size.
 
     Raises:
-        DataDamaged: its tree of blocks cannot be followed.
-        DataUnsupported: it is in a form that is not read.
+        DataDamaged: The file is truncated, or its block tree is damaged.
+        DataUnsupported: The file has an unsupported version or encoding.
     """
     header = os.pread(descriptor, _HEADER, 0)
     if len(header) < _HEADER:
@@ -88,7 +95,7 @@ def count_encrypted(descriptor: int, size: int) -> int:
 def _read_pieces(
     descriptor: int, size: int, layout: _Layout, encoding: int, may_be_compressed: bool
 ) -> Iterator[bytes]:
-    """What the blocks hold, many together, without the zeros that text has between its letters."""
+    """Yield the decoded data blocks of an Outlook data file in large chunks, without the zero bytes of UTF-16 text."""
     blocks = []
     buffered_size = 0
     total_size = 0
@@ -111,6 +118,7 @@ def _read_pieces(
 
 
 def _make_plain(blocks: list[bytes], encoding: int) -> bytes:
+    """Join data blocks, undo Outlook's byte permutation if the file uses it, and remove all zero bytes."""
     content = b"".join(blocks)
     if encoding == _PERMUTED:
         content = content.translate(PLAIN)
@@ -118,7 +126,10 @@ def _make_plain(blocks: list[bytes], encoding: int) -> bytes:
 
 
 def _find_blocks(descriptor: int, size: int, layout: _Layout) -> Iterator[tuple[int, int, int]]:
-    """Place and sizes of every block of data, in the order of their numbers, which is that of their writing."""
+    """Yield the offset, stored size and uncompressed size of each data block of an Outlook data file.
+
+    The blocks are in the order of their IDs, which is the order in which they were written.
+    """
     pointer_format = "<Q" if layout.leaf[1] == "Q" else "<I"
     (root_offset,) = struct.unpack(pointer_format, _read_root(descriptor, layout))
     pending_offsets = [root_offset]
@@ -145,5 +156,6 @@ def _find_blocks(descriptor: int, size: int, layout: _Layout) -> Iterator[tuple[
 
 
 def _read_root(descriptor: int, layout: _Layout) -> bytes:
+    """Read the encoded offset of the block tree's root page from the header of an Outlook data file."""
     pointer_size = 8 if layout.leaf[1] == "Q" else 4
     return os.pread(descriptor, pointer_size, layout.tree)

@@ -2,12 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The mails of Outlook's data file (.pst, .ost), which the program ``readpst`` takes out of it.
+"""Extract the mails of an Outlook data file (.pst, .ost) with the program ``readpst``.
 
-- ``readpst`` ends without an error when the disk is full, and when it leaves out what it cannot read. So nothing that
-  it says counts: what it wrote is held to the encrypted messages that the data file has (``data_file``).
-- It gets no key.
-- It separates the parts of a mail by a number of chance, which is replaced: the same data file gives the same mails.
+- ``readpst`` exits without an error when the disk is full, and when it skips what it cannot read. Its status and
+  messages are therefore ignored. Instead, its output is compared with the number of encrypted messages in the data file
+  (``data_file``).
+- ``readpst`` receives no key.
+- ``readpst`` puts a random number into each MIME boundary. These numbers are replaced, so that the same data file
+  always gives the same mails.
 """
 
 from __future__ import annotations
@@ -35,15 +37,15 @@ _BYTES_A_SECOND = 1 << 20
 
 @contextlib.contextmanager
 def unpack(outlook_file: Any, parent: str | None) -> Iterator[unpacked.Unpacked | None]:
-    """The mails of an open data file, as long as the context lasts; None when nothing in it is encrypted.
+    """Extract an Outlook data file's mails into a temporary directory and yield that, or None if none is encrypted.
 
     Args:
-        content: the file.
-        beside: as of ``unpacked.hidden_folder``.
+        outlook_file: The open data file.
+        parent: The directory in which to create the temporary directory, or None for the system's default.
 
     Raises:
-        DataDamaged, DataUnsupported: it cannot be read, or ``readpst`` is missing.
-        FileError: the disk is full.
+        DataDamaged, DataUnsupported: The file cannot be read, or ``readpst`` is not installed.
+        FileError: The disk is full.
     """
     descriptor = outlook_file.fileno()
     size = os.fstat(descriptor).st_size
@@ -76,7 +78,7 @@ def unpack(outlook_file: Any, parent: str | None) -> Iterator[unpacked.Unpacked 
 
 
 def _explain_missing(count: int) -> DataUnsupported:
-    """What is to be reported when encrypted messages are not among the mails."""
+    """Build the error that reports how many encrypted messages ``readpst`` has failed to extract."""
     plural = "s" if count > 1 else ""
     return DataUnsupported(
         f"readpst skipped {count} encrypted message{plural} in damaged parts of the data file or outside "
@@ -85,6 +87,7 @@ def _explain_missing(count: int) -> DataUnsupported:
 
 
 def _run(program: str, descriptor: int, size: int, directory: str) -> None:
+    """Run ``readpst`` to extract the mails of an open Outlook data file into the subdirectory "mails"."""
     mail_directory = os.path.join(directory, "mails")
     os.mkdir(mail_directory)
     source = os.path.join(directory, "Outlook")  # a data file without an internal name gets this one
@@ -101,7 +104,7 @@ def _run(program: str, descriptor: int, size: int, directory: str) -> None:
 
 
 def _settle(directory: str) -> int:
-    """How many encrypted messages the mails have, whose numbers of chance are replaced."""
+    """Make the MIME boundaries of the extracted mails reproducible, and return their number of encrypted messages."""
     total = 0
     for parent, _subdirectories, names in os.walk(directory):
         for name in names:
@@ -120,7 +123,10 @@ def _settle(directory: str) -> int:
 
 
 def _replace_numbers(content: bytes) -> bytes:
-    """The mail with other marks between its parts; no sender can know them and write them into a text."""
+    """Replace the random numbers in the MIME boundaries that ``readpst`` wrote with reproducible values.
+
+    The new boundaries include a digest of the mail, so a sender cannot predict them and put them into a text.
+    """
     distinct_numbers = list(dict.fromkeys(_NUMBER.findall(content)))
     for index, number in enumerate(distinct_numbers):
         content = content.replace(_MARK + number, b"%s%d_" % (_MARK, index))

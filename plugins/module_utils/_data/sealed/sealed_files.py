@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The files of a sealed folder's lists and their digests.
+"""List and hash the files for the checksum lists of a sealed directory.
 
-What is listed as read is what was read: a source that has changed since is refused. No link is followed, but one to a
-volume. Memory does not grow with the size of a file.
+The list of inputs describes what was actually read: a source that has changed since then is refused. No link is
+followed, except a link to a volume. Memory use does not grow with the size of a file.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ _READ = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC | os.O_NOFOLLOW
 
 @dataclass(frozen=True)
 class Input:
-    """A source that was read, a file or a folder of mails.
+    """A source that was read: a file, a directory or a volume.
 
     Attributes:
-        path: absolute.
-        read: its state when it was read (``streamed_output.state_of``, for a folder ``take_state``); empty: not known.
-        is_volume: an NTFS volume; only its path may be a link, as a device's is.
-        take_state: what tells one state of a folder from another.
+        path: The absolute path.
+        read: The source's file state or fingerprint when it was read; empty if that is unknown.
+        is_volume: Whether it is an NTFS volume. Only a volume's path may be a link, as a device's path often is.
+        take_state: Returns the current fingerprint of a source that is a directory.
     """
 
     path: str
@@ -46,10 +46,10 @@ class Input:
 
 
 def sum_inputs(inputs: Iterable[Input]) -> Iterator[tuple[str, str]]:
-    """Path and SHA-256 of every file that was read, sorted by source.
+    """Yield the path and SHA-256 digest of every source file, sorted by source.
 
     Raises:
-        FileError: one cannot be read, or is not as it was.
+        FileError: A source cannot be read, or has changed since it was decrypted.
     """
     sources_by_path: dict[str, list[Input]] = {}
     for source in inputs:
@@ -78,10 +78,12 @@ def _hash_input_directory(directory: str, sources: list[Input]) -> Iterator[tupl
 
 
 def walk(directory: str) -> Iterator[tuple[str, os.stat_result]]:
-    """Everything below the folder but folders, sorted, with ``lstat``; links are among it and not followed.
+    """Yield the path and ``lstat`` result of every entry below a directory, except subdirectories, in sorted order.
+
+    Links are included and are not followed.
 
     Raises:
-        FileError: a folder cannot be read.
+        FileError: A directory cannot be read.
     """
 
     def raise_file_error(error: OSError) -> None:
@@ -97,10 +99,10 @@ def walk(directory: str) -> Iterator[tuple[str, os.stat_result]]:
 
 
 def digest_of(path: str) -> str:
-    """SHA-256 of a file.
+    """Return the hexadecimal SHA-256 digest of a file.
 
     Raises:
-        FileError: it cannot be read, or is a link.
+        FileError: The file cannot be read, or is a link.
     """
     try:
         descriptor = os.open(path, _READ)
@@ -113,7 +115,10 @@ def digest_of(path: str) -> str:
 
 
 def _hash_input(path: str, expected_states: list[FileState]) -> str:
-    """Of what was opened, and not of what has its name a moment later."""
+    """Return the SHA-256 digest of a source file, which must have the expected metadata and not change meanwhile.
+
+    The checks and the digest use the same descriptor, so replacing the file at that path cannot affect them.
+    """
     with safe_directories.opened(os.path.dirname(path)) as parent:
         try:
             descriptor = os.open(os.path.basename(path), _READ, dir_fd=parent)
@@ -132,6 +137,7 @@ def _hash_input(path: str, expected_states: list[FileState]) -> str:
 
 
 def _require_as_read(path: str, state: FileState, expected_state: FileState) -> None:
+    """Raise FileError if a source's metadata differs from what it was when the source was read."""
     if state != expected_state:
         raise FileError(
             f"{path}: it has changed since it was read, and nothing was sealed; stop what writes to it and run again"
@@ -139,6 +145,7 @@ def _require_as_read(path: str, state: FileState, expected_state: FileState) -> 
 
 
 def _hash_open_file(descriptor: int, path: str) -> str:
+    """Return the hexadecimal SHA-256 digest of an open file. ``path`` is used only in errors."""
     digest = hashlib.sha256()
     try:
         while chunk := os.read(descriptor, _CHUNK):

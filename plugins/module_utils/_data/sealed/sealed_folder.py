@@ -2,16 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A sealed folder: recovered data, and one signed summary of where it came from (docs/formats.md, "Recovered data").
+"""Seal and verify a directory of recovered data (docs/formats.md, "Recovered data").
+
+A sealed directory is read-only, and has one signed summary of where its data came from.
 
 Invariants:
 
-- The summary is written last. Without it the folder is not sealed, and whatever is in it may be half of the work.
-- The summary names the digests of two lists in the form of sha256sum: of every file in the folder, and of every file
-  that was read. So the one signature covers all of them, and needs no more than openssl and sha256sum to be checked.
-- Before a folder is sealed, its files have mode 0400 and its folders 0700; a link or a special file in it is refused.
-- What is listed as read is what was read: a source that has changed since is refused.
-- Memory does not grow with the size of a file. A list is streamed to the disk.
+- The summary is written last. Without it, the directory is not sealed, and its content may be incomplete.
+- The summary contains the digests of two lists in the format of sha256sum: one of every file in the directory, and one
+  of every file that was read. One signature thus covers all files, and openssl and sha256sum suffice to verify it.
+- Before a directory is sealed, its files get mode 0400 and its subdirectories 0700. Links and special files are
+  refused.
+- The list of inputs describes what was actually read: a source that has changed since then is refused.
+- Memory use does not grow with the size of a file. The lists are streamed to disk.
 """
 
 from __future__ import annotations
@@ -54,23 +57,25 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.repor
     UsedKey,
 )
 
-#: A summary has the first failures only; hundreds of thousands of sources fit.
+#: A summary lists only the first failures, so this size is enough for hundreds of thousands of sources.
 _SUMMARY_LIMIT = 256 * 1024 * 1024
 _MOST_REPORTED = 20
 
 
 @dataclass(frozen=True)
 class Case:
-    """What the summary says beside the digests: public facts, no content.
+    """The facts that the summary states in addition to the digests. They are public, and include no decrypted content.
+
+    The field names are members of the statement ``RecoveredData``.
 
     Attributes:
-        request_id, key_owner, reason: of the recovery request; empty where the keys were at hand.
-        keys: each key that was used.
-        missing: each key that was asked for and did not come.
-        sources: the counts of each source.
-        failures: the first items that did not come out, each with its reason.
-        failed: how many did not.
-        requester_certificate: DER, of the key that signs.
+        request_id, key_owner, host, reason: From the recovery request; empty if the task supplied the keys directly.
+        keys: The keys that were used.
+        missing: The requested keys that were not recovered.
+        sources: The item counts of each source.
+        failures: The first items that were not decrypted, each with its reason.
+        failed: The total number of items that were not decrypted.
+        requester_certificate: The DER certificate of the key that signs the summary.
     """
 
     request_id: str
@@ -111,7 +116,13 @@ class Summary(TypedDict):
 
 @dataclass(frozen=True)
 class Verified:
-    """A sealed folder as it was found: the summary, when its signature verifies, and what is wrong with the rest."""
+    """A sealed directory whose summary has a valid signature.
+
+    Attributes:
+        signer: The DER certificate with which the signature was verified.
+        digest: The digest of the signed summary.
+        problems: The differences between the directory's files and the summary.
+    """
 
     summary: Summary
     signer: bytes
@@ -120,7 +131,7 @@ class Verified:
 
 
 def check_free(directory: str, output_paths: Iterable[str]) -> None:
-    """Raise FileError when the folder holds something that this case does not put there, or others may look into it."""
+    """Raise FileError unless the output directory is absent, or is private and holds only this recovery's outputs."""
     try:
         status = os.lstat(directory)
     except FileNotFoundError:
@@ -138,14 +149,14 @@ def check_free(directory: str, output_paths: Iterable[str]) -> None:
 
 
 def seal(directory: str, inputs: Iterable[Input], case: Case, signing_key: Any) -> str:
-    """Make the folder read-only, write both lists and the signed summary; returns the summary's digest.
+    """Make a directory's files read-only, write checksum lists and a signed summary, and return the summary's digest.
 
     Args:
-        inputs: what was read.
+        inputs: The sources that were read.
 
     Raises:
-        FileError: something in the folder is no regular file, a file cannot be read or written, or a source is not as
-            it was when it was read.
+        FileError: The directory contains a link or special file, a file cannot be read or written, or a source has
+            changed since it was read.
     """
     _make_read_only(directory)
     inputs_list = _write_list(os.path.join(directory, SOURCES), sum_inputs(inputs))
@@ -162,21 +173,21 @@ def seal(directory: str, inputs: Iterable[Input], case: Case, signing_key: Any) 
 
 
 def is_sealed(directory: str) -> bool:
-    """Whether there is a summary; nothing is verified."""
+    """Return whether a directory of recovered data has a summary file, without verifying anything."""
     return os.path.lexists(os.path.join(directory, SUMMARY))
 
 
 def verify(directory: str, certificate: bytes | None) -> Verified:
-    """The summary of a sealed folder, and everything that is not as it says.
+    """Verify the signed summary of a directory of recovered data, and compare the directory's files with it.
 
     Args:
-        certificate: DER, of the requester who must have signed it; None: the one in the summary, which the caller
-            compares with what is known about it.
+        certificate: The DER certificate of the requester who must have signed the summary. If it is None, the
+            certificate in the summary is used, and the caller must establish that the signer is the right one.
 
     Raises:
-        FileMissing: there is no summary.
-        FormatError: it is none of this version.
-        SignatureInvalid: it was not signed with this certificate's key.
+        FileMissing: There is no summary.
+        FormatError: The summary is malformed, or has an unsupported version.
+        SignatureInvalid: The summary was not signed with the certificate's key.
     """
     envelope = safe_files.read_file(os.path.join(directory, SUMMARY), _SUMMARY_LIMIT)
     embedded_certificate = RecoveredData.read_unverified(envelope).requester_certificate
@@ -198,6 +209,7 @@ def verify(directory: str, certificate: bytes | None) -> Verified:
 
 
 def _find_problems(directory: str, summary: Summary) -> Iterator[str]:
+    """Yield a message for each file that differs from the signed checksum lists, up to ``_MOST_REPORTED`` files."""
     for name, signed_list in ((OUTPUTS, summary["outputs"]), (SOURCES, summary["inputs"])):
         try:
             if digest_of(os.path.join(directory, name)) != signed_list["sha256"]:
@@ -225,6 +237,7 @@ def _find_problems(directory: str, summary: Summary) -> Iterator[str]:
 
 
 def _problem_of(path: str, status: os.stat_result, expected_digest: str | None) -> str:
+    """Describe how a file differs from its signed digest or from mode 0400; return an empty string if it does not."""
     if expected_digest is None:
         return "it was added after the directory was sealed"
     if not stat.S_ISREG(status.st_mode) or digest_of(path) != expected_digest:
@@ -235,6 +248,11 @@ def _problem_of(path: str, status: os.stat_result, expected_digest: str | None) 
 
 
 def _make_read_only(directory: str) -> None:
+    """Remove abandoned temporary files below a directory, and give its files mode 0400 and its subdirectories 0700.
+
+    Raises:
+        FileError: An entry is a link or special file, or another process is still writing a file.
+    """
     # This user owns the directory, with mode 0700 (``check_free``), so no other user can swap a file after its check.
     for parent, subdirectories, _names in os.walk(directory):
         safe_files.sweep_leftovers(parent)
@@ -255,6 +273,7 @@ def _make_read_only(directory: str) -> None:
 
 
 def _sum_below(directory: str) -> Iterator[tuple[str, str]]:
+    """Yield the relative path and SHA-256 digest of each file in a directory, except the summary and output list."""
     for path, _status in walk(directory):
         name = os.path.relpath(path, directory)
         if is_leftover(name):  # without O_TMPFILE, as on NFS, the temporary file of the list itself is visible
@@ -264,7 +283,7 @@ def _sum_below(directory: str) -> Iterator[tuple[str, str]]:
 
 
 def _write_list(path: str, checksums: Iterable[tuple[str, str]]) -> ChecksumList:
-    """Write a list as sha256sum does; returns its digest and its number of files."""
+    """Write file names and digests atomically in the format of sha256sum, and return the list's length and digest."""
     count = 0
     list_digest = hashlib.sha256()
     with drafts_of([NewFile(path, b"", 0o400)]) as (drafts, directories):
@@ -283,6 +302,7 @@ def _write_list(path: str, checksums: Iterable[tuple[str, str]]) -> ChecksumList
 
 
 def _write_line(name: str, digest: str) -> bytes:
+    """Format one line as sha256sum does, which begins the line with a backslash if the file name needs escaping."""
     raw_name = os.fsencode(name)
     escaped_name = raw_name.replace(b"\\", b"\\\\").replace(b"\n", b"\\n").replace(b"\r", b"\\r")
     line = digest.encode() + b"  " + escaped_name + b"\n"
@@ -292,7 +312,7 @@ def _write_line(name: str, digest: str) -> bytes:
 
 
 def _read_list(path: str) -> dict[str, str]:
-    """Name and digest of each line of a list that was signed."""
+    """Parse an already verified list in the format of sha256sum, and return the digests by file name."""
     digests = {}
     with open(path, "rb") as file:
         for line in file:
@@ -313,7 +333,7 @@ def _unescape_name(escaped_name: bytes) -> bytes:
 
 
 def show(name: str) -> str:
-    """A file's name as it can stand in a message and in JSON, whatever its bytes are."""
+    """Escape the undecodable bytes and unprintable characters of a file name, for use in messages and JSON."""
     characters = []
     for character in os.fsencode(name).decode("utf-8", "backslashreplace"):
         if character.isprintable():

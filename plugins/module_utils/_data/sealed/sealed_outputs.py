@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What may lie in a folder that is sealed: the outputs of this work, each as the work left it, and nothing else.
+"""Check that a directory to be sealed contains only the unmodified outputs of this recovery.
 
-Whatever is signed was made here from a source, or compared with what is made from it. A file below a Maildir or a
-volume's folder that comes from no mail and no file of the source is an error that names it.
+Every file that is signed was written from a source, or was compared with what the source yields. A file in the output
+of a Maildir or a volume that comes from no mail or file of the source causes an error that names it.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_director
 
 
 def require_made(directory: str, outputs: Iterable[Made], report_paths: Iterable[str]) -> None:
-    """See that every file of the folder is one of this work.
+    """Check that every file in a directory is an output or a report of this recovery, before the directory is signed.
 
     Raises:
-        FileError: one is not, or cannot be looked at.
+        FileError: A file has another origin, has changed, or cannot be inspected.
     """
     output_by_dest = {output.source.dest: output for output in outputs}
     exempt_paths = {os.path.join(directory, OUTPUTS), os.path.join(directory, SOURCES)}
@@ -50,7 +50,7 @@ def require_made(directory: str, outputs: Iterable[Made], report_paths: Iterable
 
 
 def _dest_of(path: str, directory: str, output_by_dest: dict[str, Made]) -> str:
-    """The output that a file is, or lies in; empty when there is none."""
+    """Return the output path that equals or contains a file's path, or an empty string if there is none."""
     while path != directory:
         if path in output_by_dest:
             return path
@@ -59,6 +59,7 @@ def _dest_of(path: str, directory: str, output_by_dest: dict[str, Made]) -> str:
 
 
 def _fits(output: Made | None) -> Callable[[str], bool]:
+    """Return a function that tests whether the file at a path belongs to this output of a source."""
     if output is None:
         return lambda _path: False
     if output.source.kind in ("ntfs", "folder"):
@@ -70,9 +71,9 @@ def _fits(output: Made | None) -> Callable[[str], bool]:
 
 
 class _Mails:
-    """The mails of a Maildir and its lists; each mail of the source stands for one of the output.
+    """Match the files of an output Maildir with those of its source. Each source mail accounts for one output mail.
 
-    That is the one of the same path, or, where there is none, one whose flags a reader has changed.
+    That is the mail with the same path or, if there is none, one whose flags a mail client has changed.
     """
 
     def __init__(self, source: Source) -> None:
@@ -85,6 +86,10 @@ class _Mails:
                 self._left[mail.base] += 1
 
     def has(self, path: str) -> bool:
+        """Return whether a file in the output Maildir matches a mail or a metadata file of the source Maildir.
+
+        A source mail that is matched under different flags is used up, so call this once per file.
+        """
         relative_directory, name = os.path.split(os.path.relpath(path, self._dest))
         mail_folder, subdirectory = os.path.split(relative_directory)
         source_path = os.path.join(self._src, relative_directory, name)
