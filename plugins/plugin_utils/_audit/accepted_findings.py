@@ -77,49 +77,56 @@ def read_acceptances(options: Sequence[AcceptedItem], today: datetime.date) -> l
     Raises:
         OptionError: names the item and its mistake.
     """
-    return [_read(item, f"accepted[{number}]", today) for number, item in enumerate(options)]
+    return [_read(item, f"accepted[{index}]", today) for index, item in enumerate(options)]
 
 
-def _read(item: AcceptedItem, option: str, today: datetime.date) -> Acceptance:
-    kind = finding_kinds.BY_NAME.get(str(item["id"]))
+def _read(item: AcceptedItem, option_name: str, today: datetime.date) -> Acceptance:
+    kind_name = str(item["id"])
+    kind = finding_kinds.BY_NAME.get(kind_name)
     if kind is None:
         raise OptionError(
-            f"{option}.id: {str(item['id'])!r} is not a known finding ID; docs/reference/audit.md lists them"
+            f"{option_name}.id: {kind_name!r} is not a known finding ID; docs/reference/audit.md lists them"
         )
-    if not str(item["reason"]).strip():
-        raise OptionError(f"{option}.reason: say why the finding is accepted")
-    return Acceptance(
-        kind=kind, reason=str(item["reason"]), expires=_read_end(item, option, today), **_read_narrowing(item, option)
-    )
+
+    reason = str(item["reason"])
+    if not reason.strip():
+        raise OptionError(f"{option_name}.reason: say why the finding is accepted")
+
+    expires = _read_end(item, option_name, today)
+    scope = _read_narrowing(item, option_name)
+    return Acceptance(kind=kind, reason=reason, expires=expires, **scope)
 
 
-def _read_narrowing(item: AcceptedItem, option: str) -> _Narrowing:
+def _read_narrowing(item: AcceptedItem, option_name: str) -> _Narrowing:
     """What the acceptance is narrowed by."""
-    narrow = _Narrowing(
+    scope = _Narrowing(
         host=_read_optional_text(item.get("host")),
         place=_read_optional_text(item.get("place")),
         key_id=_read_optional_text(item.get("key_id")),
         fingerprint=_read_optional_text(item.get("fingerprint")),
     )
-    if not any(narrow.values()):
+    if not any(scope.values()):
         raise OptionError(
-            f"{option}: specify host, place, key_id or fingerprint; a finding ID cannot be accepted everywhere"
+            f"{option_name}: specify host, place, key_id or fingerprint; a finding ID cannot be accepted everywhere"
         )
-    place = narrow["place"] or ""
-    alone = not (narrow["host"] or narrow["key_id"] or narrow["fingerprint"])
-    if alone and _WILD.search(place) and not _NARROW.match(place):
+
+    pattern = scope["place"] or ""
+    has_only_pattern = not (scope["host"] or scope["key_id"] or scope["fingerprint"])
+    if has_only_pattern and _WILD.search(pattern) and not _NARROW.match(pattern):
         raise OptionError(
-            f"{option}.place: {place!r} is too broad for all hosts; begin it with a complete directory name, such as "
-            "/srv/*, or add host, key_id or fingerprint"
+            f"{option_name}.place: {pattern!r} is too broad for all hosts; begin it with a complete directory name, "
+            "such as /srv/*, or add host, key_id or fingerprint"
         )
-    return narrow
+    return scope
 
 
 def _read_optional_text(value: object) -> str | None:
-    return None if value is None else str(value)
+    if value is None:
+        return None
+    return str(value)
 
 
-def _read_end(item: AcceptedItem, option: str, today: datetime.date) -> datetime.date:
+def _read_end(item: AcceptedItem, option_name: str, today: datetime.date) -> datetime.date:
     """The last day."""
     text = str(item["expires"])
     try:
@@ -127,9 +134,12 @@ def _read_end(item: AcceptedItem, option: str, today: datetime.date) -> datetime
             raise ValueError(text)
         expires = datetime.date.fromisoformat(text)
     except ValueError as error:
-        raise OptionError(f"{option}.expires: give the last day as YYYY-MM-DD") from error
+        raise OptionError(f"{option_name}.expires: give the last day as YYYY-MM-DD") from error
+
     if expires > today + _LONGEST:
-        raise OptionError(f"{option}.expires: a finding can be accepted for at most one year; choose an earlier date")
+        raise OptionError(
+            f"{option_name}.expires: a finding can be accepted for at most one year; choose an earlier date"
+        )
     return expires
 
 
@@ -139,14 +149,22 @@ def match_acceptances(
     """The acceptance of each finding or None, and the acceptances that fit no finding."""
     if not acceptances:
         return [None] * len(findings), []
+
     by_kind: dict[str, list[Acceptance]] = {}
     for acceptance in acceptances:
         by_kind.setdefault(acceptance.kind.id, []).append(acceptance)
-    used: set[int] = set()
-    decisions: list[Accepted | None] = []
+
+    used_ids: set[int] = set()
+    matches: list[Accepted | None] = []
     for finding in findings:
-        fitting = [acceptance for acceptance in by_kind.get(finding.kind.id, ()) if acceptance.fits(finding)]
-        used |= {id(acceptance) for acceptance in fitting}
-        best = max(fitting, key=lambda acceptance: acceptance.expires, default=None)
-        decisions.append(Accepted(best, best.expires < today) if best else None)
-    return decisions, [acceptance for acceptance in acceptances if id(acceptance) not in used]
+        candidates = by_kind.get(finding.kind.id, ())
+        matching = [acceptance for acceptance in candidates if acceptance.fits(finding)]
+        if not matching:
+            matches.append(None)
+            continue
+        used_ids.update(id(acceptance) for acceptance in matching)
+        longest = max(matching, key=lambda acceptance: acceptance.expires)
+        matches.append(Accepted(longest, is_over=longest.expires < today))
+
+    unused = [acceptance for acceptance in acceptances if id(acceptance) not in used_ids]
+    return matches, unused

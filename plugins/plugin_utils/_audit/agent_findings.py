@@ -11,7 +11,7 @@ watched only if the inventory has no recovery groups.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -38,116 +38,179 @@ _REMEDIES = {
 }
 
 
-def list_agent_keys(vault: VaultSeen | None, current: Sequence[Mapping[str, Any]]) -> frozenset[str]:
+class _AgentCertificate(NamedTuple):
+    """One certificate of a recovery agent."""
+
+    agent_name: str
+    purpose: str
+    der: bytes
+
+
+def list_agent_keys(vault: VaultSeen | None, recovery_groups: Sequence[Mapping[str, Any]]) -> frozenset[str]:
     """Key IDs of all certificates of the agents, recorded and configured."""
     key_ids = set()
     for record in list_latest_records(vault):
         for group in record.groups:
             for agent in group.agents:
-                key_ids |= {agent.agent_id, *map(_read_key_id, (agent.signing_certificate, agent.wrapping_certificate))}
-    key_ids.update(_read_key_id(der) for dummy, dummy2, der in _read_current(current))
-    return frozenset(key_ids - {""})
+                key_ids.add(agent.agent_id)
+                key_ids.add(_read_key_id(agent.signing_certificate))
+                key_ids.add(_read_key_id(agent.wrapping_certificate))
+
+    for certificate in _read_current(recovery_groups):
+        key_ids.add(_read_key_id(certificate.der))
+
+    key_ids.discard("")
+    return frozenset(key_ids)
 
 
-def find_agent_problems(vault: VaultSeen, current: Sequence[Mapping[str, Any]], moment: Moment) -> Iterator[Finding]:
+def find_agent_problems(
+    vault: VaultSeen, recovery_groups: Sequence[Mapping[str, Any]], audit_time: Moment
+) -> Iterator[Finding]:
     """Certificates that expire, agents who cannot approve, and groups with too few valid certificates or proofs.
 
     One finding per certificate, agent, and group with the same agents, however many records name them.
     """
-    yield from _find_expiring(list(_read_current(current)) or _list_recorded(vault), moment)
+    certificates = list(_read_current(recovery_groups))
+    if not certificates:
+        certificates = _list_recorded(vault)
+    yield from _find_expiring(certificates, audit_time)
+
     agents = vault.survey.roster.agents
-    yield from (_make_unavailable(agent) for agent in agents if not agent.can_approve)
-    alike: dict[tuple[str, int, str], list[Route]] = {}
-    for found in vault.survey.keys.values():
-        # Of each group, its best route. A key without any is a finding of its own.
-        for route in {route.group.name: route for route in reversed(found.routes) if route.margin >= 0}.values():
-            alike.setdefault((route.group.name, route.group.threshold, _join_ids(route)), []).append(route)
-    for routes in alike.values():
+    for agent in agents:
+        if not agent.can_approve:
+            yield _make_unavailable(agent)
+
+    for routes in _collect_routes_by_group(vault):
         route = routes[0]
-        valid = sum(agent.expires > moment.now for agent in route.holders)
-        if valid < route.group.threshold:
-            yield _make_unreachable(routes, valid)
-        elif UNPROVEN in route.risks and any(agent.proof for agent in agents):  # from the first proof on
+        valid_count = sum(agent.expires > audit_time.now for agent in route.holders)
+        if valid_count < route.group.threshold:
+            yield _make_unreachable(routes, valid_count)
+        elif UNPROVEN in route.risks and any(agent.proof for agent in agents):
+            # Missing proofs are reported only once some agent has delivered one.
             yield _make_unproven(route)
+
+
+def _collect_routes_by_group(vault: VaultSeen) -> list[list[Route]]:
+    """Return one list per recovery group, with the best way in which that group can recover each of its keys.
+
+    Groups count as the same if they have the same name, threshold and agents. A key that no group can recover is left
+    out, because it gets a separate finding.
+    """
+    routes_by_group: dict[tuple[str, int, str], list[Route]] = {}
+    for assessment in vault.survey.keys.values():
+        # The best route is listed first, so in reverse order it replaces the others of its group.
+        best_routes: dict[str, Route] = {}
+        for route in reversed(assessment.routes):
+            if route.margin >= 0:
+                best_routes[route.group.name] = route
+
+        for route in best_routes.values():
+            group_identity = (route.group.name, route.group.threshold, _join_ids(route))
+            routes_by_group.setdefault(group_identity, []).append(route)
+    return list(routes_by_group.values())
 
 
 def list_latest_records(vault: VaultSeen | None) -> list[Record]:
     """The last revision of each key's record."""
-    return [series[-1] for series in vault.records.values()] if vault else []
+    if not vault:
+        return []
+    return [revisions[-1] for revisions in vault.records.values()]
 
 
-def _list_recorded(vault: VaultSeen) -> list[tuple[str, str, bytes]]:
+def _list_recorded(vault: VaultSeen) -> list[_AgentCertificate]:
     """As ``_read_current``, from the newest revisions; those that expire last come first."""
-    certificates = dict.fromkeys(
-        (agent.name, what, der)
-        for record in list_latest_records(vault)
-        for group in record.groups
-        for agent in group.agents
-        for member, what in _MEMBERS.items()
-        if (der := getattr(agent, member, b""))
-    )
-    return sorted(certificates, key=lambda item: read_not_after(item[2]), reverse=True)
+    certificates = []
+    for record in list_latest_records(vault):
+        for group in record.groups:
+            for agent in group.agents:
+                for member, purpose in _MEMBERS.items():
+                    der = getattr(agent, member, b"")
+                    if der:
+                        certificates.append((agent.name, purpose, der))
+
+    distinct = [_AgentCertificate(*fields) for fields in dict.fromkeys(certificates)]
+    return sorted(distinct, key=lambda certificate: read_not_after(certificate.der), reverse=True)
 
 
-def _find_expiring(certificates: Iterable[tuple[str, str, bytes]], moment: Moment) -> Iterator[Finding]:
+def _find_expiring(certificates: Iterable[_AgentCertificate], audit_time: Moment) -> Iterator[Finding]:
     """A finding for each key whose certificate ends.
 
     Args:
         certificates: name of the agent, purpose and DER; of those for the same key, the first counts.
     """
-    first: dict[str | bytes, tuple[str, str, bytes]] = {}
-    for name, what, der in certificates:
-        first.setdefault(_read_key_id(der) or der, (name, what, der))
-    for name, what, der in first.values():
-        end = read_not_after(der)
-        if end <= moment.now + moment.warn:
-            verb, severity = ("expires", "") if end > moment.now else ("expired", "high")
-            detail = f"the {what} certificate of the agent {name} {verb} on {times.write_time(end)}"
-            kind = finding_kinds.AGENT_CERTIFICATE_EXPIRING
-            yield Finding(kind, "", name, _read_key_id(der), detail, what, severity, _REMEDIES.get(what, ""))
+    first_by_key: dict[str | bytes, _AgentCertificate] = {}
+    for certificate in certificates:
+        key_identity = _read_key_id(certificate.der) or certificate.der
+        first_by_key.setdefault(key_identity, certificate)
+
+    for agent_name, purpose, der in first_by_key.values():
+        not_after = read_not_after(der)
+        if not_after > audit_time.now + audit_time.warn:
+            continue
+
+        if not_after > audit_time.now:
+            verb = "expires"
+            severity = ""
+        else:
+            verb = "expired"
+            severity = "high"
+        detail = f"the {purpose} certificate of the agent {agent_name} {verb} on {times.write_time(not_after)}"
+        yield Finding(
+            finding_kinds.AGENT_CERTIFICATE_EXPIRING,
+            place=agent_name,
+            key_id=_read_key_id(der),
+            detail=detail,
+            subject=purpose,
+            severity=severity,
+            remedy=_REMEDIES.get(purpose, ""),
+        )
 
 
 def _make_unavailable(agent: Agent) -> Finding:
-    why = f"failed the proof of {agent.proof.created}" if agent.proof and not agent.is_lost else "is reported lost"
-    detail = f"the agent {agent.name} ({', '.join(agent.groups)}) {why}, and does not count towards any quorum"
-    return Finding(finding_kinds.AGENT_UNAVAILABLE, "", agent.name, agent.agent_id, detail)
+    if agent.proof and not agent.is_lost:
+        cause = f"failed the proof of {agent.proof.created}"
+    else:
+        cause = "is reported lost"
+    detail = f"the agent {agent.name} ({', '.join(agent.groups)}) {cause}, and does not count towards any quorum"
+    return Finding(finding_kinds.AGENT_UNAVAILABLE, place=agent.name, key_id=agent.agent_id, detail=detail)
 
 
 def _make_unproven(route: Route) -> Finding:
-    late = ", ".join(agent.name for agent in route.holders if not agent.is_proven)
+    overdue = ", ".join(agent.name for agent in route.holders if not agent.is_proven)
     detail = (
         f"{len(route.proven)} of its agents have passed a proof within {agent_proofs.LASTING.days} days, and a "
-        f"recovery requires {route.group.threshold}; proofs are due from {late}"
+        f"recovery requires {route.group.threshold}; proofs are due from {overdue}"
     )
-    place = f"recovery group {route.group.name}"
-    return Finding(finding_kinds.AGENTS_UNPROVEN, "", place, "", detail, _join_ids(route))
+    location = f"recovery group {route.group.name}"
+    return Finding(finding_kinds.AGENTS_UNPROVEN, place=location, detail=detail, subject=_join_ids(route))
 
 
-def _make_unreachable(routes: Sequence[Route], valid: int) -> Finding:
+def _make_unreachable(routes: Sequence[Route], valid_count: int) -> Finding:
     group = routes[0].group
-    names = ", ".join(agent.name for agent in group.agents)
-    shown = ", ".join(f"{route.revision.host}:{route.revision.place}" for route in routes[:5])
+    agent_names = ", ".join(agent.name for agent in group.agents)
+    examples = ", ".join(f"{route.revision.host}:{route.revision.place}" for route in routes[:5])
     detail = (
-        f"recovery requires {group.threshold} of the agents {names}, and {valid} have valid certificates; "
-        f"{len(routes)} archived keys depend on them, such as {shown}"
+        f"recovery requires {group.threshold} of the agents {agent_names}, and {valid_count} have valid certificates; "
+        f"{len(routes)} archived keys depend on them, such as {examples}"
     )
-    place = f"recovery group {group.name}"
-    return Finding(finding_kinds.QUORUM_UNREACHABLE, "", place, "", detail, _join_ids(routes[0]))
+    location = f"recovery group {group.name}"
+    return Finding(finding_kinds.QUORUM_UNREACHABLE, place=location, detail=detail, subject=_join_ids(routes[0]))
 
 
 def _join_ids(route: Route) -> str:
     return ",".join(agent.agent_id for agent in route.group.agents)
 
 
-def _read_current(groups: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str, bytes]]:
+def _read_current(recovery_groups: Sequence[Mapping[str, Any]]) -> Iterator[_AgentCertificate]:
     """Name of the agent, purpose and DER of each certificate in ``recovery_groups``; what is none is left out."""
-    for group in groups:
+    for group in recovery_groups:
         for agent in group.get("agents") or ():
-            for member, what in _MEMBERS.items():
+            for member, purpose in _MEMBERS.items():
                 try:
-                    yield str(agent.get("name")), what, pem.read_only(str(agent.get(member)), pem.CERTIFICATE)
+                    der = pem.read_only(str(agent.get(member)), pem.CERTIFICATE)
                 except FormatError:
                     continue
+                yield _AgentCertificate(str(agent.get("name")), purpose, der)
 
 
 def _read_key_id(der: bytes) -> str:

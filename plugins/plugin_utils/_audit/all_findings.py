@@ -37,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import (
     Anchors,
     Evidence,
+    build_ssh_evidence,
     find_evidence,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
@@ -87,86 +88,111 @@ class Judgement:
     unproven: frozenset[tuple[str, str]] = frozenset()
 
 
-def judge_fleet(hosts: Sequence[HostSeen], vault: VaultSeen | None, wanted: Wanted) -> Judgement:
+def judge_fleet(hosts: Sequence[HostSeen], vault: VaultSeen | None, settings: Wanted) -> Judgement:
     """Everything that is wrong, the worst first.
 
     Raises:
         OptionError: when a trust anchor cannot be read, or a required library is missing.
     """
-    all_keys = [key for host in hosts for key in host.keys]
+    all_keys: list[KeySeen] = []
+    for host in hosts:
+        all_keys += host.keys
+
     usages = tuple(declared_usage.find_usage(key, vault) for key in all_keys)
-    signing = _gather_signing(hosts, all_keys, vault, wanted.trust_anchors)
-    public = fleet_keys.collect_public_keys(hosts)
-    weak = weak_keys.find_weak_keys(public.known, wanted.weak_keys)
-    known = key_findings.Known(wanted.policy, vault, wanted.moment, frozenset(signing))
-    findings: list[Finding] = [
-        finding for key, used in zip(all_keys, usages) for finding in key_findings.judge_key(key, used, known)
-    ]
-    findings += public.contradictions
-    findings += _find_weak(hosts, all_keys, weak)
+    signing_evidence = _gather_signing(hosts, all_keys, vault, settings.trust_anchors)
+    signing_key_ids = frozenset(signing_evidence)
+    public_keys = fleet_keys.collect_public_keys(hosts)
+    weaknesses = weak_keys.find_weak_keys(public_keys.known, settings.weak_keys)
+
+    findings: list[Finding] = []
+    context = key_findings.Known(settings.policy, vault, settings.moment, signing_key_ids)
+    for key, usage in zip(all_keys, usages):
+        findings += key_findings.judge_key(key, usage, context)
+
+    findings += public_keys.contradictions
+    findings += _find_weak(hosts, all_keys, weaknesses)
     findings += fleet_findings.find_copies(all_keys)
-    findings += fleet_findings.find_lonely_certificates(
-        hosts, agent_findings.list_agent_keys(vault, wanted.recovery_groups), vault
-    )
-    findings += fleet_findings.find_expiring_certificates(all_keys, wanted.moment)
-    findings += fleet_findings.find_ending_requesters(hosts, wanted.requesters, wanted.moment)
-    findings += fleet_findings.find_ending_data_recovery_agents(hosts, wanted.moment)
+    agent_key_ids = agent_findings.list_agent_keys(vault, settings.recovery_groups)
+    findings += fleet_findings.find_lonely_certificates(hosts, agent_key_ids, vault)
+    findings += fleet_findings.find_expiring_certificates(all_keys, settings.moment)
+    findings += fleet_findings.find_ending_requesters(hosts, settings.requesters, settings.moment)
+    findings += fleet_findings.find_ending_data_recovery_agents(hosts, settings.moment)
     findings += fleet_findings.find_unaudited_places(hosts)
-    findings += token_findings.find_unsound_tokens(
-        wanted.tokens, frozenset(host.name for host in hosts if host.problem)
-    )
+    unaudited_hosts = frozenset(host.name for host in hosts if host.problem)
+    findings += token_findings.find_unsound_tokens(settings.tokens, unaudited_hosts)
+
+    notes = []
+    if weaknesses.note:
+        notes.append(weaknesses.note)
+
     if vault:
+        live_key_ids = {str(key.key_id) for key in all_keys}
+        host_names = settings.hosts | {host.name for host in hosts}
         findings += vault.findings
         findings += _find_discarded(all_keys, vault)
-        findings += fleet_findings.find_lost_keys(hosts, vault, wanted.inventory)
+        findings += fleet_findings.find_lost_keys(hosts, vault, settings.inventory)
         findings += fleet_findings.find_receipts_without_record(hosts, vault)
-        findings += agent_findings.find_agent_problems(vault, wanted.recovery_groups, wanted.moment)
-        findings += fleet_findings.find_frozen_keys(vault, frozenset(signing))
-        live = {str(key.key_id) for key in all_keys}
-        findings += archive_findings.find_past_retention(vault, wanted.policy, live, wanted.moment)
+        findings += agent_findings.find_agent_problems(vault, settings.recovery_groups, settings.moment)
+        findings += fleet_findings.find_frozen_keys(vault, signing_key_ids)
+        findings += archive_findings.find_past_retention(vault, settings.policy, live_key_ids, settings.moment)
         findings += archive_findings.find_unrecoverable(vault)
-        findings += archive_findings.find_hostless(vault, wanted.hosts | {host.name for host in hosts}, live)
+        findings += archive_findings.find_hostless(vault, host_names, live_key_ids)
         findings += archive_findings.find_undeposited(vault)
-        findings += archive_findings.find_unlayered(vault, wanted.policy)
-        findings += _find_signing(signing, all_keys, vault)
-    notes = [weak.note] if weak.note else []
-    notes += vault.survey.roster.problems if vault else ()
-    return Judgement(tuple(findings), usages, signing, tuple(notes), public.unproven)
+        findings += archive_findings.find_unlayered(vault, settings.policy)
+        findings += _find_signing(signing_evidence, all_keys, vault)
+        notes += vault.survey.roster.problems
+
+    return Judgement(tuple(findings), usages, signing_evidence, tuple(notes), public_keys.unproven)
 
 
 def _gather_signing(
-    hosts: Sequence[HostSeen], all_keys: Sequence[KeySeen], vault: VaultSeen | None, anchors: Sequence[str]
+    hosts: Sequence[HostSeen], all_keys: Sequence[KeySeen], vault: VaultSeen | None, anchor_pems: Sequence[str]
 ) -> dict[str, list[Evidence]]:
     """Evidence by key ID, of archived keys only."""
-    loaded = Anchors(anchors, (certificate for host in hosts for certificate in host.certificates))
-    archived = set(vault.records) if vault else set()
-    places: dict[str, list[KeySeen]] = {}
+    all_certificates: list[CertificateSeen] = []
+    for host in hosts:
+        all_certificates += host.certificates
+
+    # Invalid trust anchors are rejected even without a vault.
+    anchors = Anchors(anchor_pems, all_certificates)
+    if not vault:
+        return {}
+    archived = set(vault.records)
+
+    copies: dict[str, list[KeySeen]] = {}
     for key in all_keys:
         if key.key_id is not None and key.key_id in archived:
-            places.setdefault(key.key_id, []).append(key)
+            copies.setdefault(key.key_id, []).append(key)
+
     certificates: dict[str, list[CertificateSeen]] = {}
-    for certificate in (certificate for host in hosts for certificate in host.certificates):
+    for certificate in all_certificates:
         if certificate.key_id in archived:
             certificates.setdefault(certificate.key_id, []).append(certificate)
-    authorized: dict[str, list[Evidence]] = {}
+
+    ssh_entries: dict[str, list[Evidence]] = {}
     for host in hosts:
-        for key_id, place in host.authorized:
+        for key_id, location in host.authorized:
             if key_id in archived:
-                authorized.setdefault(key_id, []).append(Evidence(f"it stands for SSH in {host.name}:{place}"))
-    signing = {}
-    for key_id in sorted(archived & ({*places, *certificates, *authorized} | (vault.registered if vault else set()))):
-        evidence = [
-            *_find_registered(key_id, vault),
-            *find_evidence(places.get(key_id, ()), certificates.get(key_id, ()), loaded),
-        ]
-        evidence += authorized.get(key_id, ()) if not any("for SSH" in piece.text for piece in evidence) else ()
+                ssh_entries.setdefault(key_id, []).append(build_ssh_evidence(host.name, location))
+
+    candidates = archived & vault.registered.union(copies, certificates, ssh_entries)
+    evidence_by_key = {}
+    for key_id in sorted(candidates):
+        evidence = list(_find_registered(key_id, vault))
+        evidence += find_evidence(copies.get(key_id, ()), certificates.get(key_id, ()), anchors)
+        # The entries in authorized_keys files are added only if the key's own hosts report no use for SSH.
+        if not any(piece.is_ssh_use for piece in evidence):
+            evidence += ssh_entries.get(key_id, ())
         if evidence:
-            signing[key_id] = evidence
-    return signing
+            evidence_by_key[key_id] = evidence
+    return evidence_by_key
 
 
 def _find_discarded(all_keys: Sequence[KeySeen], vault: VaultSeen) -> Iterator[Finding]:
-    for key, key_id in ((key, key.key_id) for key in all_keys if key.key_id):
+    for key in all_keys:
+        key_id = key.key_id
+        if not key_id:
+            continue
         if key_id in vault.banned:
             yield Finding(KEY_BANNED, key.host, key.place, key_id, "anyone who has a copy can use it")
         elif (
@@ -178,43 +204,51 @@ def _find_discarded(all_keys: Sequence[KeySeen], vault: VaultSeen) -> Iterator[F
             yield Finding(KEY_RETURNED, key.host, key.place, key_id, "an earlier rotation on this host replaced it")
 
 
-def _find_registered(key_id: str, vault: VaultSeen | None) -> Iterator[Evidence]:
-    if vault and key_id in vault.registered:
-        proof = "the entry holds the key's own proof" if key_id in vault.proven else None
-        yield Evidence(f"the signing register has it (signing/{key_id})", proof)
+def _find_registered(key_id: str, vault: VaultSeen) -> Iterator[Evidence]:
+    if key_id not in vault.registered:
+        return
+    proof = None
+    if key_id in vault.proven:
+        proof = "the entry holds the key's own proof"
+    yield Evidence(f"the signing register has it (signing/{key_id})", proof)
 
 
 def _find_signing(
-    signing: Mapping[str, list[Evidence]], all_keys: Sequence[KeySeen], vault: VaultSeen
+    evidence_by_key: Mapping[str, list[Evidence]], all_keys: Sequence[KeySeen], vault: VaultSeen
 ) -> Iterator[Finding]:
-    places: dict[str, KeySeen] = {}
+    first_copies: dict[str, KeySeen] = {}
     for key in all_keys:
-        places.setdefault(key.key_id or "", key)
-    for key_id, evidence in signing.items():
+        first_copies.setdefault(key.key_id or "", key)
+
+    for key_id, evidence in evidence_by_key.items():
+        detail = "; ".join(piece.describe() for piece in evidence[:5])
+        if not any(piece.proof for piece in evidence):
+            detail += ". Anyone could have created this evidence, so it raises an alarm but does not freeze the key"
+
         record = vault.records[key_id][-1]
-        current = places.get(key_id)
-        host, place = (current.host, current.place) if current else (record.host, record.place)
-        proven = [piece for piece in evidence if piece.proof]
-        detail = "; ".join(f"{piece.text} ({piece.proof})" if piece.proof else piece.text for piece in evidence[:5])
-        ending = (
-            ""
-            if proven
-            else ". Anyone could have created this evidence, so it raises an alarm but does not freeze the key"
-        )
-        yield Finding(ARCHIVED_KEY_SIGNS, host, place, key_id, detail + ending)
+        copy = first_copies.get(key_id)
+        if copy:
+            yield Finding(ARCHIVED_KEY_SIGNS, copy.host, copy.place, key_id, detail)
+        else:
+            yield Finding(ARCHIVED_KEY_SIGNS, record.host, record.place, key_id, detail)
 
 
-def _find_weak(hosts: Sequence[HostSeen], all_keys: Sequence[KeySeen], weak: weak_keys.WeakKeys) -> Iterator[Finding]:
+def _find_weak(
+    hosts: Sequence[HostSeen], all_keys: Sequence[KeySeen], weaknesses: weak_keys.WeakKeys
+) -> Iterator[Finding]:
     """One per place of the private key; without a private key, one per certificate and SSH entry."""
-    located = set()
+    located_key_ids = set()
     for key in all_keys:
-        if key.key_id is not None and key.key_id in weak.by_key_id:
-            located.add(key.key_id)
-            kind, detail = weak.by_key_id[key.key_id]
-            yield Finding(kind, key.host, key.place, key.key_id or "", detail)
+        if key.key_id is not None and key.key_id in weaknesses.by_key_id:
+            located_key_ids.add(key.key_id)
+            kind, detail = weaknesses.by_key_id[key.key_id]
+            yield Finding(kind, key.host, key.place, key.key_id, detail)
+
     for host in hosts:
-        public = [(certificate.key_id, certificate.source) for certificate in host.certificates] + list(host.authorized)
-        for key_id, place in dict.fromkeys(public):
-            if key_id in weak.by_key_id and key_id not in located:
-                kind, detail = weak.by_key_id[key_id]
-                yield Finding(kind, host.name, place, key_id, f"{detail}. Its private key was not found in the fleet")
+        occurrences = [(certificate.key_id, certificate.source) for certificate in host.certificates]
+        occurrences += host.authorized
+        for key_id, location in dict.fromkeys(occurrences):
+            if key_id in weaknesses.by_key_id and key_id not in located_key_ids:
+                kind, detail = weaknesses.by_key_id[key_id]
+                detail = f"{detail}. Its private key was not found in the fleet"
+                yield Finding(kind, host.name, location, key_id, detail)

@@ -35,11 +35,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_ru
 
 FORMAT = "keyops-audit/1"
 _OWNER_ONLY = 0o700
+_OWNER_READ = 0o400
 _REPAIRED = (finding_kinds.READABLE_BY_OTHERS, finding_kinds.WRONG_OWNER)
 
 
-# The outcome's rows are dictionaries: ``vars`` of these. Those of one class share their names, so they take half of the
-# memory of others. Each class has the same fields as the TypedDict of that name in _protocol/fleet_audit.py.
+# The outcome's rows are the instance dictionaries (``vars``) of these classes. Instances of one class share their keys,
+# so they need half the memory of ordinary dictionaries. Each class has the same fields as the TypedDict of the same
+# name in _protocol/fleet_audit.py.
 
 
 @dataclass
@@ -93,59 +95,83 @@ class _CertificateRow:
 def build_outcome(
     hosts: Sequence[HostSeen],
     vault: VaultSeen | None,
-    wanted: Wanted,
-    judgement: Judgement,
+    settings: Wanted,
+    evaluation: Judgement,
     acceptances: Sequence[Acceptance],
 ) -> protocol.Outcome:
     """The outcome; findings the worst first."""
-    all_keys = [key for host in hosts for key in host.keys]
-    distinct = len({key.key_id for key in all_keys if _is_proven(key.host, key.place, key.key_id, judgement)})
-    accepted, unused = accepted_findings.match_acceptances(judgement.findings, acceptances, wanted.moment.now.date())
-    rows = [_describe_finding(finding, decision) for finding, decision in zip(judgement.findings, accepted)]
-    rows.sort(key=lambda row: (-finding_kinds.SEVERITIES.index(row["severity"]), row["id"], row["host"], row["place"]))
-    inventory = _list_keys(hosts, vault, wanted, judgement, rows)
+    all_keys: list[KeySeen] = []
+    for host in hosts:
+        all_keys += host.keys
+    key_count = _count_verified_keys(all_keys, evaluation)
+
+    today = settings.moment.now.date()
+    matches, unused = accepted_findings.match_acceptances(evaluation.findings, acceptances, today)
+    finding_rows = [_describe_finding(finding, match) for finding, match in zip(evaluation.findings, matches)]
+    finding_rows.sort(key=_rank_finding)
+    key_rows = _list_keys(hosts, vault, settings, evaluation, finding_rows)
+
     return {
         "format": FORMAT,
-        "time": times.write_time(wanted.moment.now),
-        "policy": wanted.policy.name if wanted.policy else None,
-        "summary": _summarize(hosts, vault, rows, inventory, judgement, distinct),
-        "findings": rows,
-        "keys": inventory,
+        "time": times.write_time(settings.moment.now),
+        "policy": settings.policy.name if settings.policy else None,
+        "summary": _summarize(hosts, vault, finding_rows, key_rows, evaluation, key_count),
+        "findings": finding_rows,
+        "keys": key_rows,
         "hosts": [_describe_host(host) for host in hosts],
         "vault": _describe_vault(vault),
-        "notes": list(judgement.notes),
+        "notes": list(evaluation.notes),
         "unused_acceptances": [f"{acceptance.kind.id}: {acceptance.reason}" for acceptance in unused],
-        "repairs": _list_repairs(all_keys, judgement, wanted.policy),
+        "repairs": _list_repairs(all_keys, evaluation, settings.policy),
     }
+
+
+def _count_verified_keys(all_keys: Iterable[KeySeen], evaluation: Judgement) -> int:
+    """Count the distinct key IDs that are confirmed by a public key."""
+    key_ids = set()
+    for key in all_keys:
+        if _is_proven(key.host, key.place, key.key_id, evaluation):
+            key_ids.add(key.key_id)
+    return len(key_ids)
+
+
+def _rank_finding(row: protocol.FindingRow) -> tuple[int, str, str, str]:
+    """Return the sort key that orders findings by descending severity, then by ID, host and location."""
+    return -finding_kinds.SEVERITIES.index(row["severity"]), row["id"], row["host"], row["place"]
 
 
 def is_reached(outcome: protocol.Outcome, fail_at: str) -> bool:
     """Whether there is a finding of this severity or a worse one that is not accepted."""
-    limit = finding_kinds.SEVERITIES.index(fail_at)
-    return any(outcome["summary"]["findings"][severity] for severity in finding_kinds.SEVERITIES[limit:])
+    threshold = finding_kinds.SEVERITIES.index(fail_at)
+    counts = outcome["summary"]["findings"]
+    return any(counts[severity] for severity in finding_kinds.SEVERITIES[threshold:])
 
 
-def _describe_finding(finding: Finding, decision: Accepted | None) -> protocol.FindingRow:
-    counts = decision is not None and not decision.is_over
-    # What hosts sent is escaped already; records and freezes in the vault hold texts of hosts too.
-    place = names.show(finding.place)
+def _describe_finding(finding: Finding, match: Accepted | None) -> protocol.FindingRow:
+    # Text that hosts sent is already escaped, but records and freezes in the vault also contain text from hosts.
+    location = names.show(finding.place)
     detail = names.show(finding.detail)
-    if decision and decision.is_over:
-        detail += f" (it was accepted until {decision.acceptance.expires}: {decision.acceptance.reason})"
+
+    applied: protocol.AppliedAcceptance | None = None
+    if match:
+        acceptance = match.acceptance
+        if match.is_over:
+            detail += f" (it was accepted until {acceptance.expires}: {acceptance.reason})"
+        else:
+            applied = {"reason": acceptance.reason, "expires": acceptance.expires.isoformat()}
+
     row = _FindingRow(
         id=finding.kind.id,
         slug=finding.kind.slug,
         severity=finding.severity or finding.kind.severity,
         title=finding.kind.title,
         host=finding.host,
-        place=place,
+        place=location,
         key_id=finding.key_id,
         detail=detail,
         remedy=finding.remedy or finding.kind.remedy,
         fingerprint=finding.fingerprint,
-        accepted={"reason": decision.acceptance.reason, "expires": decision.acceptance.expires.isoformat()}
-        if decision and counts
-        else None,
+        accepted=applied,
     )
     return cast(protocol.FindingRow, vars(row))
 
@@ -153,48 +179,66 @@ def _describe_finding(finding: Finding, decision: Accepted | None) -> protocol.F
 def _list_keys(
     hosts: Sequence[HostSeen],
     vault: VaultSeen | None,
-    wanted: Wanted,
-    judgement: Judgement,
-    rows: Iterable[protocol.FindingRow],
+    settings: Wanted,
+    evaluation: Judgement,
+    finding_rows: Iterable[protocol.FindingRow],
 ) -> list[protocol.KeyRow]:
-    by_host: dict[str, list[protocol.FindingRow]] = {}
-    for row in rows:
+    unaccepted_by_host: dict[str, list[protocol.FindingRow]] = {}
+    for row in finding_rows:
         if row["accepted"] is None:
-            by_host.setdefault(row["host"], []).append(row)
-    usages = iter(judgement.usages)
-    inventory = []
+            unaccepted_by_host.setdefault(row["host"], []).append(row)
+
+    usages = iter(evaluation.usages)  # in the same order as the hosts and their keys
+    key_rows = []
     for host in hosts:
-        severities: dict[str, list[str]] = {}  # by place, the worst first
-        for row in by_host.get(host.name, ()):
-            severities.setdefault(row["place"], []).append(row["severity"])
+        severities_by_location: dict[str, list[str]] = {}
+        for row in unaccepted_by_host.get(host.name, ()):
+            severities_by_location.setdefault(row["place"], []).append(row["severity"])
+
         for key in host.keys:
-            inventory.append(_describe_key(key, next(usages), vault, wanted, severities.get(key.place, [])))
-    return inventory
+            usage = next(usages)
+            severities = severities_by_location.get(key.place, [])
+            key_rows.append(_describe_key(key, usage, vault, settings, severities))
+    return key_rows
 
 
 def _describe_key(
-    key: KeySeen, used: Usage, vault: VaultSeen | None, wanted: Wanted, severities: list[str]
+    key: KeySeen, usage: Usage, vault: VaultSeen | None, settings: Wanted, severities: list[str]
 ) -> protocol.KeyRow:
-    since = key_findings.find_first_sight(key, vault)
+    mode = None
+    if key.mode is not None:
+        mode = _write_mode(key.mode)
+
+    since = None
+    since_from = None
+    age_days = None
+    period_days = None
+    earliest = key_findings.find_first_sight(key, vault)
+    if earliest:
+        since = earliest.text
+        since_from = earliest.what
+        age_days = (settings.moment.now - earliest.moment).days
+        period_days = _count_days(settings.policy, usage.name, earliest.moment)
+
     row = _KeyRow(
         host=key.host,
         place=key.place,
         key_id=key.key_id,
         algorithm=key.algorithm,
-        usage="dual" if used.is_dual else used.name,
-        usage_from=", ".join(used.stated) or None,
+        usage="dual" if usage.is_dual else usage.name,
+        usage_from=", ".join(usage.stated) or None,
         protection="token" if key.on_token else "file",
         container=key.container,
         encrypted=key.encrypted,
-        mode=None if key.mode is None else _write_mode(key.mode),
+        mode=mode,
         owner=key.owner,
         group=key.group,
         archived=key_findings.is_archived(key.key_id, vault),
         frozen=bool(vault and key.key_id in vault.frozen),
-        since=since.text if since else None,
-        since_from=since.what if since else None,
-        age_days=(wanted.moment.now - since.moment).days if since else None,
-        period_days=_count_days(wanted.policy, used.name, since.moment if since else None),
+        since=since,
+        since_from=since_from,
+        age_days=age_days,
+        period_days=period_days,
         certificates=[_describe_certificate(certificate) for certificate in key.certificates],
         findings=len(severities),
         worst=severities[0] if severities else None,
@@ -207,53 +251,69 @@ def _describe_certificate(certificate: CertificateSeen) -> protocol.CertificateR
     return cast(protocol.CertificateRow, vars(row))
 
 
-@functools.lru_cache(maxsize=64)  # files have few modes, which share their texts
+@functools.lru_cache(maxsize=64)  # There are few distinct modes, so the rows can share their strings.
 def _write_mode(mode: int) -> str:
     return f"{mode:04o}"
 
 
-def _count_days(policy: Policy | None, usage: str | None, since: datetime.datetime | None) -> int | None:
+def _count_days(policy: Policy | None, usage: str | None, start: datetime.datetime) -> int | None:
     """Days of the key's cryptoperiod: while it protects new data, or else while it may be used at all."""
-    if policy is None or since is None:
+    if policy is None:
         return None
     rules = policy.rule_for(usage)
     rule = rules.get("originator_usage_period") or rules.get("recipient_usage_period")
-    return (times.find_period_end(since, str(rule.value)) - since).days if rule else None
+    if not rule:
+        return None
+    end = times.find_period_end(start, str(rule.value))
+    return (end - start).days
 
 
-def _is_proven(host: str, place: str, key_id: str | None, judgement: Judgement) -> bool:
+def _is_proven(host: str, location: str, key_id: str | None, evaluation: Judgement) -> bool:
     """Without its public key, a key ID is a host's word: it may be another's, or any number that are nowhere."""
-    return key_id is not None and (host, place) not in judgement.unproven
+    return key_id is not None and (host, location) not in evaluation.unproven
 
 
 def _summarize(
     hosts: Sequence[HostSeen],
     vault: VaultSeen | None,
-    rows: Sequence[protocol.FindingRow],
-    inventory: Sequence[protocol.KeyRow],
-    judgement: Judgement,
-    distinct: int,
+    finding_rows: Sequence[protocol.FindingRow],
+    key_rows: Sequence[protocol.KeyRow],
+    evaluation: Judgement,
+    key_count: int,
 ) -> protocol.Summary:
-    counted = Counter(row["severity"] for row in rows if row["accepted"] is None)
-    needed = {
-        row["key_id"]: row
-        for row in inventory
-        if row["usage"] in NONSIGNING and _is_proven(row["host"], row["place"], row["key_id"], judgement)
-    }.values()
+    unaccepted = [row for row in finding_rows if row["accepted"] is None]
+    unaccepted_by_severity = Counter(row["severity"] for row in unaccepted)
+    unaccepted_by_id = Counter(row["id"] for row in unaccepted)
+    all_by_id = Counter(row["id"] for row in finding_rows)
+
+    encryption_keys = {}
+    for row in key_rows:
+        if row["usage"] in NONSIGNING and _is_proven(row["host"], row["place"], row["key_id"], evaluation):
+            encryption_keys[row["key_id"]] = row
+
+    archived_count = None
+    if vault:
+        archived_count = sum(bool(row["archived"]) for row in encryption_keys.values())
+
     return {
         "hosts": len(hosts),
         "hosts_audited": sum(host.problem is None for host in hosts),
-        "places": len(inventory),
-        "keys": distinct,
-        "certificates": sum(certificate.kind == "certificate" for host in hosts for certificate in host.certificates),
-        "findings": {severity: counted[severity] for severity in finding_kinds.SEVERITIES},
-        "accepted": sum(row["accepted"] is not None for row in rows),
-        "encryption_keys": len(needed),
-        "archived": sum(bool(row["archived"]) for row in needed) if vault else None,
-        "expired_certificates": sum(row["id"] == finding_kinds.CERTIFICATE_EXPIRED.id for row in rows),
-        "expiring_certificates": sum(row["id"] == finding_kinds.CERTIFICATE_EXPIRING.id for row in rows),
-        "by_id": dict(sorted(Counter(row["id"] for row in rows if row["accepted"] is None).items())),
+        "places": len(key_rows),
+        "keys": key_count,
+        "certificates": sum(_count_certificates(host) for host in hosts),
+        "findings": {severity: unaccepted_by_severity[severity] for severity in finding_kinds.SEVERITIES},
+        "accepted": len(finding_rows) - len(unaccepted),
+        "encryption_keys": len(encryption_keys),
+        "archived": archived_count,
+        "expired_certificates": all_by_id[finding_kinds.CERTIFICATE_EXPIRED.id],
+        "expiring_certificates": all_by_id[finding_kinds.CERTIFICATE_EXPIRING.id],
+        "by_id": dict(sorted(unaccepted_by_id.items())),
     }
+
+
+def _count_certificates(host: HostSeen) -> int:
+    """Count the certificates on a host, excluding CSRs."""
+    return sum(certificate.kind == "certificate" for certificate in host.certificates)
 
 
 def _describe_host(host: HostSeen) -> protocol.HostRow:
@@ -262,7 +322,7 @@ def _describe_host(host: HostSeen) -> protocol.HostRow:
         "audited": host.problem is None,
         "problem": host.problem,
         "keys": len(host.keys),
-        "certificates": sum(certificate.kind == "certificate" for certificate in host.certificates),
+        "certificates": _count_certificates(host),
         "ssh_entries": len(host.authorized),
         "receipts": len(host.receipts),
         "not_looked_at": list(host.not_looked_at),
@@ -272,52 +332,68 @@ def _describe_host(host: HostSeen) -> protocol.HostRow:
 def _describe_vault(vault: VaultSeen | None) -> protocol.VaultSummary | None:
     if vault is None:
         return None
+    number, digest = vault.head
     return {
         "archived_keys": len(vault.records),
         "registered_keys": len(vault.registered),
         "frozen_keys": len(vault.frozen),
-        "head": {"number": vault.head[0], "digest": vault.head[1]},
+        "head": {"number": number, "digest": digest},
     }
 
 
 def _list_repairs(
-    all_keys: Sequence[KeySeen], judgement: Judgement, policy: Policy | None
+    all_keys: Sequence[KeySeen], evaluation: Judgement, policy: Policy | None
 ) -> dict[str, list[protocol.Repair]]:
     """What can be mended without harm: modes that only lose bits, owners that somebody has named. One per file."""
-    wrong = {(finding.host, finding.place) for finding in judgement.findings if finding.kind in _REPAIRED}
+    affected = set()
+    for finding in evaluation.findings:
+        if finding.kind in _REPAIRED:
+            affected.add((finding.host, finding.place))
+
     repairs: dict[tuple[str, str], protocol.Repair] = {}
-    for key, used in zip(all_keys, judgement.usages):
-        if (key.host, key.place) in wrong and key.mode is not None and key.path[:1] == "/":
-            rules = policy.rule_for(used.name) if policy else {}
-            path = key.path
-            change = _repair(key, key.mode, rules)
-            if change:
-                # Without its passphrase, the host cannot compare the key ID of an encrypted key.
-                key_id = None if key.encrypted else key.key_id
-                repairs[key.host, path] = {"key": path, "key_id": key_id, **change}
+    for key, usage in zip(all_keys, evaluation.usages):
+        if (key.host, key.place) not in affected or key.mode is None or not key.path.startswith("/"):
+            continue
+        rules = policy.rule_for(usage.name) if policy else {}
+        changes = _repair(key, key.mode, rules)
+        if changes:
+            # Without the passphrase, the host cannot compare the key ID of an encrypted key.
+            key_id = None if key.encrypted else key.key_id
+            repairs[key.host, key.path] = {"key": key.path, "key_id": key_id, **changes}
+
     by_host: dict[str, list[protocol.Repair]] = {}
-    for (host, dummy), item in repairs.items():
-        by_host.setdefault(host, []).append(item)
+    for (host, _path), repair in repairs.items():
+        by_host.setdefault(host, []).append(repair)
     return by_host
 
 
 def _repair(key: KeySeen, mode: int, rules: Mapping[str, Rule]) -> protocol.Permissions:
-    change: protocol.Permissions = {}
-    most = rules.get("maximum_mode")
-    narrowed = mode & (int(str(most.value), 8) if most else (key_findings.read_declared_mode(key) or 0) | _OWNER_ONLY)
-    if narrowed != mode and narrowed & 0o400:
-        change["mode"] = f"{narrowed:04o}"
+    changes: protocol.Permissions = {}
+
+    mode_rule = rules.get("maximum_mode")
+    if mode_rule:
+        allowed_bits = int(str(mode_rule.value), 8)
+    else:
+        declared_mode = key_findings.read_declared_mode(key) or 0
+        allowed_bits = declared_mode | _OWNER_ONLY
+    new_mode = mode & allowed_bits
+    if new_mode != mode and new_mode & _OWNER_READ:
+        changes["mode"] = f"{new_mode:04o}"
+
     owner = _choose_name(key.declared.get("owner"), rules.get("owners"))
     if owner is not None and owner != key.owner:
-        change["owner"] = owner
+        changes["owner"] = owner
+
     group = _choose_name(key.declared.get("group"), rules.get("groups"))
     if group is not None and group != key.group:
-        change["group"] = group
-    return change
+        changes["group"] = group
+    return changes
 
 
 def _choose_name(declared: object, rule: Rule | None) -> str | None:
     """Return the owner or group from ``keyops_keys``, else the only one that the rule allows, else None."""
-    only = rule.value[0] if rule and len(rule.value) == 1 else None
-    wanted = declared or only
-    return str(wanted) if wanted else None
+    if declared:
+        return str(declared)
+    if rule and len(rule.value) == 1 and rule.value[0]:
+        return str(rule.value[0])
+    return None

@@ -24,8 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
     VaultSeen,
 )
 
-#: What else is stated is no usage, and states nothing.
-_KNOWN = frozenset((*USAGE_BITS, CONFLICT))
+#: The valid statements of a usage. Any other value is ignored.
+_KNOWN = frozenset(USAGE_BITS) | {CONFLICT}
 #: Beside the bits of the usage itself: an authority's key answers OCSP and signs its own requests.
 _ALSO = {
     "certificate_signing": frozenset({"digitalSignature"}),
@@ -34,6 +34,7 @@ _ALSO = {
     "key_transport": frozenset(),
     "key_agreement": frozenset({"encipherOnly", "decipherOnly"}),
 }
+_UNRESTRICTED = "everything (it has no key usage extension)"
 
 
 @dataclass(frozen=True)
@@ -50,41 +51,51 @@ class Usage:
     stated: dict[str, str]
     derived: frozenset[str]
 
-    @functools.cached_property  # many keys share a usage
+    @functools.cached_property  # Many keys share one instance.
     def is_dual(self) -> bool:
         """Whether more than one usage is stated, or nothing is stated and certificates show signing and encryption."""
         if self.stated:
-            return CONFLICT in self.stated.values() or len(set(self.stated.values())) > 1
+            names = set(self.stated.values())
+            return CONFLICT in names or len(names) > 1
         return bool(self.derived & usages.SIGNING) and bool(self.derived & usages.NONSIGNING)
 
 
 def find_usage(key: KeySeen, vault: VaultSeen | None) -> Usage:
     """What this key is for."""
-    stated = {who: usage for who, usage in _list_stated(key, vault) if usage in _KNOWN}
-    certificates = (*key.certificates, *key.elsewhere)
-    derived = frozenset(
-        usage for certificate in certificates for usage in read_certificate_usages(certificate, key.algorithm)
-    )
+    statements = []
+    for source, name in _list_stated(key, vault):
+        if name is not None and name in _KNOWN:
+            statements.append((source, name))
+
+    derived: set[str] = set()
+    for certificate in key.certificates + key.elsewhere:
+        derived |= read_certificate_usages(certificate, key.algorithm)
     if key.ssh_uses or key.container == "openssh":
-        derived |= {"authentication"}
-    return _choose_usage(tuple(stated.items()), derived)
+        derived.add("authentication")
+
+    return _choose_usage(tuple(statements), frozenset(derived))
 
 
-@functools.lru_cache(maxsize=1024)  # many keys have the same, and share it
+@functools.lru_cache(maxsize=1024)  # Keys with the same usage share one instance.
 def _choose_usage(statements: tuple[tuple[str, str], ...], derived: frozenset[str]) -> Usage:
     stated = dict(statements)
-    usage = Usage(None, stated, derived)
-    if usage.is_dual:
-        return usage
-    names = sorted(set(stated.values())) or sorted(derived)
-    return Usage(names[0] if names else None, stated, derived)
+    undetermined = Usage(None, stated, derived)
+    if undetermined.is_dual:
+        return undetermined
+    if stated:
+        return Usage(min(stated.values()), stated, derived)
+    if derived:
+        return Usage(min(derived), stated, derived)
+    return undetermined
 
 
 def _list_stated(key: KeySeen, vault: VaultSeen | None) -> Iterable[tuple[str, str | None]]:
     yield "the key itself", key.usage
     yield "keyops_keys", key.declared.get("usage")
-    yield "the host's receipt", key.receipt.usage if key.receipt else None
-    yield "its type", _algorithms.find_usage_of_type(key.algorithm) if key.algorithm else None
+    if key.receipt:
+        yield "the host's receipt", key.receipt.usage
+    if key.algorithm:
+        yield "its type", _algorithms.find_usage_of_type(key.algorithm)
     if vault and key.key_id in vault.records:
         yield "the archive record", vault.records[key.key_id][-1].usage
 
@@ -97,20 +108,23 @@ def read_certificate_usages(certificate: CertificateSeen, algorithm: str | None)
 
 
 def _is_for_efs(certificate: CertificateSeen) -> bool:
-    return certificate.kind == "certificate" and usages.is_for_efs(
-        certificate.key_usage, certificate.extended_key_usage, certificate.ca
-    )
+    if certificate.kind != "certificate":
+        return False
+    return usages.is_for_efs(certificate.key_usage, certificate.extended_key_usage, certificate.ca)
 
 
 def list_surplus_uses(certificate: CertificateSeen, usage: str) -> tuple[str, ...]:
     """What a certificate allows that a key of this usage is not for, as people read it."""
-    allowed = USAGE_BITS[usage] | _ALSO[usage]
+    allowed_bits = USAGE_BITS[usage] | _ALSO[usage]
     if usage == "authentication" and usages.is_for_tls(certificate.key_usage, certificate.extended_key_usage):
         return ()
-    if certificate.key_usage is None or not certificate.key_usage:
-        allows_all = certificate.kind == "certificate" and usage in usages.NONSIGNING and not _is_for_efs(certificate)
-        return ("everything (it has no key usage extension)",) if allows_all else ()
-    surplus = [bit for bit in certificate.key_usage if bit not in allowed]
+
+    if not certificate.key_usage:
+        if certificate.kind == "certificate" and usage in usages.NONSIGNING and not _is_for_efs(certificate):
+            return (_UNRESTRICTED,)
+        return ()
+
+    surplus = [bit for bit in certificate.key_usage if bit not in allowed_bits]
     if usage in usages.NONSIGNING:
         surplus += usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage)
     return tuple(surplus)
@@ -124,8 +138,11 @@ def list_signing_uses(certificate: CertificateSeen) -> tuple[str, ...]:
     """
     if _is_for_efs(certificate):
         return ()
+
+    uses = []
     if certificate.key_usage:
-        signing = [bit for bit in certificate.key_usage if bit not in usages.NONSIGNING_BITS]
-    else:
-        signing = ["everything (it has no key usage extension)"] if certificate.kind == "certificate" else []
-    return (*signing, *usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage))
+        uses = [bit for bit in certificate.key_usage if bit not in usages.NONSIGNING_BITS]
+    elif certificate.kind == "certificate":
+        uses = [_UNRESTRICTED]
+    uses += usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage)
+    return tuple(uses)

@@ -32,24 +32,29 @@ _RENEW_DATA_RECOVERY_AGENT = (
     "Have a new certificate issued, and add it to the domain policy: Windows cannot encrypt files while the policy "
     "has an expired one. Keep the old certificate and its key for existing files."
 )
+#: The names of the options of private_key_info that can stop a search early.
 _BOUND = re.compile(r"search\.max_(?:files|seconds|results)")
 
 
 def find_copies(keys: Iterable[KeySeen]) -> Iterator[Finding]:
     """Private keys that lie in more than one place of the fleet, one finding per key."""
-    places: dict[str, list[KeySeen]] = {}
+    copies_by_key: dict[str, list[KeySeen]] = {}
     for key in keys:
         if key.key_id:
-            places.setdefault(key.key_id, []).append(key)
-    for key_id, same in places.items():
-        if len(same) > 1:
-            where = [f"{key.host}:{key.place}" for key in same]
-            more = f" and {len(where) - _NAMED} more" if len(where) > _NAMED else ""
-            detail = f"it is stored in {len(where)} locations: {', '.join(where[:_NAMED])}{more}"
-            # Who accepts two places by their fingerprint has not accepted a third.
-            yield Finding(
-                finding_kinds.KEY_IN_TWO_PLACES, same[0].host, same[0].place, key_id, detail, "\n".join(sorted(where))
-            )
+            copies_by_key.setdefault(key.key_id, []).append(key)
+
+    for key_id, copies in copies_by_key.items():
+        if len(copies) == 1:
+            continue
+        locations = [f"{key.host}:{key.place}" for key in copies]
+        detail = f"it is stored in {len(locations)} locations: {', '.join(locations[:_NAMED])}"
+        if len(locations) > _NAMED:
+            detail += f" and {len(locations) - _NAMED} more"
+
+        # All locations are part of the fingerprint, so accepting two copies does not accept a third.
+        subject = "\n".join(sorted(locations))
+        first = copies[0]
+        yield Finding(finding_kinds.KEY_IN_TWO_PLACES, first.host, first.place, key_id, detail, subject)
 
 
 def find_lost_keys(hosts: Sequence[HostSeen], vault: VaultSeen, inventory: Sequence[str]) -> Iterator[Finding]:
@@ -58,122 +63,192 @@ def find_lost_keys(hosts: Sequence[HostSeen], vault: VaultSeen, inventory: Seque
     Args:
         inventory: as ``-i`` takes it, for the command that asks for them.
     """
-    everywhere = {key.key_id for host in hosts for key in host.keys}
+    existing_key_ids = _collect_key_ids(hosts)
     for host in hosts:
-        for place in host.absent:
-            key_id = vault.belongs.get(host.name, {}).get(places.normalize(place))
-            if key_id and key_id not in everywhere:
-                archived = [record.created[:10] for record in vault.records.get(key_id, ())[:1]]
-                detail = (
-                    f"the key was archived{' on ' + archived[0] if archived else ''} and is now missing from the host"
-                )
-                remedy = (
-                    "Do not generate a replacement. Request its recovery before it is needed: "
-                    f"{request_command(inventory, host.name, [place])}"
-                )
-                yield Finding(finding_kinds.KEY_LOST, host.name, place, key_id, detail, remedy=remedy)
+        expected_keys = vault.belongs.get(host.name, {})
+        for location in host.absent:
+            key_id = expected_keys.get(places.normalize(location))
+            if not key_id or key_id in existing_key_ids:
+                continue
+
+            on_date = ""
+            revisions = vault.records.get(key_id)
+            if revisions:
+                on_date = " on " + revisions[0].created[:10]
+            detail = f"the key was archived{on_date} and is now missing from the host"
+            command = request_command(inventory, host.name, [location])
+            remedy = f"Do not generate a replacement. Request its recovery before it is needed: {command}"
+            yield Finding(finding_kinds.KEY_LOST, host.name, location, key_id, detail, remedy=remedy)
+
+
+def _collect_key_ids(hosts: Sequence[HostSeen]) -> set[str]:
+    """Return the IDs of all private keys on these hosts."""
+    key_ids = set()
+    for host in hosts:
+        for key in host.keys:
+            if key.key_id:
+                key_ids.add(key.key_id)
+    return key_ids
 
 
 def find_lonely_certificates(
-    hosts: Sequence[HostSeen], agents: frozenset[str], vault: VaultSeen | None
+    hosts: Sequence[HostSeen], agent_key_ids: frozenset[str], vault: VaultSeen | None
 ) -> Iterator[Finding]:
     """Certificates whose private key is nowhere in the fleet. Authorities' and recovery agents' are left out."""
-    known = agents.union(key.key_id for host in hosts for key in host.keys if key.key_id)
+    known_key_ids = _collect_key_ids(hosts)
+    known_key_ids.update(agent_key_ids)
     for host in hosts:
         for certificate in host.certificates:
-            if (
-                certificate.kind == "certificate"
-                and not certificate.ca
-                and certificate.key_id
-                and certificate.key_id not in known
-            ):
-                archived = vault is not None and certificate.key_id in vault.records
-                more = " Its key is archived." if archived else ""
-                detail = (
-                    "no host has the private key for the certificate of "
-                    f"{certificate.subject or 'an unnamed subject'}.{more}"
-                )
-                subject = certificate.not_after or ""
-                remedy = _KEEP_CERTIFICATE if archived else ""
-                kind = finding_kinds.CERTIFICATE_WITHOUT_KEY
-                yield Finding(kind, host.name, certificate.source, certificate.key_id, detail, subject, remedy=remedy)
+            if certificate.kind != "certificate" or certificate.ca:
+                continue
+            if not certificate.key_id or certificate.key_id in known_key_ids:
+                continue
+
+            subject_name = certificate.subject or "an unnamed subject"
+            detail = f"no host has the private key for the certificate of {subject_name}."
+            remedy = ""
+            if vault is not None and certificate.key_id in vault.records:
+                detail += " Its key is archived."
+                remedy = _KEEP_CERTIFICATE
+            yield Finding(
+                finding_kinds.CERTIFICATE_WITHOUT_KEY,
+                host=host.name,
+                place=certificate.source,
+                key_id=certificate.key_id,
+                detail=detail,
+                subject=certificate.not_after or "",
+                remedy=remedy,
+            )
 
 
-def find_expiring_certificates(keys: Iterable[KeySeen], moment: Moment) -> Iterator[Finding]:
+def find_expiring_certificates(keys: Iterable[KeySeen], audit_time: Moment) -> Iterator[Finding]:
     """For each key in ``keyops_keys``, the certificate that its item names; else the one that expires last."""
-    for key in (key for key in keys if key.declared):
-        issued = [item for item in key.certificates if item.kind == "certificate"]
-        named = [item for item in issued if key.declared.get("certificate") in (item.source, *item.others)]
-        used = max(named or issued, key=lambda item: item.not_after or "", default=None)
-        if used and (end := parse_moment(used.not_after)) and end <= moment.now + moment.warn:
-            kind = finding_kinds.CERTIFICATE_EXPIRING if end > moment.now else finding_kinds.CERTIFICATE_EXPIRED
-            detail = f"the certificate {used.source} {'expires' if end > moment.now else 'expired'} on {used.not_after}"
-            yield Finding(kind, key.host, key.place, key.key_id or "", detail, used.not_after or "")
+    for key in keys:
+        if not key.declared:
+            continue
+        certificate = _choose_certificate_in_use(key)
+        if certificate is None:
+            continue
+        not_after = parse_moment(certificate.not_after)
+        if not_after is None or not_after > audit_time.now + audit_time.warn:
+            continue
+
+        if not_after > audit_time.now:
+            kind = finding_kinds.CERTIFICATE_EXPIRING
+            verb = "expires"
+        else:
+            kind = finding_kinds.CERTIFICATE_EXPIRED
+            verb = "expired"
+        detail = f"the certificate {certificate.source} {verb} on {certificate.not_after}"
+        yield Finding(kind, key.host, key.place, key.key_id or "", detail, subject=certificate.not_after or "")
 
 
-def find_ending_requesters(hosts: Sequence[HostSeen], named: Mapping[str, Any], moment: Moment) -> Iterator[Finding]:
+def _choose_certificate_in_use(key: KeySeen) -> CertificateSeen | None:
+    """Return the certificate that the key's item in ``keyops_keys`` names, or else the one that expires last."""
+    issued = [certificate for certificate in key.certificates if certificate.kind == "certificate"]
+    declared_path = key.declared.get("certificate")
+    named = [certificate for certificate in issued if _is_stored_at(certificate, declared_path)]
+    candidates = named or issued
+    return max(candidates, key=lambda certificate: certificate.not_after or "", default=None)
+
+
+def _is_stored_at(certificate: CertificateSeen, path: str | None) -> bool:
+    """Return whether the certificate, or a copy of it, was found at this path."""
+    return path == certificate.source or path in certificate.others
+
+
+def find_ending_requesters(
+    hosts: Sequence[HostSeen], paths_by_host: Mapping[str, Any], audit_time: Moment
+) -> Iterator[Finding]:
     """Requesters' certificates that end.
 
     Args:
         named: host to the path of its certificate.
     """
     for host in hosts:
-        path = str(named.get(host.name) or "")
+        path = str(paths_by_host.get(host.name) or "")
         for certificate in host.certificates:
-            if (
-                certificate.kind == "certificate"
-                and path in (certificate.source, *certificate.others)
-                and (ending := _judge_end(certificate, moment))
-            ):
-                detail = f"the requester's certificate {ending[0]} on {certificate.not_after}"
-                kind = finding_kinds.REQUESTER_CERTIFICATE_ENDS
-                subject = certificate.not_after or ""
-                yield Finding(kind, host.name, path, certificate.key_id, detail, subject, ending[1])
+            if certificate.kind != "certificate" or not _is_stored_at(certificate, path):
+                continue
+            expiry = _judge_end(certificate, audit_time)
+            if expiry is None:
+                continue
+
+            verb, severity = expiry
+            yield Finding(
+                finding_kinds.REQUESTER_CERTIFICATE_ENDS,
+                host=host.name,
+                place=path,
+                key_id=certificate.key_id,
+                detail=f"the requester's certificate {verb} on {certificate.not_after}",
+                subject=certificate.not_after or "",
+                severity=severity,
+            )
 
 
-def find_ending_data_recovery_agents(hosts: Sequence[HostSeen], moment: Moment) -> Iterator[Finding]:
+def find_ending_data_recovery_agents(hosts: Sequence[HostSeen], audit_time: Moment) -> Iterator[Finding]:
     """Certificates of data recovery agents for EFS that end. Old generations stay for old files, and are no finding."""
-    newest: dict[str, CertificateSeen] = {}
-    for certificate in (certificate for host in hosts for certificate in host.certificates):
-        if certificate.kind == "certificate" and "msEFSRecovery" in (certificate.extended_key_usage or ()):
-            before = newest.setdefault(certificate.subject, certificate)
-            if (certificate.not_after or "") > (before.not_after or ""):
-                newest[certificate.subject] = certificate
-    for subject, certificate in newest.items():
-        if ending := _judge_end(certificate, moment):
-            detail = f"the certificate of the data recovery agent {subject} {ending[0]} on {certificate.not_after}"
-            kind = finding_kinds.AGENT_CERTIFICATE_EXPIRING
-            place = (certificate.host, certificate.source)
-            yield Finding(kind, *place, certificate.key_id, detail, subject, ending[1], _RENEW_DATA_RECOVERY_AGENT)
+    newest_by_subject: dict[str, CertificateSeen] = {}
+    for host in hosts:
+        for certificate in host.certificates:
+            if certificate.kind != "certificate" or "msEFSRecovery" not in (certificate.extended_key_usage or ()):
+                continue
+            newest = newest_by_subject.get(certificate.subject)
+            if newest is None or (certificate.not_after or "") > (newest.not_after or ""):
+                newest_by_subject[certificate.subject] = certificate
+
+    for subject, certificate in newest_by_subject.items():
+        expiry = _judge_end(certificate, audit_time)
+        if expiry is None:
+            continue
+
+        verb, severity = expiry
+        yield Finding(
+            finding_kinds.AGENT_CERTIFICATE_EXPIRING,
+            host=certificate.host,
+            place=certificate.source,
+            key_id=certificate.key_id,
+            detail=f"the certificate of the data recovery agent {subject} {verb} on {certificate.not_after}",
+            subject=subject,
+            severity=severity,
+            remedy=_RENEW_DATA_RECOVERY_AGENT,
+        )
 
 
-def _judge_end(certificate: CertificateSeen, moment: Moment) -> tuple[str, str] | None:
+def _judge_end(certificate: CertificateSeen, audit_time: Moment) -> tuple[str, str] | None:
     """The verb, and the severity where it is not the kind's; None for a certificate that does not end soon."""
-    end = parse_moment(certificate.not_after)
-    if end is None or end > moment.now + moment.warn:
+    not_after = parse_moment(certificate.not_after)
+    if not_after is None or not_after > audit_time.now + audit_time.warn:
         return None
-    return ("expires", "") if end > moment.now else ("expired", "high")
+    if not_after > audit_time.now:
+        return "expires", ""
+    return "expired", "high"
 
 
 def find_receipts_without_record(hosts: Sequence[HostSeen], vault: VaultSeen) -> Iterator[Finding]:
     """Receipts for which the vault has no sound record with the same sealed key."""
     for host in hosts:
         for receipt in host.receipts:
-            recorded = {record.sealed_key for record in vault.records.get(receipt.key_id, ())}
-            if receipt.sealed_key not in recorded:
-                have = "other archives of this key" if recorded else "no archive of this key"
-                detail = f"the receipt refers to the sealed key {receipt.sealed_key[:16]}, but the vault has {have}"
-                yield Finding(
-                    finding_kinds.RECEIPT_WITHOUT_RECORD, host.name, "", receipt.key_id, detail, receipt.sealed_key
-                )
+            revisions = vault.records.get(receipt.key_id, ())
+            if any(revision.sealed_key == receipt.sealed_key for revision in revisions):
+                continue
+
+            in_vault = "other archives of this key" if revisions else "no archive of this key"
+            yield Finding(
+                finding_kinds.RECEIPT_WITHOUT_RECORD,
+                host=host.name,
+                key_id=receipt.key_id,
+                detail=f"the receipt refers to the sealed key {receipt.sealed_key[:16]}, but the vault has {in_vault}",
+                subject=receipt.sealed_key,
+            )
 
 
-def find_frozen_keys(vault: VaultSeen, but: frozenset[str]) -> Iterator[Finding]:
+def find_frozen_keys(vault: VaultSeen, already_reported: frozenset[str]) -> Iterator[Finding]:
     """Archived keys that are frozen, without ``but``: the evidence against those is a finding already."""
     for key_id, reason in sorted(vault.frozen.items()):
-        if key_id in vault.records and key_id not in but:
-            last = vault.records[key_id][-1]
-            yield Finding(finding_kinds.KEY_FROZEN, last.host, last.place, key_id, reason)
+        if key_id in vault.records and key_id not in already_reported:
+            latest = vault.records[key_id][-1]
+            yield Finding(finding_kinds.KEY_FROZEN, latest.host, latest.place, key_id, reason)
 
 
 def find_unaudited_places(hosts: Sequence[HostSeen]) -> Iterator[Finding]:
@@ -181,20 +256,41 @@ def find_unaudited_places(hosts: Sequence[HostSeen]) -> Iterator[Finding]:
     for host in hosts:
         if host.problem:
             yield Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=host.problem)
+
         if host.cut_short:
-            named = dict.fromkeys(bound for text in host.not_looked_at for bound in _BOUND.findall(text))
-            detail = f"the search ended early, because of {', '.join(named) or 'a limit'}"
+            limits = ", ".join(_list_exceeded_limits(host.not_looked_at)) or "a limit"
+            detail = f"the search ended early, because of {limits}"
             # What lies beyond the limit is as unknown as a host that nobody asked.
             severity = finding_kinds.HOST_NOT_AUDITED.severity
             yield Finding(finding_kinds.PLACE_NOT_AUDITED, host.name, detail=detail, severity=severity)
-        places: dict[str, list[str]] = {}
-        for text in host.not_looked_at:
-            place, colon, why = text.partition(": ")
-            # Other texts are counts, such as of links that were not followed: they name no place.
-            if colon and place[:1] == "/":
-                places.setdefault(place, []).append(why)
-        for place, reasons in places.items():
+
+        for path, reasons in _group_reasons_by_path(host.not_looked_at).items():
             # Somebody asked for this folder, so it is more than a remark.
             severity = _MISSING_SEVERITY if NO_FOLDER in reasons else ""
             detail = "; ".join(dict.fromkeys(reasons))
-            yield Finding(finding_kinds.PLACE_NOT_AUDITED, host.name, place, "", detail, severity=severity)
+            yield Finding(finding_kinds.PLACE_NOT_AUDITED, host.name, path, detail=detail, severity=severity)
+
+
+def _list_exceeded_limits(not_looked_at: Iterable[str]) -> list[str]:
+    """Return the distinct search limit options that a host names as reasons for skipping files."""
+    limits = []
+    for sentence in not_looked_at:
+        for limit in _BOUND.findall(sentence):
+            if limit not in limits:
+                limits.append(limit)
+    return limits
+
+
+def _group_reasons_by_path(not_looked_at: Iterable[str]) -> dict[str, list[str]]:
+    """Return, by path, the reasons that a host gives for not searching it.
+
+    The sentences have to be split here, because they are a released return value of private_key_info. Those about a
+    path have the form ``PATH: REASON``. Compare a reason only with a constant that the host side also uses.
+    """
+    reasons_by_path: dict[str, list[str]] = {}
+    for sentence in not_looked_at:
+        path, separator, reason = sentence.partition(": ")
+        # Other sentences name no path. They give counts, such as the number of links that were not followed.
+        if separator and path.startswith("/"):
+            reasons_by_path.setdefault(path, []).append(reason)
+    return reasons_by_path

@@ -49,23 +49,31 @@ class PublicKeys:
 
 def collect_public_keys(hosts: Sequence[HostSeen]) -> PublicKeys:
     """Every public key once, wherever it lies."""
-    shown: dict[str, tuple[str | None, str | None]] = {}
+    verified: dict[str, tuple[str | None, str | None]] = {}
     claimed: dict[str, tuple[str | None, str | None]] = {}
     contradictions: list[Finding] = []
-    unproven: set[tuple[str, str]] = set()
+    unverified_locations: set[tuple[str, str]] = set()
+
     for claim in _list_claims(hosts):
-        true = _identify(claim.public_key) if claim.public_key else None
-        if claim.public_key and (detail := _find_contradiction(claim, true)):
-            contradictions.append(
-                Finding(finding_kinds.FACTS_CONTRADICT, claim.host, claim.place, claim.key_id, detail)
-            )
-        if true and true[0] == claim.key_id:
-            shown[claim.key_id] = (true[1], claim.public_key)
-            continue
-        unproven.add((claim.host, claim.place))
+        actual = None
+        if claim.public_key:
+            actual = _identify(claim.public_key)
+            detail = _find_contradiction(claim, actual)
+            if detail:
+                finding = Finding(finding_kinds.FACTS_CONTRADICT, claim.host, claim.place, claim.key_id, detail)
+                contradictions.append(finding)
+
+        if actual:
+            key_id, algorithm = actual
+            if key_id == claim.key_id:
+                verified[key_id] = (algorithm, claim.public_key)
+                continue
+
+        unverified_locations.add((claim.host, claim.place))
         if claim.key_id not in claimed or weak_keys.judge_size(claim.algorithm):
             claimed[claim.key_id] = (claim.algorithm, None)
-    return PublicKeys({**claimed, **shown}, tuple(contradictions), frozenset(unproven))
+
+    return PublicKeys(claimed | verified, tuple(contradictions), frozenset(unverified_locations))
 
 
 def _list_claims(hosts: Sequence[HostSeen]) -> Iterator[_Claim]:
@@ -77,24 +85,27 @@ def _list_claims(hosts: Sequence[HostSeen]) -> Iterator[_Claim]:
             yield _Claim(host.name, "", key_id, None, pem)
 
 
-@functools.lru_cache(maxsize=1024)  # a key may lie in many places
+@functools.lru_cache(maxsize=1024)  # A key may be stored in many locations.
 def _identify(pem: str) -> tuple[str, str] | None:
     """Key ID and algorithm of a public key, or None when it cannot be parsed."""
-    text = "".join(line for line in pem.splitlines() if not line.startswith("-----"))
+    body = "".join(line for line in pem.splitlines() if not line.startswith("-----"))
     try:
-        content = base64.b64decode(text, validate=True)
-        return identity.identify(content)
+        der = base64.b64decode(body, validate=True)
+        return identity.identify(der)
     except (ValueError, FormatError, IndexError, OverflowError):
         return None
 
 
-def _find_contradiction(claim: _Claim, true: tuple[str, str] | None) -> str | None:
-    if true is None:
+def _find_contradiction(claim: _Claim, actual: tuple[str, str] | None) -> str | None:
+    if actual is None:
         return "the public key that the host reported cannot be parsed"
-    if true[0] != claim.key_id:
-        return f"its public key has the key ID {true[0]}"
-    # The numbers of an RSASSA-PSS key are those of an RSA key, and its public key is written as one.
-    is_pss = claim.algorithm == "rsassa-pss" and true[1].startswith("rsa-")
-    if claim.algorithm in (None, host_rows.UNKNOWN, true[1]) or is_pss:
+
+    key_id, algorithm = actual
+    if key_id != claim.key_id:
+        return f"its public key has the key ID {key_id}"
+
+    # An RSASSA-PSS key has the same numbers as an RSA key, and its public key is encoded as one.
+    is_pss = claim.algorithm == "rsassa-pss" and algorithm.startswith("rsa-")
+    if claim.algorithm in (None, host_rows.UNKNOWN, algorithm) or is_pss:
         return None
-    return f"its public key is {true[1]}, but the host claims {claim.algorithm}"
+    return f"its public key is {algorithm}, but the host claims {claim.algorithm}"

@@ -40,8 +40,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
     ReceiptSeen,
 )
 
+#: A SHA-256 digest in hexadecimal, such as a key ID.
 _KEY_ID = re.compile(r"[0-9a-f]{64}")
 _NO_FACTS = "no facts: the host was not reached, or its task failed"
+#: The highest event number that a receipt may contain.
 _LARGEST = 2**53
 #: Certificates on other hosts for one key.
 _ELSEWHERE = 100
@@ -49,6 +51,7 @@ _ELSEWHERE = 100
 _ALGORITHMS = 32
 #: What ``keyops_keys`` says of nearly every key.
 _UNDECLARED: DeclaredKey = {}
+_PUBLIC_KEY_PEM = "-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n"
 
 
 def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tuple[HostSeen, ...]:
@@ -59,39 +62,52 @@ def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tupl
             Spooled rows are loaded for one host at a time.
         declared: inventory name to the host's ``keyops_keys``.
     """
-    return _add_elsewhere([_check_host(str(name), gathered[name], declared.get(name)) for name in sorted(gathered)])
+    hosts = []
+    for name in sorted(gathered):
+        hosts.append(_check_host(str(name), gathered[name], declared.get(name)))
+    return _add_elsewhere(hosts)
 
 
 def _add_elsewhere(hosts: Sequence[HostSeen]) -> tuple[HostSeen, ...]:
     """The same hosts; each key also has its certificates on other hosts."""
-    by_key: dict[str, list[CertificateSeen]] = {}
-    for certificate in (certificate for host in hosts for certificate in host.certificates):
-        by_key.setdefault(certificate.key_id, []).append(certificate)
-    return tuple(replace(host, keys=tuple(_add_others(key, by_key) for key in host.keys)) for host in hosts)
+    certificates_by_key: dict[str, list[CertificateSeen]] = {}
+    for host in hosts:
+        for certificate in host.certificates:
+            certificates_by_key.setdefault(certificate.key_id, []).append(certificate)
+
+    completed = []
+    for host in hosts:
+        keys = tuple(_add_others(key, certificates_by_key) for key in host.keys)
+        completed.append(replace(host, keys=keys))
+    return tuple(completed)
 
 
-def _add_others(key: KeySeen, by_key: Mapping[str, Sequence[CertificateSeen]]) -> KeySeen:
-    everywhere = by_key.get(key.key_id or "", ()) if key.key_id else ()
-    if all(certificate.host == key.host for certificate in everywhere):
+def _add_others(key: KeySeen, certificates_by_key: Mapping[str, Sequence[CertificateSeen]]) -> KeySeen:
+    if not key.key_id:
         return key
-    # The same certificate may lie on many hosts; each counts once.
-    known = {_identify_content(certificate) for certificate in key.certificates}
-    others = {
-        _identify_content(certificate): certificate
-        for certificate in reversed(everywhere)
-        if certificate.host != key.host and _identify_content(certificate) not in known
-    }
-    return replace(
-        key,
-        elsewhere=tuple(sorted(others.values(), key=lambda certificate: (certificate.host, certificate.source)))[
-            :_ELSEWHERE
-        ],
-    )
+    certificates = certificates_by_key.get(key.key_id, ())
+    if all(certificate.host == key.host for certificate in certificates):
+        return key
+
+    # The same certificate may be stored on many hosts. In reverse order, the first copy replaces the others.
+    local_contents = {_identify_content(certificate) for certificate in key.certificates}
+    remote = {}
+    for certificate in reversed(certificates):
+        if certificate.host == key.host:
+            continue
+        content = _identify_content(certificate)
+        if content not in local_contents:
+            remote[content] = certificate
+
+    ordered = sorted(remote.values(), key=lambda certificate: (certificate.host, certificate.source))
+    return replace(key, elsewhere=tuple(ordered[:_ELSEWHERE]))
 
 
 def _identify_content(certificate: CertificateSeen) -> tuple[object, ...]:
     """What copies of a certificate have in common."""
-    facts = (
+    if certificate.der:
+        return (certificate.der,)
+    return (
         certificate.kind,
         certificate.subject,
         certificate.not_before,
@@ -99,7 +115,6 @@ def _identify_content(certificate: CertificateSeen) -> tuple[object, ...]:
         certificate.key_usage,
         certificate.extended_key_usage,
     )
-    return (certificate.der,) if certificate.der else facts
 
 
 def _check_host(name: str, result: Any, declared: Any) -> HostSeen:
@@ -107,10 +122,13 @@ def _check_host(name: str, result: Any, declared: Any) -> HostSeen:
         result = spool.take(result)
     except FileError as error:
         return HostSeen(name, problem=str(error))
+
     problem = explain_failure(result)
-    if problem is None and not isinstance(result.get("results"), (list, tuple)):
-        problem = _NO_FACTS
-    return HostSeen(name, problem=problem) if problem else _read_host(name, result, declared)
+    if problem:
+        return HostSeen(name, problem=problem)
+    if not isinstance(result.get("results"), (list, tuple)):
+        return HostSeen(name, problem=_NO_FACTS)
+    return _read_host(name, result, declared)
 
 
 def explain_failure(result: Any) -> str | None:
@@ -121,41 +139,67 @@ def explain_failure(result: Any) -> str | None:
     """
     if not isinstance(result, Mapping):
         return _NO_FACTS
-    if not (result.get("failed") or result.get("unreachable") or "error_class" in result or "results" not in result):
-        return None
-    return host_rows.read_message(result.get("msg")) or _NO_FACTS
+    has_failed = result.get("failed") or result.get("unreachable") or "error_class" in result
+    if has_failed or "results" not in result:
+        return host_rows.read_message(result.get("msg")) or _NO_FACTS
+    return None
 
 
 def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> HostSeen:
     reader = host_rows.Reader(result)
-    certificates = (
-        *reader.each("certificates", lambda row: _read_certificate(name, row, "certificate")),
-        *reader.each("certificate_requests", lambda row: _read_certificate(name, row, "certificate request")),
-    )
-    by_key: dict[str, list[CertificateSeen]] = {}
+    certificates = reader.each("certificates", lambda row: _read_certificate(name, row, "certificate"))
+    certificates += reader.each("certificate_requests", lambda row: _read_certificate(name, row, "certificate request"))
+    certificates_by_key: dict[str, list[CertificateSeen]] = {}
     for certificate in certificates:
-        by_key.setdefault(certificate.key_id, []).append(certificate)
-    items = {
-        host_rows.read_text(item.get("key")) or "": _read_declared(item)
-        for item in host_rows.read_dicts(declared)
-        if item.get("key")
-    }
-    keys = reader.each("results", lambda row: _read_key(name, row, by_key, items) if _exists(row) else None)
+        certificates_by_key.setdefault(certificate.key_id, []).append(certificate)
+
+    declared_by_path = {}
+    for item in host_rows.read_dicts(declared):
+        if item.get("key"):
+            path = host_rows.read_text(item.get("key")) or ""
+            declared_by_path[path] = _read_declared(item)
+
+    def read_existing_key(row: protocol.Row) -> KeySeen | None:
+        """Parse a key's row, or return None if the key does not exist."""
+        if not _exists(row):
+            return None
+        return _read_key(name, row, certificates_by_key, declared_by_path)
+
+    keys = reader.each("results", read_existing_key)
     keys = _limit_algorithms(keys, reader)
-    receipts = {receipt.key_id: receipt for receipt in reader.each("receipts", lambda row: _read_receipt(name, row))}
-    receipts.update({key.receipt.key_id: key.receipt for key in keys if key.receipt and key.key_id not in receipts})
-    host = HostSeen(
-        name,
-        tuple(keys),
-        tuple(dict.fromkeys([*certificates, *(certificate for key in keys for certificate in key.certificates)])),
-        tuple(receipts.values()),
-        tuple(reader.each("not_looked_at", host_rows.require_text)),
-        tuple(reader.each("authorized_keys", _read_entry)),
-        reader.read(_read_public_keys, result.get("public_keys")) or {},
-        bool(reader.read(_is_cut_short, result.get("searched"))),
-    )
+    for key in keys:
+        certificates += key.certificates
+    distinct_certificates = tuple(dict.fromkeys(certificates))
+
+    listed_receipts = reader.each("receipts", lambda row: _read_receipt(name, row))
+    not_looked_at = reader.each("not_looked_at", host_rows.require_text)
+    ssh_entries = reader.each("authorized_keys", _read_entry)
+    public_keys = reader.read(_read_public_keys, result.get("public_keys"))
+    cut_short = reader.read(_is_cut_short, result.get("searched"))
     absent = reader.each("results", _read_absent_key)
-    return replace(host, problem=reader.problem, absent=tuple(absent))
+    return HostSeen(
+        name=name,
+        keys=tuple(keys),
+        certificates=distinct_certificates,
+        receipts=_merge_receipts(listed_receipts, keys),
+        not_looked_at=tuple(not_looked_at),
+        authorized=tuple(ssh_entries),
+        public_keys=public_keys or {},
+        cut_short=bool(cut_short),
+        problem=reader.problem,
+        absent=tuple(absent),
+    )
+
+
+def _merge_receipts(listed: Iterable[ReceiptSeen], keys: Iterable[KeySeen]) -> tuple[ReceiptSeen, ...]:
+    """Return one archive receipt per key ID: those that the host listed, then those found only in the keys' rows."""
+    receipts = {receipt.key_id: receipt for receipt in listed}
+    unlisted = {}
+    for key in keys:
+        if key.receipt and key.key_id not in receipts:
+            unlisted[key.receipt.key_id] = key.receipt
+    receipts.update(unlisted)
+    return tuple(receipts.values())
 
 
 def _exists(row: protocol.Row) -> bool:
@@ -164,79 +208,129 @@ def _exists(row: protocol.Row) -> bool:
 
 def _read_absent_key(row: protocol.Row) -> str | None:
     """Return the reference of a key that does not exist, or None if the key exists."""
-    return None if _exists(row) else host_rows.read_text(row.get("key"))
+    if _exists(row):
+        return None
+    return host_rows.read_text(row.get("key"))
 
 
 def _limit_algorithms(keys: Sequence[KeySeen], reader: host_rows.Reader) -> list[KeySeen]:
     """Each algorithm is a series of metrics and a choice on the page; a host that claims many is not believed."""
-    known = list(dict.fromkeys(key.algorithm for key in keys))[:_ALGORITHMS]
-    bounded = [key if key.algorithm in known else replace(key, algorithm=host_rows.UNKNOWN) for key in keys]
-    reader.unread += sum(new is not old for new, old in zip(bounded, keys))
-    return bounded
+    accepted: set[str | None] = set()
+    limited = []
+    for key in keys:
+        if len(accepted) < _ALGORITHMS:
+            accepted.add(key.algorithm)
+        if key.algorithm in accepted:
+            limited.append(key)
+        else:
+            limited.append(replace(key, algorithm=host_rows.UNKNOWN))
+            reader.unread += 1
+    return limited
 
 
-def _is_cut_short(searched: protocol.SearchStatistics | None) -> bool:
-    return searched is not None and searched.get("complete") is False
+def _is_cut_short(statistics: protocol.SearchStatistics | None) -> bool:
+    return statistics is not None and statistics.get("complete") is False
 
 
 def _read_entry(row: protocol.AuthorizedKeyRow) -> tuple[str, str] | None:
     """Key ID and place of an SSH entry; None for an entry without a key."""
-    place = f"{host_rows.read_text(row.get('path'))}, line {host_rows.read_text(row.get('line'))}"
-    return (host_rows.read_text(row["key_id"]) or "", place) if row.get("key_id") else None
+    path = host_rows.read_text(row.get("path"))
+    line = host_rows.read_text(row.get("line"))
+    if not row.get("key_id"):
+        return None
+    key_id = host_rows.read_text(row["key_id"]) or ""
+    return key_id, f"{path}, line {line}"
 
 
 def _read_public_keys(value: Any) -> dict[str, str]:
     """Key ID to PEM."""
-    form = "-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n"
-    items = {} if value is None else value.items()
-    return {host_rows.read_text(key_id) or "": form.format(host_rows.read_pem(text)) for key_id, text in items}
+    if value is None:
+        return {}
+    public_keys = {}
+    for reported_id, body in value.items():
+        key_id = host_rows.read_text(reported_id) or ""
+        public_keys[key_id] = _PUBLIC_KEY_PEM.format(host_rows.read_pem(body))
+    return public_keys
 
 
 def _read_key(
-    host: str, row: protocol.Row, by_key: Mapping[str, list[CertificateSeen]], declared: Mapping[str, DeclaredKey]
+    host: str,
+    row: protocol.Row,
+    certificates_by_key: Mapping[str, list[CertificateSeen]],
+    declared_by_path: Mapping[str, DeclaredKey],
 ) -> KeySeen:
     path = host_rows.read_text(row.get("key")) or ""
-    key_id = row.get("key_id")
-    place = f"{path} (key {row['part']})" if isinstance(row.get("part"), int) else path
-    key_id = key_id if isinstance(key_id, str) and _KEY_ID.fullmatch(key_id) else None
-    evidence = row["evidence"] if isinstance(row.get("evidence"), Mapping) else None
-    listed_certificates = evidence.get("certificates") if evidence else None
-    listed_receipt = evidence.get("receipt") if evidence else None
-    listed_ssh_uses = evidence.get("ssh_uses") if evidence else None
-    near = [
-        _read_certificate(
-            host, {**certificate, "key_id": key_id}, host_rows.read_text(certificate.get("kind")) or "certificate"
-        )
-        for certificate in host_rows.read_dicts(listed_certificates)[: host_rows.IN_ROW]
-        if key_id and certificate.get("for_this_key", True)
-    ]
-    receipt = _read_receipt(host, {"key_id": key_id, **listed_receipt}) if listed_receipt else None
+    key_id = _read_digest(row.get("key_id"))
+    location = path
+    if isinstance(row.get("part"), int):
+        location = f"{path} (key {row['part']})"
+
+    certificate_rows = None
+    receipt_row = None
+    ssh_uses = None
+    evidence = row.get("evidence")
+    if isinstance(evidence, Mapping):
+        certificate_rows = evidence.get("certificates")
+        receipt_row = evidence.get("receipt")
+        ssh_uses = evidence.get("ssh_uses")
+
+    nearby = []
+    if key_id:
+        nearby = _read_nearby_certificates(host, key_id, certificate_rows)
+
+    receipt = None
+    if receipt_row:
+        receipt = _read_receipt(host, {"key_id": key_id, **receipt_row})
+
+    encrypted = row.get("encrypted")
+    if not isinstance(encrypted, bool):
+        encrypted = None
+
     return KeySeen(
         host=host,
-        place=place,
+        place=location,
         key_id=key_id,
         algorithm=host_rows.read_algorithm(row.get("algorithm")),
         public_key=host_rows.read_pem(row.get("public_key")),
         usage=host_rows.read_word(row.get("usage")),
         container=host_rows.read_text(row.get("container")),
-        encrypted=row.get("encrypted") if isinstance(row.get("encrypted"), bool) else None,
+        encrypted=encrypted,
         mode=host_rows.read_mode(row.get("mode")),
         owner=host_rows.read_text(row.get("owner")),
         group=host_rows.read_text(row.get("group")),
         modified=host_rows.read_text(row.get("modified")),
-        certificates=_merge(by_key.get(key_id or "", ()), near),
-        ssh_uses=host_rows.require_texts(listed_ssh_uses) or (),
+        certificates=_merge(certificates_by_key.get(key_id or "", ()), nearby),
+        ssh_uses=host_rows.require_texts(ssh_uses) or (),
         receipt=receipt,
         refusal=_read_message(row.get("refusal")),
         error=_read_message(row.get("error")),
-        declared=_name_owner(declared.get(path, _UNDECLARED), row),
+        declared=_name_owner(declared_by_path.get(path, _UNDECLARED), row),
         path=path,
         allows_everything=_allows_everything(row.get("token")),
     )
 
 
+def _read_nearby_certificates(host: str, key_id: str, rows: object) -> list[CertificateSeen]:
+    """Parse the certificates and CSRs that a host lists in a key's own row, skipping those for other keys."""
+    certificates = []
+    for row in host_rows.read_dicts(rows)[: host_rows.IN_ROW]:
+        if row.get("for_this_key", True):
+            kind = host_rows.read_text(row.get("kind")) or "certificate"
+            certificates.append(_read_certificate(host, {**row, "key_id": key_id}, kind))
+    return certificates
+
+
+def _read_digest(value: object) -> str | None:
+    """Return the value if it is a SHA-256 digest in lower-case hexadecimal, and otherwise None."""
+    if isinstance(value, str) and _KEY_ID.fullmatch(value):
+        return value
+    return None
+
+
 def _allows_everything(token: object) -> bool:
-    attributes = token.get("attributes") if isinstance(token, Mapping) else None
+    if not isinstance(token, Mapping):
+        return False
+    attributes = token.get("attributes")
     return isinstance(attributes, Mapping) and token_facts.allows_everything(attributes)
 
 
@@ -256,41 +350,43 @@ def _name_owner(item: DeclaredKey, row: protocol.Row) -> DeclaredKey:
         names["owner"] = host_rows.read_text(row.get("owner"))
     if "group" in item and str(item["group"]) == str(row.get("gid")):
         names["group"] = host_rows.read_text(row.get("group"))
-    return cast(DeclaredKey, {**item, **names}) if names else item
+    if not names:
+        return item
+    return cast(DeclaredKey, {**item, **names})
 
 
-def _merge(searched: Iterable[CertificateSeen], near: Iterable[CertificateSeen]) -> tuple[CertificateSeen, ...]:
+def _merge(searched: Sequence[CertificateSeen], nearby: Sequence[CertificateSeen]) -> tuple[CertificateSeen, ...]:
     """The certificates of the search, and those beside the key that the search missed."""
-    searched = tuple(searched)
-    near = tuple(near)
-    if not near:
-        return searched
-    known = {
-        (path, certificate.kind, certificate.subject, certificate.not_after)
-        for certificate in searched
-        for path in (certificate.source, *certificate.others)
-    }
-    return (
-        *searched,
-        *(
-            certificate
-            for certificate in near
-            if (certificate.source, certificate.kind, certificate.subject, certificate.not_after) not in known
-        ),
-    )
+    if not nearby:
+        return tuple(searched)
+
+    known = set()
+    for certificate in searched:
+        for path in (certificate.source, *certificate.others):
+            known.add((path, certificate.kind, certificate.subject, certificate.not_after))
+
+    merged = list(searched)
+    for certificate in nearby:
+        if (certificate.source, certificate.kind, certificate.subject, certificate.not_after) not in known:
+            merged.append(certificate)
+    return tuple(merged)
 
 
 def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> CertificateSeen:
-    usage = row.get("key_usage")
-    extended = row.get("extended_key_usage")
-    paths = host_rows.require_texts(row.get("paths")) or (host_rows.read_text(row.get("source")) or "",)
+    key_usage = row.get("key_usage")
+    extended_key_usage = row.get("extended_key_usage")
+    paths = host_rows.require_texts(row.get("paths"))
+    if not paths:
+        source = host_rows.read_text(row.get("source")) or ""
+        paths = (source,)
+
     return CertificateSeen(
         host=host,
         source=paths[0],
         kind=kind,
         key_id=host_rows.read_text(row.get("key_id")) or "",
-        key_usage=_share(host_rows.require_texts(usage)),
-        extended_key_usage=_share(host_rows.require_texts(extended)),
+        key_usage=_share(host_rows.require_texts(key_usage)),
+        extended_key_usage=_share(host_rows.require_texts(extended_key_usage)),
         subject=host_rows.read_text(row.get("subject")) or "",
         not_before=host_rows.read_text(row.get("not_before")),
         not_after=host_rows.read_text(row.get("not_after")),
@@ -301,12 +397,12 @@ def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> Certif
 
 
 @functools.lru_cache(maxsize=256)
-def _share(allowed: tuple[str, ...] | None) -> tuple[str, ...] | None:
+def _share(usages: tuple[str, ...] | None) -> tuple[str, ...] | None:
     """The same, once in memory: nearly all certificates allow one of a few things."""
-    return allowed
+    return usages
 
 
-def _read_der(text: Any) -> bytes:
+def _read_der(text: object) -> bytes:
     if not isinstance(text, str):
         return b""
     try:
@@ -316,20 +412,26 @@ def _read_der(text: Any) -> bytes:
 
 
 def _read_receipt(host: str, row: Mapping[str, object]) -> ReceiptSeen | None:
-    key_id = row.get("key_id")
-    sealed = row.get("sealed_key")
-    if not (
-        isinstance(key_id, str) and _KEY_ID.fullmatch(key_id) and isinstance(sealed, str) and _KEY_ID.fullmatch(sealed)
-    ):
+    key_id = _read_digest(row.get("key_id"))
+    sealed_key = _read_digest(row.get("sealed_key"))
+    if key_id is None or sealed_key is None:
         return None
-    number = row.get("log_number")
-    digest = row.get("log_digest")
+
+    log_number = row.get("log_number")
+    if not isinstance(log_number, int) or not 0 <= log_number <= _LARGEST:
+        log_number = 0
+
     return ReceiptSeen(
-        *(host, key_id, sealed, host_rows.read_text(row.get("usage")) or ""),
-        log_number=number if isinstance(number, int) and 0 <= number <= _LARGEST else 0,
-        log_digest=digest if isinstance(digest, str) and _KEY_ID.fullmatch(digest) else "",
+        host=host,
+        key_id=key_id,
+        sealed_key=sealed_key,
+        usage=host_rows.read_text(row.get("usage")) or "",
+        log_number=log_number,
+        log_digest=_read_digest(row.get("log_digest")) or "",
     )
 
 
-def _read_message(error: Any) -> str | None:
-    return host_rows.read_text(error.get("message")) if isinstance(error, Mapping) else None
+def _read_message(error: object) -> str | None:
+    if not isinstance(error, Mapping):
+        return None
+    return host_rows.read_text(error.get("message"))

@@ -18,8 +18,9 @@ from typing import Any, TypeVar
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
 
-#: Characters.
-_LONGEST, _LONGEST_WORD = 8192, 64
+#: The most characters in any text, and in a short name such as a usage.
+_LONGEST = 8192
+_LONGEST_WORD = 64
 #: Items of a list within a row. Honest hosts send fewer: 32 certificates and uses, and those that keyops_keys names.
 IN_ROW = 200
 _OID = r"[0-2](?:\.(?:0|[1-9][0-9]{0,9})){2,15}"
@@ -38,27 +39,37 @@ class Reader:
 
     def __init__(self, result: Mapping[str, Any]) -> None:
         self._result = result
-        self.unread = self.cut = 0
+        self.unread = 0
+        self.cut = 0
 
-    def each(self, name: str, read: Callable[[Any], _ValueT | None]) -> list[_ValueT]:
+    def each(self, name: str, parse: Callable[[Any], _ValueT | None]) -> list[_ValueT]:
         """What ``read`` makes of every well-formed row of this name, without None."""
-        return self._read_all(self._result.get(name), read)
+        return self._read_all(self._result.get(name), parse)
 
     def list_dicts(self, row: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
         """The dictionaries in a row's list."""
         return self._read_all(row.get(name), dict, IN_ROW)
 
-    def _read_all(self, rows: Any, read: Callable[[Any], _ValueT | None], most: int | None = None) -> list[_ValueT]:
-        if not isinstance(rows, (list, tuple)):
-            self.unread += rows is not None
+    def _read_all(self, rows: Any, parse: Callable[[Any], _ValueT | None], limit: int | None = None) -> list[_ValueT]:
+        if rows is None:
             return []
-        self.cut += len(rows[most:]) if most else 0
-        return [value for value in (self.read(read, row) for row in rows[:most]) if value is not None]
+        if not isinstance(rows, (list, tuple)):
+            self.unread += 1
+            return []
+        if limit:
+            self.cut += len(rows[limit:])
 
-    def read(self, read: Callable[[Any], _ValueT], value: Any) -> _ValueT | None:
+        values = []
+        for row in rows[:limit]:
+            value = self.read(parse, row)
+            if value is not None:
+                values.append(value)
+        return values
+
+    def read(self, parse: Callable[[Any], _ValueT], value: Any) -> _ValueT | None:
         """What ``read`` makes of a value, or None when the value is malformed."""
         try:
-            return read(value)
+            return parse(value)
         # Raised when a value has another type than documented, or is out of range.
         except (TypeError, ValueError, KeyError, AttributeError, ArithmeticError, RecursionError):
             self.unread += 1
@@ -72,22 +83,30 @@ class Reader:
             problems.append(f"{self.unread} of the rows that it sent are malformed and were left out")
         if self.cut:
             problems.append(f"{self.cut} rows exceed the limit for one host and were left out")
-        return "; ".join([*problems, "somebody may have tampered with the host"]) if problems else None
+        if not problems:
+            return None
+        problems.append("somebody may have tampered with the host")
+        return "; ".join(problems)
 
 
-def read_dicts(value: Any) -> list[Mapping[str, Any]]:
+def read_dicts(value: object) -> list[Mapping[str, Any]]:
     """The dictionaries of a list; nothing when the value is no list."""
-    return [row for row in value if isinstance(row, Mapping)] if isinstance(value, (list, tuple)) else []
+    if not isinstance(value, (list, tuple)):
+        return []
+    return [row for row in value if isinstance(row, Mapping)]
 
 
-def read_text(value: Any) -> str | None:
+def read_text(value: object) -> str | None:
     """A text that is safe to write and show anywhere (``names.show``), at most as long as a path."""
     if isinstance(value, str) and len(value) <= _LONGEST and value.isprintable():
-        return str(value)  # nearly always; a plain text is not copied
-    return None if value is None else names.show(str(value)[:_LONGEST])[:_LONGEST]
+        return str(value)  # This is the usual case, and does not copy a plain string.
+    if value is None:
+        return None
+    escaped = names.show(str(value)[:_LONGEST])
+    return escaped[:_LONGEST]
 
 
-def read_pem(value: Any) -> str | None:
+def read_pem(value: object) -> str | None:
     """A PEM text or a part of one, line by line; None stays None. It is decoded and never shown.
 
     Raises:
@@ -96,18 +115,21 @@ def read_pem(value: Any) -> str | None:
     if value is None:
         return None
     if isinstance(value, str) and len(value) <= _LONGEST and value.replace("\n", "").isprintable():
-        return value  # nearly every one; the same text, not a copy for each key
-    return "\n".join(require_text(line) for line in _describe_whole(value).splitlines())
+        return value  # This is the usual case, and avoids a copy for each key.
+    lines = _describe_whole(value).splitlines()
+    return "\n".join(require_text(line) for line in lines)
 
 
-def read_algorithm(value: Any) -> str | None:
+def read_algorithm(value: object) -> str | None:
     """The name of an algorithm; any other text is ``unknown``."""
     if not isinstance(value, str):
         return None
-    return value if value in _ALGORITHM_WORDS or _ALGORITHM.fullmatch(value) else UNKNOWN
+    if value in _ALGORITHM_WORDS or _ALGORITHM.fullmatch(value):
+        return value
+    return UNKNOWN
 
 
-def read_message(value: Any) -> str | None:
+def read_message(value: object) -> str | None:
     """A text for people, or None when it cannot be written (a number of very many digits)."""
     try:
         return read_text(value)
@@ -115,7 +137,7 @@ def read_message(value: Any) -> str | None:
         return None
 
 
-def require_text(value: Any) -> str:
+def require_text(value: object) -> str:
     """The same as ``read_text``, for a value that must be a text.
 
     Raises:
@@ -124,13 +146,13 @@ def require_text(value: Any) -> str:
     return read_text(_describe_whole(value)) or ""
 
 
-def _describe_whole(value: Any) -> str:
+def _describe_whole(value: object) -> str:
     if not isinstance(value, str):
         raise TypeError("not a string")
     return value[:_LONGEST]
 
 
-def require_texts(value: Any) -> tuple[str, ...] | None:
+def require_texts(value: object) -> tuple[str, ...] | None:
     """The texts of a list; None stays None.
 
     Raises:
@@ -143,16 +165,23 @@ def require_texts(value: Any) -> tuple[str, ...] | None:
     return tuple(map(require_text, value[:IN_ROW]))
 
 
-def read_word(value: Any) -> str | None:
+def read_word(value: object) -> str | None:
     """A short text; None when the value is no text."""
-    return (read_text(value) or "")[:_LONGEST_WORD] if isinstance(value, str) else None
+    if not isinstance(value, str):
+        return None
+    text = read_text(value) or ""
+    return text[:_LONGEST_WORD]
 
 
-def read_mode(value: Any) -> int | None:
+def read_mode(value: object) -> int | None:
     """A file's mode; None when the value is no text of octal digits."""
-    return _parse_mode(value) if isinstance(value, str) and len(value) <= 5 else None
+    if not isinstance(value, str) or len(value) > 5:
+        return None
+    return _parse_mode(value)
 
 
-@functools.lru_cache(maxsize=64)  # files have few modes, which share their numbers
+@functools.lru_cache(maxsize=64)  # There are few distinct modes, so the keys can share their integers.
 def _parse_mode(text: str) -> int | None:
-    return int(text, 8) if _MODE.fullmatch(text) else None
+    if not _MODE.fullmatch(text):
+        return None
+    return int(text, 8)

@@ -46,6 +46,11 @@ _KINDS = {
     "recipient_usage_period": finding_kinds.CRYPTOPERIOD_OVER,
 }
 
+#: A key's usage, its algorithm, and whether it is on a token.
+_KeyType = tuple[str | None, str | None, bool]
+#: A key's usage, and the key usage and extended key usage of its certificate.
+_CertificatePurposes = tuple[str | None, tuple[str, ...], tuple[str, ...]]
+
 
 @dataclass(frozen=True)
 class Known:
@@ -62,25 +67,23 @@ class Known:
     vault: VaultSeen | None
     moment: Moment
     signing: frozenset[str] = frozenset()
-    of_type: dict[tuple[str | None, str | None, bool], tuple[Violation, ...]] = field(default_factory=dict)
-    of_purposes: dict[tuple[str | None, tuple[str, ...], tuple[str, ...]], tuple[Violation, ...]] = field(
-        default_factory=dict
-    )
+    of_type: dict[_KeyType, tuple[Violation, ...]] = field(default_factory=dict)
+    of_purposes: dict[_CertificatePurposes, tuple[Violation, ...]] = field(default_factory=dict)
 
 
-def judge_key(key: KeySeen, used: Usage, known: Known) -> Iterator[Finding]:
+def judge_key(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
     """Everything that is wrong with one key at one place."""
-    yield from _judge_file(key, used, known)
+    yield from _judge_file(key, usage, context)
     if key.key_id is None:
-        yield _make_finding(
-            key, finding_kinds.KEY_UNREADABLE, key.error or "its public key cannot be read without a passphrase"
-        )
+        detail = key.error or "its public key cannot be read without a passphrase"
+        yield _make_finding(key, finding_kinds.KEY_UNREADABLE, detail)
         return
-    if key.key_id not in known.signing:
-        yield from _judge_usage(key, used)
-    yield from _judge_certificates(key, used, known)
-    yield from _judge_archive(key, used, known)
-    yield from _judge_policy(key, used, known)
+
+    if key.key_id not in context.signing:
+        yield from _judge_usage(key, usage)
+    yield from _judge_certificates(key, usage, context)
+    yield from _judge_archive(key, usage, context)
+    yield from _judge_policy(key, usage, context)
 
 
 class FirstSight(NamedTuple):
@@ -93,185 +96,235 @@ class FirstSight(NamedTuple):
 
 def find_first_sight(key: KeySeen, vault: VaultSeen | None) -> FirstSight | None:
     """When the key was first seen; None when nothing tells."""
-    dated = [
-        (certificate.not_before, f"certificate {certificate.source}")
-        for certificate in key.certificates
-        if certificate.kind == "certificate"
-    ]
+    timestamps = []
+    for certificate in key.certificates:
+        if certificate.kind == "certificate":
+            timestamps.append((certificate.not_before, f"certificate {certificate.source}"))
     if vault and key.key_id:
-        dated += [(record.created, "archive record") for record in vault.records.get(key.key_id, ())[:1]]
-        dated.append((vault.created.get(key.key_id), "signing register"))
+        revisions = vault.records.get(key.key_id)
+        if revisions:
+            timestamps.append((revisions[0].created, "archive record"))
+        timestamps.append((vault.created.get(key.key_id), "signing register"))
+
+    earliest = _choose_earliest(timestamps)
+    if earliest:
+        return earliest
     # A copied or restored file is newer than its key, so the file's time is the last resort.
-    for claims in (dated, [(key.modified, "the file's last change")]):
-        moments = [FirstSight(moment, what, text) for text, what in claims if text and (moment := parse_moment(text))]
-        if moments:
-            return min(moments)
-    return None
+    return _choose_earliest([(key.modified, "the file's last change")])
 
 
-@functools.lru_cache(maxsize=4096)  # a key's times are asked for by several rules
+def _choose_earliest(timestamps: list[tuple[str | None, str]]) -> FirstSight | None:
+    """Return the earliest valid time among pairs of a timestamp and its source, or None."""
+    candidates = []
+    for text, source in timestamps:
+        if not text:
+            continue
+        time = parse_moment(text)
+        if time:
+            candidates.append(FirstSight(time, source, text))
+    return min(candidates, default=None)
+
+
+@functools.lru_cache(maxsize=4096)  # Several rules need the same timestamps of a key.
 def parse_moment(text: str | None) -> datetime.datetime | None:
     """The moment of a text that a host sent, or None."""
+    if not text:
+        return None
     try:
-        moment = times.parse(text) if text else None
+        time = times.parse(text)
     except FormatError:
         return None
-    # 9999-12-31 means "no end" (RFC 5280 section 4.1.2.5), and would overflow when a period is added.
-    return min(moment, _LAST) if moment else None
+    # 9999-12-31 means "no expiry" (RFC 5280 section 4.1.2.5), and would overflow when a period is added.
+    return min(time, _LAST)
 
 
 def is_archived(key_id: str | None, vault: VaultSeen | None) -> bool | None:
     """Whether the vault has a whole archive of the key; None without a vault."""
     if vault is None or key_id is None:
         return None
-    return any((record.key_id, record.number) not in vault.incomplete for record in vault.records.get(key_id, ()))
+    revisions = vault.records.get(key_id, ())
+    return any((revision.key_id, revision.number) not in vault.incomplete for revision in revisions)
 
 
 def read_declared_mode(key: KeySeen) -> int | None:
     """The key's mode in ``keyops_keys``; None for a value that no module takes, such as 384 (0600 without quotes)."""
     text = str(key.declared.get("mode"))
-    return int(text, 8) if _MODE.fullmatch(text) else None
+    if not _MODE.fullmatch(text):
+        return None
+    return int(text, 8)
 
 
 def _make_finding(key: KeySeen, kind: Kind, detail: str, subject: str = "", severity: str = "") -> Finding:
     return Finding(kind, key.host, key.place, key.key_id or "", detail, subject, severity)
 
 
-def _judge_file(key: KeySeen, used: Usage, known: Known) -> Iterator[Finding]:
-    rules = known.policy.rule_for(used.name) if known.policy else {}
+def _judge_file(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+    rules = context.policy.rule_for(usage.name) if context.policy else {}
+
     if key.mode is not None and key.mode & _OPEN_TO_OTHERS and "maximum_mode" not in rules:
-        wanted = read_declared_mode(key)
-        if wanted is None or key.mode | wanted != wanted:
+        declared_mode = read_declared_mode(key)
+        if declared_mode is None or key.mode & ~declared_mode:
             detail = f"its mode is {key.mode:04o}, owner {key.owner}:{key.group}"
-            # Mode and owner are part of the fingerprint: with others, it is not the finding that somebody accepted.
-            yield _make_finding(
-                key, finding_kinds.READABLE_BY_OTHERS, detail, f"{key.mode:04o} {key.owner}:{key.group}"
-            )
-    for name, have, declared in (
-        ("owner", key.owner, key.declared.get("owner")),
-        ("group", key.group, key.declared.get("group")),
-    ):
-        if declared is not None and have is not None and str(declared) != have:
-            detail = f"its {name} is {have}, but keyops_keys specifies {declared}"
-            yield _make_finding(key, finding_kinds.WRONG_OWNER, detail, f"{name} {have}")
-    if key.owner is not None and key.owner.isdigit() and key.declared.get("owner") is None and "owners" not in rules:
+            # The mode and owner are part of the fingerprint, so an acceptance lapses when they change.
+            subject = f"{key.mode:04o} {key.owner}:{key.group}"
+            yield _make_finding(key, finding_kinds.READABLE_BY_OTHERS, detail, subject)
+
+    declared_owner = key.declared.get("owner")
+    declared_group = key.declared.get("group")
+    for name, actual, declared in (("owner", key.owner, declared_owner), ("group", key.group, declared_group)):
+        if declared is not None and actual is not None and str(declared) != actual:
+            detail = f"its {name} is {actual}, but keyops_keys specifies {declared}"
+            yield _make_finding(key, finding_kinds.WRONG_OWNER, detail, f"{name} {actual}")
+
+    has_numeric_owner = key.owner is not None and key.owner.isdigit()
+    if has_numeric_owner and declared_owner is None and "owners" not in rules:
         detail = f"its owner is UID {key.owner}, which is not a user on the host"
         yield _make_finding(key, finding_kinds.WRONG_OWNER, detail, f"owner {key.owner}")
 
 
-def _judge_usage(key: KeySeen, used: Usage) -> Iterator[Finding]:
-    if used.is_dual:
-        statements = [f"{who}: {name}" for who, name in used.stated.items()]
-        others = ", ".join(dict.fromkeys(f"{certificate.host}:{certificate.source}" for certificate in key.elsewhere))
-        where = f", also of {others}" if others else ""
-        detail = "; ".join(statements) or f"certificates{where}: {', '.join(sorted(used.derived))}"
-        yield _make_finding(key, finding_kinds.DUAL_USAGE, detail)
-    elif used.name is None:
-        yield _make_finding(
-            key, finding_kinds.UNKNOWN_USAGE, "no usage is stated in the key, in a certificate or in keyops_keys"
-        )
-    elif used.stated:
-        for certificate in (*key.certificates, *key.elsewhere):
-            if beyond := declared_usage.list_surplus_uses(certificate, used.name):
-                source = (
-                    certificate.source if certificate.host == key.host else f"{certificate.host}:{certificate.source}"
-                )
-                detail = (
-                    f"the {certificate.kind} {source} allows {', '.join(beyond)}, but the key's usage is {used.name}"
-                )
-                yield _make_finding(
-                    key, finding_kinds.USAGE_AGAINST_CERTIFICATE, detail, f"{source} {certificate.kind}"
-                )
+def _judge_usage(key: KeySeen, usage: Usage) -> Iterator[Finding]:
+    if usage.is_dual:
+        yield _make_finding(key, finding_kinds.DUAL_USAGE, _explain_dual_usage(key, usage))
+        return
+    if usage.name is None:
+        detail = "no usage is stated in the key, in a certificate or in keyops_keys"
+        yield _make_finding(key, finding_kinds.UNKNOWN_USAGE, detail)
+        return
+    if not usage.stated:
+        return
+
+    for certificate in key.certificates + key.elsewhere:
+        surplus = declared_usage.list_surplus_uses(certificate, usage.name)
+        if not surplus:
+            continue
+        source = certificate.source
+        if certificate.host != key.host:
+            source = f"{certificate.host}:{certificate.source}"
+        detail = f"the {certificate.kind} {source} allows {', '.join(surplus)}, but the key's usage is {usage.name}"
+        yield _make_finding(key, finding_kinds.USAGE_AGAINST_CERTIFICATE, detail, f"{source} {certificate.kind}")
 
 
-def _judge_certificates(key: KeySeen, used: Usage, known: Known) -> Iterator[Finding]:
-    certified = [certificate for certificate in key.certificates if certificate.kind == "certificate"]
-    if known.policy:
-        for certificate in certified:
-            for broken in _list_certificate_violations(known.policy, used.name, certificate, known):
-                yield _make_violation(key, broken, f"{certificate.source}: ")
-    is_ssh = bool(key.ssh_uses) or key.container == "openssh"
-    # A key that is declared without a request is to have no certificate.
-    is_wanted = not key.declared or "request" in key.declared
-    if not certified and not is_ssh and is_wanted and not key.on_token:
-        requested = " A CSR exists." if key.certificates else ""
-        yield _make_finding(
-            key, finding_kinds.KEY_WITHOUT_CERTIFICATE, f"no certificate on this host matches it.{requested}"
-        )
+def _explain_dual_usage(key: KeySeen, usage: Usage) -> str:
+    """Describe a key's conflicting usages and their sources."""
+    if usage.stated:
+        return "; ".join(f"{source}: {name}" for source, name in usage.stated.items())
+
+    remote_locations = [f"{certificate.host}:{certificate.source}" for certificate in key.elsewhere]
+    also_remote = ""
+    if remote_locations:
+        distinct_locations = ", ".join(dict.fromkeys(remote_locations))
+        also_remote = f", also of {distinct_locations}"
+    return f"certificates{also_remote}: {', '.join(sorted(usage.derived))}"
+
+
+def _judge_certificates(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+    issued = [certificate for certificate in key.certificates if certificate.kind == "certificate"]
+    if context.policy:
+        for certificate in issued:
+            for violation in _list_certificate_violations(context.policy, usage.name, certificate, context):
+                yield _make_violation(key, violation, f"{certificate.source}: ")
+
+    is_ssh_key = bool(key.ssh_uses) or key.container == "openssh"
+    # A key that is declared without a CSR is not meant to have a certificate.
+    expects_certificate = not key.declared or "request" in key.declared
+    if not issued and not is_ssh_key and expects_certificate and not key.on_token:
+        detail = "no certificate on this host matches it."
+        if key.certificates:
+            detail += " A CSR exists."
+        yield _make_finding(key, finding_kinds.KEY_WITHOUT_CERTIFICATE, detail)
 
 
 def _list_certificate_violations(
-    policy: Policy, name: str | None, certificate: CertificateSeen, known: Known
+    policy: Policy, usage_name: str | None, certificate: CertificateSeen, context: Known
 ) -> tuple[Violation, ...]:
-    allows = (name, certificate.key_usage or (), certificate.extended_key_usage or ())
-    if allows not in known.of_purposes:
-        known.of_purposes[allows] = policy_judge.judge_certificate(
-            policy, name, key_usage=allows[1], extended_key_usage=allows[2]
+    key_usage = certificate.key_usage or ()
+    extended_key_usage = certificate.extended_key_usage or ()
+    purposes = (usage_name, key_usage, extended_key_usage)
+    if purposes not in context.of_purposes:
+        context.of_purposes[purposes] = policy_judge.judge_certificate(
+            policy, usage_name, key_usage=key_usage, extended_key_usage=extended_key_usage
         )
-    begin = parse_moment(certificate.not_before)
-    end = parse_moment(certificate.not_after)
-    return policy_judge.judge_certificate(policy, name, not_before=begin, not_after=end) + known.of_purposes[allows]
+
+    not_before = parse_moment(certificate.not_before)
+    not_after = parse_moment(certificate.not_after)
+    of_validity = policy_judge.judge_certificate(policy, usage_name, not_before=not_before, not_after=not_after)
+    return of_validity + context.of_purposes[purposes]
 
 
-def _judge_archive(key: KeySeen, used: Usage, known: Known) -> Iterator[Finding]:
-    archived = is_archived(key.key_id, known.vault)
-    if archived is not False or used.name not in NONSIGNING:
+def _judge_archive(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+    archived = is_archived(key.key_id, context.vault)
+    if archived is None or archived or usage.name not in NONSIGNING:
         return
-    rule = known.policy.rule_for(used.name).get("archive") if known.policy else None
-    why = f" It cannot be archived: {key.refusal}" if key.refusal else ""
-    if rule is None and key.declared.get("archive") not in (False, "never"):
-        yield _make_finding(key, finding_kinds.NOT_ARCHIVED, f"its usage is {used.name}.{why}")
-    elif rule is not None and rule.value == "required":
-        detail = f"its usage is {used.name}, and the policy requires its archive (source: {rule.source}).{why}"
+
+    rule = None
+    if context.policy:
+        rule = context.policy.rule_for(usage.name).get("archive")
+    obstacle = ""
+    if key.refusal:
+        obstacle = f" It cannot be archived: {key.refusal}"
+    has_opted_out = key.declared.get("archive") in (False, "never")
+
+    if rule is None:
+        if not has_opted_out:
+            yield _make_finding(key, finding_kinds.NOT_ARCHIVED, f"its usage is {usage.name}.{obstacle}")
+    elif rule.value == "required":
+        detail = f"its usage is {usage.name}, and the policy requires its archive (source: {rule.source}).{obstacle}"
         yield _make_finding(key, finding_kinds.NOT_ARCHIVED, detail, severity=rule.severity)
-    elif rule is not None and rule.value == "allowed" and key.declared.get("archive") not in (False, "never"):
-        detail = f"its usage is {used.name}; the policy allows an archive, but does not require it.{why}"
+    elif rule.value == "allowed" and not has_opted_out:
+        detail = f"its usage is {usage.name}; the policy allows an archive, but does not require it.{obstacle}"
         yield _make_finding(key, finding_kinds.NOT_ARCHIVED, detail, severity="low")
 
 
-def _judge_policy(key: KeySeen, used: Usage, known: Known) -> Iterator[Finding]:
-    policy = known.policy
+def _judge_policy(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+    policy = context.policy
     if policy is None:
         return
-    since = find_first_sight(key, known.vault)
-    violations: list[Violation] = [
-        *_judge_type(key, used, known, policy),
-        *policy_judge.judge_file(
-            policy, used.name, mode=key.mode, owner=key.owner, group=key.group, encrypted=key.encrypted
-        ),
-        *policy_judge.judge_cryptoperiod(policy, used.name, since.moment if since else None, known.moment.now),
-    ]
-    records = known.vault.records.get(key.key_id or "", ()) if known.vault else ()
-    if records:
-        if key.key_id not in known.signing:
-            violations += policy_judge.judge_archive(policy, used.name, True)
-        groups = [(group.name, group.threshold, len(group.agents)) for group in records[-1].groups]
-        violations += policy_judge.judge_recovery_groups(policy, used.name, groups)
-    for broken in violations:
-        yield _make_violation(
-            key, broken, since=f" (known since: {since.what})" if since and "period" in broken.rule else ""
-        )
 
-
-def _judge_type(key: KeySeen, used: Usage, known: Known, policy: Policy) -> tuple[Violation, ...]:
-    kind = (used.name, key.algorithm, key.on_token)
-    if kind not in known.of_type:
-        known.of_type[kind] = (
-            *policy_judge.judge_algorithm(policy, used.name, key.algorithm),
-            *policy_judge.judge_protection(policy, used.name, "token" if key.on_token else "file"),
-        )
-    return known.of_type[kind]
-
-
-def _make_violation(key: KeySeen, broken: Violation, prefix: str = "", since: str = "") -> Finding:
-    kind = _KINDS.get(broken.rule.rsplit(".", 1)[-1], finding_kinds.POLICY_VIOLATION)
-    detail = f"{prefix}{broken.text}{since}. Rule {broken.rule}: {broken.allowed} (source: {broken.source})"
-    subject = f"{prefix}{broken.rule} {broken.text}"
-    return Finding(
-        kind, key.host, key.place, key.key_id or "", detail, subject, broken.severity, _write_sentence(broken.remedy)
+    earliest = find_first_sight(key, context.vault)
+    created = earliest.moment if earliest else None
+    violations = list(_judge_type(key, usage, context, policy))
+    violations += policy_judge.judge_file(
+        policy, usage.name, mode=key.mode, owner=key.owner, group=key.group, encrypted=key.encrypted
     )
+    violations += policy_judge.judge_cryptoperiod(policy, usage.name, created, context.moment.now)
+
+    revisions = None
+    if context.vault:
+        revisions = context.vault.records.get(key.key_id or "")
+    if revisions:
+        if key.key_id not in context.signing:
+            violations += policy_judge.judge_archive(policy, usage.name, True)
+        groups = [(group.name, group.threshold, len(group.agents)) for group in revisions[-1].groups]
+        violations += policy_judge.judge_recovery_groups(policy, usage.name, groups)
+
+    for violation in violations:
+        suffix = ""
+        if earliest and "period" in violation.rule:
+            suffix = f" (known since: {earliest.what})"
+        yield _make_violation(key, violation, suffix=suffix)
 
 
-@functools.lru_cache(maxsize=256)  # a policy has few remedies: one text for all findings that have it
+def _judge_type(key: KeySeen, usage: Usage, context: Known, policy: Policy) -> tuple[Violation, ...]:
+    key_type = (usage.name, key.algorithm, key.on_token)
+    if key_type not in context.of_type:
+        protection = "token" if key.on_token else "file"
+        violations = list(policy_judge.judge_algorithm(policy, usage.name, key.algorithm))
+        violations += policy_judge.judge_protection(policy, usage.name, protection)
+        context.of_type[key_type] = tuple(violations)
+    return context.of_type[key_type]
+
+
+def _make_violation(key: KeySeen, violation: Violation, prefix: str = "", suffix: str = "") -> Finding:
+    rule_name = violation.rule.rsplit(".", 1)[-1]
+    kind = _KINDS.get(rule_name, finding_kinds.POLICY_VIOLATION)
+    detail = (
+        f"{prefix}{violation.text}{suffix}. Rule {violation.rule}: {violation.allowed} (source: {violation.source})"
+    )
+    subject = f"{prefix}{violation.rule} {violation.text}"
+    remedy = _write_sentence(violation.remedy)
+    return Finding(kind, key.host, key.place, key.key_id or "", detail, subject, violation.severity, remedy)
+
+
+@functools.lru_cache(maxsize=256)  # A policy has few remedies, so the findings can share their strings.
 def _write_sentence(text: str) -> str:
     return f"{text[:1].upper()}{text[1:]}."

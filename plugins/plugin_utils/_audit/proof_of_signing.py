@@ -27,7 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading as certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import CertificateSeen, KeySeen
 
@@ -37,8 +38,12 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-#: Most links from a certificate to its anchor, keys of authorities with the same name, and authorities.
-_DEPTH, _WIDTH, _AUTHORITIES = 8, 20, 5000
+#: The most intermediate CAs between a certificate and its trust anchor.
+_DEPTH = 8
+#: The most CA keys that are trusted under one subject name.
+_WIDTH = 20
+#: The most CA certificates from hosts that are considered.
+_AUTHORITIES = 5000
 
 
 @dataclass(frozen=True)
@@ -56,6 +61,13 @@ class Evidence:
     text: str
     proof: str | None = None
     attachments: tuple[bytes, ...] = ()
+    is_ssh_use: bool = False
+
+    def describe(self) -> str:
+        """Return the description of the evidence, followed by the reason why it cannot be forged, if there is one."""
+        if self.proof:
+            return f"{self.text} ({self.proof})"
+        return self.text
 
 
 @dataclass(frozen=True)
@@ -75,33 +87,50 @@ class Anchors:
     """
 
     def __init__(self, pems: Iterable[str], certificates: Iterable[CertificateSeen] = ()) -> None:
-        self._trusted: dict[Any, dict[bytes, tuple[Any, Chain]]] = {}
-        anchors = [_load_anchor(der) for der in read_certificates(pems, "trust_anchors")]
-        for authority, name in anchors:
-            self._trust(authority, Chain(name, (_decode(authority),)))
-        waiting = _list_authorities(certificates) if anchors else []
-        for dummy in range(_DEPTH):
-            named = [(authority, self.chain_of(authority)) for authority in waiting]
-            for authority, above in named:
-                if above:
-                    self._trust(authority, Chain(above.anchor, (_decode(authority), *above.certificates)))
-            waiting = [authority for authority, above in named if not above]
-            if len(waiting) == len(named):
-                break
+        # By subject name and encoded public key, each trusted CA's public key and chain.
+        self._trusted: dict[x509.Name, dict[bytes, tuple[Any, Chain]]] = {}
 
-    def chain_of(self, certificate: Any) -> Chain | None:
+        anchors = [_load_anchor(der) for der in read_certificates(pems, "trust_anchors")]
+        for anchor, name in anchors:
+            self._trust(anchor, Chain(name, (_decode(anchor),)))
+        if not anchors:
+            return
+
+        pending = _list_authorities(certificates)
+        for _round in range(_DEPTH):
+            unverified = self._trust_next_level(pending)
+            if len(unverified) == len(pending):
+                break
+            pending = unverified
+
+    def chain_of(self, certificate: x509.Certificate) -> Chain | None:
         """The authorities above the certificate up to an anchor, or None."""
-        for key, above in self._trusted.get(certificate.issuer, {}).values():
-            if is_signed_by(certificate, key):
-                return above
+        issuers = self._trusted.get(certificate.issuer, {})
+        for public_key, issuer_chain in issuers.values():
+            if is_signed_by(certificate, public_key):
+                return issuer_chain
         return None
 
-    def _trust(self, certificate: Any, chain: Chain) -> None:
-        key = certificate.public_key()
-        name = _encode_public_key(key)
-        same = self._trusted.setdefault(certificate.subject, {})
-        if name not in same and len(same) < _WIDTH:
-            same[name] = (key, chain)
+    def _trust_next_level(self, candidates: Sequence[x509.Certificate]) -> list[x509.Certificate]:
+        """Trust the CA certificates that an already trusted CA has issued, and return the remaining ones."""
+        # All chains are looked up before any candidate is trusted, so that one call descends exactly one level.
+        issuer_chains = [self.chain_of(candidate) for candidate in candidates]
+
+        unverified = []
+        for candidate, issuer_chain in zip(candidates, issuer_chains):
+            if issuer_chain:
+                chain_certificates = (_decode(candidate), *issuer_chain.certificates)
+                self._trust(candidate, Chain(issuer_chain.anchor, chain_certificates))
+            else:
+                unverified.append(candidate)
+        return unverified
+
+    def _trust(self, certificate: x509.Certificate, ca_chain: Chain) -> None:
+        public_key = certificate.public_key()
+        encoded_key = _encode_public_key(public_key)
+        same_subject = self._trusted.setdefault(certificate.subject, {})
+        if encoded_key not in same_subject and len(same_subject) < _WIDTH:
+            same_subject[encoded_key] = (public_key, ca_chain)
 
 
 def _list_authorities(certificates: Iterable[CertificateSeen]) -> list[x509.Certificate]:
@@ -113,13 +142,20 @@ def _list_authorities(certificates: Iterable[CertificateSeen]) -> list[x509.Cert
     for certificate in certificates:
         if certificate.ca and certificate.der:
             by_host.setdefault(certificate.host, []).append(certificate.der)
-    contents = dict.fromkeys(der for der in chain.from_iterable(zip_longest(*by_host.values())) if der)
-    loaded = (_load(x509.load_der_x509_certificate, content) for content in islice(contents, _AUTHORITIES))
-    return [authority for authority in loaded if authority is not None and _may_issue(authority)]
+
+    interleaved = chain.from_iterable(zip_longest(*by_host.values()))
+    distinct = dict.fromkeys(der for der in interleaved if der)
+
+    ca_certificates = []
+    for der in islice(distinct, _AUTHORITIES):
+        parsed = _load(x509.load_der_x509_certificate, der)
+        if parsed is not None and _may_issue(parsed):
+            ca_certificates.append(parsed)
+    return ca_certificates
 
 
 def find_evidence(
-    places: Sequence[KeySeen], certificates: Iterable[CertificateSeen], anchors: Anchors
+    copies: Sequence[KeySeen], certificates: Iterable[CertificateSeen], anchors: Anchors
 ) -> list[Evidence]:
     """All evidence on the hosts that this archived key signs; what cannot be forged comes first.
 
@@ -129,85 +165,109 @@ def find_evidence(
     """
     evidence: dict[str, Evidence] = {}
     for certificate in certificates:
-        if signing := declared_usage.list_signing_uses(certificate):
-            new = _make_from_certificate(certificate, signing, anchors)
-            evidence.setdefault(hashlib.sha256(certificate.der or new.text.encode()).hexdigest(), new)
-    for key in places:
-        if key.usage in declared_usage.usages.SIGNING and not key.allows_everything:
-            evidence[f"usage {key.host} {key.place}"] = Evidence(
-                f"{key.host}:{key.place} carries the usage {key.usage}"
-            )
-        for use in key.ssh_uses:
-            evidence[f"ssh {key.host} {use}"] = Evidence(f"it stands for SSH in {key.host}:{use}")
+        signing_uses = declared_usage.list_signing_uses(certificate)
+        if signing_uses:
+            piece = _make_from_certificate(certificate, signing_uses, anchors)
+            content = certificate.der or piece.text.encode()
+            evidence.setdefault(hashlib.sha256(content).hexdigest(), piece)
+
+    for key in copies:
+        if key.usage in SIGNING and not key.allows_everything:
+            piece = Evidence(f"{key.host}:{key.place} carries the usage {key.usage}")
+            evidence[f"usage {key.host} {key.place}"] = piece
+        for ssh_location in key.ssh_uses:
+            evidence[f"ssh {key.host} {ssh_location}"] = build_ssh_evidence(key.host, ssh_location)
+
     return sorted(evidence.values(), key=lambda piece: (piece.proof is None, piece.text))
 
 
-def _make_from_certificate(certificate: CertificateSeen, signing: Sequence[str], anchors: Anchors) -> Evidence:
-    text = f"{certificate.kind} {certificate.host}:{certificate.source} allows {', '.join(signing)}"
-    loaded = _load_or_none(certificate) if certificate.der else None
-    if loaded is None:
+def build_ssh_evidence(host: str, location: str) -> Evidence:
+    """Build the evidence that a key signs because an SSH file on this host contains its public key."""
+    return Evidence(f"it stands for SSH in {host}:{location}", is_ssh_use=True)
+
+
+def _make_from_certificate(certificate: CertificateSeen, signing_uses: Sequence[str], anchors: Anchors) -> Evidence:
+    text = f"{certificate.kind} {certificate.host}:{certificate.source} allows {', '.join(signing_uses)}"
+    if not certificate.der:
         return Evidence(text)
-    proof, above = _try_reading(lambda: _find_proof(loaded, certificate, anchors), (None, ()))
-    return Evidence(text, proof, (certificate.der, *above)) if proof else Evidence(text)
+    parsed = _load_or_none(certificate)
+    if parsed is None:
+        return Evidence(text)
+
+    proof, ca_certificates = _try_reading(lambda: _find_proof(parsed, certificate, anchors), (None, ()))
+    if not proof:
+        return Evidence(text)
+    return Evidence(text, proof, (certificate.der, *ca_certificates))
 
 
-def _find_proof(loaded: Any, certificate: CertificateSeen, anchors: Anchors) -> tuple[str | None, tuple[bytes, ...]]:
+def _find_proof(parsed: Any, certificate: CertificateSeen, anchors: Anchors) -> tuple[str | None, tuple[bytes, ...]]:
     """Why nobody but an authority or the key's holder can have made it, and the authorities' certificates."""
-    # The host's facts about these bytes are not trusted: key and usage are read again.
-    if identity.key_id_of_public_key(loaded.public_key()) != certificate.key_id or not _really_signs(
-        loaded, certificate.kind
-    ):
+    # The host's description is not trusted, so the key and the key usage are read from the DER content.
+    if identity.key_id_of_public_key(parsed.public_key()) != certificate.key_id:
         return None, ()
-    if is_signed_by(loaded, loaded.public_key()):
+    if not _really_signs(parsed, certificate.kind):
+        return None, ()
+
+    if is_signed_by(parsed, parsed.public_key()):
         return "the key itself has signed it", ()
-    above = anchors.chain_of(loaded) if certificate.kind == "certificate" else None
-    return (f"it chains to the trust anchor {above.anchor}", above.certificates) if above else (None, ())
+    if certificate.kind == "certificate":
+        issuer_chain = anchors.chain_of(parsed)
+        if issuer_chain:
+            return f"it chains to the trust anchor {issuer_chain.anchor}", issuer_chain.certificates
+    return None, ()
 
 
-def _really_signs(loaded: Any, kind: str) -> bool:
+def _really_signs(parsed: Any, kind: str) -> bool:
     """Whether the certificate's or request's own bytes allow signing."""
     try:
-        usage = loaded.extensions.get_extension_for_class(x509.KeyUsage).value
+        key_usage = parsed.extensions.get_extension_for_class(x509.KeyUsage).value
     except x509.ExtensionNotFound:
-        return kind == "certificate" and not certificates.read_tolerantly(_decode(loaded), kind).is_for_efs
-    return usage.digital_signature or usage.content_commitment or usage.key_cert_sign or usage.crl_sign
+        if kind != "certificate":
+            return False
+        facts = certificate_reading.read_tolerantly(_decode(parsed), kind)
+        return not facts.is_for_efs
+    return key_usage.digital_signature or key_usage.content_commitment or key_usage.key_cert_sign or key_usage.crl_sign
 
 
 def _load_or_none(certificate: CertificateSeen) -> Any:
     """The certificate or request, or None when the library cannot read it."""
-    is_request = certificate.kind != "certificate"
-    return _load(x509.load_der_x509_csr if is_request else x509.load_der_x509_certificate, certificate.der)
+    if certificate.kind == "certificate":
+        return _load(x509.load_der_x509_certificate, certificate.der)
+    return _load(x509.load_der_x509_csr, certificate.der)
 
 
-def _load(load: Callable[[bytes], Any], content: bytes) -> Any:
-    return _try_reading(lambda: load(content), None)
+def _load(parse: Callable[[bytes], Any], der: bytes) -> Any:
+    return _try_reading(lambda: parse(der), None)
 
 
-def _try_reading(read: Callable[[], Any], otherwise: Any) -> Any:
+def _try_reading(read: Callable[[], Any], default: Any) -> Any:
     """What ``read`` returns, or ``otherwise`` when the library cannot parse somebody's certificate."""
     try:
         return read()
     # The library's exceptions for malformed certificates have no common class: some derive from Exception alone.
     # Catching all is safe: the certificate then proves nothing, so it freezes nothing, and the alarm is raised anyway.
     except Exception:  # noqa: BLE001
-        return otherwise
+        return default
 
 
-def _load_anchor(der: bytes) -> tuple[Any, str]:
+def _load_anchor(der: bytes) -> tuple[x509.Certificate, str]:
     """The certificate and its name."""
-    loaded = _load(x509.load_der_x509_certificate, der)
-    # With an unreadable key or name, it could never end a chain.
-    name = (
-        _try_reading(lambda: _encode_public_key(loaded.public_key()) and loaded.subject.rfc4514_string(), None)
-        if loaded
-        else None
-    )
+    certificate = _load(x509.load_der_x509_certificate, der)
+    name = None
+    if certificate:
+        name = _try_reading(lambda: _read_anchor_name(certificate), None)
     if name is None:
         raise OptionError("trust_anchors: the key or the name of a certificate cannot be read; remove that certificate")
-    return loaded, name
+    return certificate, name
 
 
-def _decode(certificate: Any) -> bytes:
+def _read_anchor_name(certificate: x509.Certificate) -> str:
+    """Return a trust anchor's subject name. The library raises an exception if the name or key is unreadable."""
+    _encode_public_key(certificate.public_key())
+    return certificate.subject.rfc4514_string()
+
+
+def _decode(certificate: x509.Certificate) -> bytes:
     return certificate.public_bytes(serialization.Encoding.DER)
 
 
@@ -215,15 +275,21 @@ def _encode_public_key(key: Any) -> bytes:
     return key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
 
 
-def _may_issue(certificate: Any) -> bool:
+def _may_issue(certificate: x509.Certificate) -> bool:
     """Whether it is an authority's, and can be parsed as far as it is needed later."""
     return bool(_try_reading(lambda: _is_authority(certificate), False))
 
 
-def _is_authority(certificate: Any) -> bool:
-    _encode_public_key(certificate.public_key())
-    named = [certificate.subject, certificate.issuer]
+def _is_authority(certificate: x509.Certificate) -> bool:
+    _encode_public_key(certificate.public_key())  # only to detect an unreadable key
+    subject = certificate.subject
+    issuer = certificate.issuer
     extensions = {extension.oid: extension.value for extension in certificate.extensions}
-    usage = extensions.get(x509.KeyUsage.oid)
+    key_usage = extensions.get(x509.KeyUsage.oid)
     constraints = extensions.get(x509.BasicConstraints.oid)
-    return all(named) and constraints is not None and constraints.ca and (usage is None or usage.key_cert_sign)
+
+    if not subject or not issuer:
+        return False
+    if constraints is None or not constraints.ca:
+        return False
+    return key_usage is None or key_usage.key_cert_sign

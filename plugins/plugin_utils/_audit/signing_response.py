@@ -24,10 +24,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_s
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_log import DETAIL_LIMIT
 
 REASON = "archived, and evidence shows that it signs"
-#: Pieces of evidence that a freeze keeps whole, and those that it names.
-_KEPT, _NAMED = 3, 100
+#: The most pieces of evidence that a freeze stores in full.
+_KEPT = 3
+#: The most pieces of evidence that a freeze lists.
+_NAMED = 100
 #: Characters of certificates in one piece: whoever holds the key can make one that no object of the vault has room for.
 _ROOM = 100_000
+#: Separates the ID, description and certificates of a piece of evidence in a stored freeze.
+_FIELD_SEPARATOR = ": "
 
 
 @dataclass
@@ -39,36 +43,48 @@ class Response:
     alarms: list[tuple[str, str]] = field(default_factory=list)
 
 
-def plan(signing: Mapping[str, Sequence[Evidence]], held: Mapping[str, Sequence[str]], seen: VaultSeen) -> Response:
+def plan(
+    evidence_by_key: Mapping[str, Sequence[Evidence]], stored_by_key: Mapping[str, Sequence[str]], vault: VaultSeen
+) -> Response:
     """The response to this evidence; ``held`` is the evidence in the existing freezes."""
     response = Response()
-    for key_id, evidence in signing.items():
+    for key_id, evidence in evidence_by_key.items():
         proven = [piece for piece in evidence if piece.proof]
         detail = _write_detail(proven, evidence)
-        if new := _list_not_held(key_id, proven, held.get(key_id, ())):
-            response.freezes[key_id] = _shorten_pieces(key_id, new)
-        if is_alarm := (key_id, detail) not in seen.alarms:
+
+        new_evidence = _list_not_held(key_id, proven, stored_by_key.get(key_id, ()))
+        if new_evidence:
+            response.freezes[key_id] = _shorten_pieces(key_id, new_evidence)
+
+        is_new_alarm = (key_id, detail) not in vault.alarms
+        if is_new_alarm:
             response.alarms.append((key_id, detail))
-        if is_alarm or new:
-            shown = [_show(piece) for piece in evidence]
-            response.rows.append({"key_id": key_id, "frozen": bool(new), "alarm": is_alarm, "evidence": shown})
+
+        if is_new_alarm or new_evidence:
+            descriptions = [piece.describe() for piece in evidence]
+            row = ResponseRow(key_id=key_id, frozen=bool(new_evidence), alarm=is_new_alarm, evidence=descriptions)
+            response.rows.append(row)
     return response
 
 
 def _write_detail(proven: Sequence[Evidence], evidence: Sequence[Evidence]) -> str:
-    verdict = "proven" if proven else "not proven, so nothing is frozen"
-    digests = canonical.hash_bytes("\0".join(sorted(_show(piece) for piece in evidence)).encode())[:16]
-    return f"{verdict}; {digests}; {_show((proven or evidence)[0])}"[:DETAIL_LIMIT]
+    if proven:
+        verdict = "proven"
+        example = proven[0]
+    else:
+        verdict = "not proven, so nothing is frozen"
+        example = evidence[0]
+
+    descriptions = sorted(piece.describe() for piece in evidence)
+    digest = canonical.hash_bytes("\0".join(descriptions).encode())
+    detail = f"{verdict}; {digest[:16]}; {example.describe()}"
+    return detail[:DETAIL_LIMIT]
 
 
-def _show(piece: Evidence) -> str:
-    return f"{piece.text} ({piece.proof})" if piece.proof else piece.text
-
-
-def _list_not_held(key_id: str, proven: Sequence[Evidence], held: Sequence[str]) -> list[Evidence]:
+def _list_not_held(key_id: str, proven: Sequence[Evidence], stored: Sequence[str]) -> list[Evidence]:
     """What no freeze names: what agents have lifted does not freeze again, and more of it does."""
-    named = {text.split(": ")[0] for text in held}
-    return [piece for piece in _choose_first(key_id, proven) if _mark(key_id, piece) not in named]
+    stored_ids = {text.split(_FIELD_SEPARATOR)[0] for text in stored}
+    return [piece for piece in _choose_first(key_id, proven) if _mark(key_id, piece) not in stored_ids]
 
 
 def _choose_first(key_id: str, proven: Sequence[Evidence]) -> list[Evidence]:
@@ -76,20 +92,32 @@ def _choose_first(key_id: str, proven: Sequence[Evidence]) -> list[Evidence]:
 
     Of what the key itself has signed, its holder makes as much as he likes, so that comes last.
     """
-    return sorted(proven, key=lambda piece: (len(piece.attachments) == 1, _mark(key_id, piece)))[:_NAMED]
+
+    def rank(piece: Evidence) -> tuple[bool, str]:
+        """Return the sort key for a piece of evidence."""
+        is_self_signed = len(piece.attachments) == 1
+        return is_self_signed, _mark(key_id, piece)
+
+    return sorted(proven, key=rank)[:_NAMED]
 
 
-def _shorten_pieces(key_id: str, named: Sequence[Evidence]) -> list[str]:
+def _shorten_pieces(key_id: str, evidence: Sequence[Evidence]) -> list[str]:
     """The first pieces whole, for whoever looks into them later; the others by name."""
-    return [_write_whole(key_id, piece) if place < _KEPT else _mark(key_id, piece) for place, piece in enumerate(named)]
+    texts = [_write_whole(key_id, piece) for piece in evidence[:_KEPT]]
+    texts += [_mark(key_id, piece) for piece in evidence[_KEPT:]]
+    return texts
 
 
 def _mark(key_id: str, piece: Evidence) -> str:
     """Its name: that of the certificate or request, wherever it lies and whoever is above it; or the register's."""
-    return f"SHA-256 {canonical.hash_bytes(piece.attachments[0])}" if piece.attachments else paths.signing_key(key_id)
+    if piece.attachments:
+        return f"SHA-256 {canonical.hash_bytes(piece.attachments[0])}"
+    return paths.signing_key(key_id)
 
 
 def _write_whole(key_id: str, piece: Evidence) -> str:
     encoded = " ".join(canonical.encode(der) for der in piece.attachments)
-    parts = (_mark(key_id, piece), _show(piece))
-    return ": ".join((*parts, encoded) if 0 < len(encoded) <= _ROOM else parts)
+    fields = [_mark(key_id, piece), piece.describe()]
+    if 0 < len(encoded) <= _ROOM:
+        fields.append(encoded)
+    return _FIELD_SEPARATOR.join(fields)

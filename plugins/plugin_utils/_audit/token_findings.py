@@ -30,35 +30,39 @@ def read_probes(result: Any) -> Probed:
     problem = gathered_facts.explain_failure(result)
     if problem:
         return Probed(problem=problem)
+
     reader = host_rows.Reader(result)
-    failing = [
-        (
-            host_rows.read_text(token.get("label")) or "",
-            host_rows.read_text(probe.get("name")) or "",
-            host_rows.read_text(probe.get("detail")) or "",
-        )
-        for row in reader.each("results", dict)
-        for token in reader.list_dicts(row, "tokens")
-        for probe in reader.list_dicts(token, "probe")
-        if probe.get("outcome") == "fails"
-    ]
+    failing = []
+    for row in reader.each("results", dict):
+        for token in reader.list_dicts(row, "tokens"):
+            for probe in reader.list_dicts(token, "probe"):
+                if probe.get("outcome") == "fails":
+                    label = host_rows.read_text(token.get("label")) or ""
+                    name = host_rows.read_text(probe.get("name")) or ""
+                    detail = host_rows.read_text(probe.get("detail")) or ""
+                    failing.append((label, name, detail))
+
     reader.cut += len(failing[_PROBES:])
     return Probed(tuple(failing[:_PROBES]), reader.problem)
 
 
-def find_unsound_tokens(probed: Mapping[str, Any], but: frozenset[str] = frozenset()) -> Iterator[Finding]:
+def find_unsound_tokens(
+    results_by_host: Mapping[str, Any], already_reported: frozenset[str] = frozenset()
+) -> Iterator[Finding]:
     """Properties that a token does not enforce, and hosts whose tokens could not be probed.
 
     Args:
         probed: the result of hsm_info by host; a host without tokens has none, or a skipped one.
         but: hosts that have the finding "not audited" already.
     """
-    for host, result in sorted(probed.items()):
+    for host, result in sorted(results_by_host.items()):
         if not result or (isinstance(result, Mapping) and result.get("skipped")):
             continue
+
         probes = read_probes(result)
-        if probes.problem and host not in but:
-            yield Finding(finding_kinds.HOST_NOT_AUDITED, str(host), "", "", f"its tokens: {probes.problem}", "tokens")
+        if probes.problem and host not in already_reported:
+            detail = f"its tokens: {probes.problem}"
+            yield Finding(finding_kinds.HOST_NOT_AUDITED, str(host), detail=detail, subject="tokens")
         for label, name, detail in probes.failing:
-            place = f"pkcs11:token={label}"
-            yield Finding(finding_kinds.TOKEN_UNSOUND, str(host), place, "", f"{name}: {detail}", name)
+            location = f"pkcs11:token={label}"
+            yield Finding(finding_kinds.TOKEN_UNSOUND, str(host), location, detail=f"{name}: {detail}", subject=name)

@@ -23,68 +23,110 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import pag
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def find_unproven(vault: Vault, sound: Mapping[str, Sequence[Record]]) -> Iterator[Finding]:
+def find_unproven(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]) -> Iterator[Finding]:
     """A finding for each group of which a recipient has made new shares, and records still have the old agents.
 
     Args:
         sound: by key ID the revisions of its record.
     """
     try:
-        names = vault.list("approvals/succession/")
+        statement_paths = vault.list("approvals/succession/")
     except VaultForbidden:
-        return  # other findings say which places this credential may not list
-    agents = (agent for series in sound.values() if names for agent in records.list_agents(series))
-    certificates = {agent.agent_id: agent.signing_certificate for agent in agents}
-    newest: dict[str, tuple[str, Handover]] = {}
-    for signer_id, handover in _list_made(vault, names, certificates):
-        if handover.successor.name not in newest or handover.created > newest[handover.successor.name][1].created:
-            newest[handover.successor.name] = signer_id, handover
-    for name, (signer_id, handover) in sorted(newest.items()):
-        if isinstance(new := handover.successor, NewGroup) and (places := _find_waiting(vault, sound, new, signer_id)):
-            keys = len({key_id for key_id, *dummy in places})
-            awaited = missing_steps.list_awaited(vault, new, signer_id, places)
-            detail = (
-                f"{keys} keys are being reshared to {new.threshold} of {len(new.agents)} agents, whose shares were "
-                "created "
-                f"on {handover.created}; {missing_steps.describe_awaited(new, awaited)}"
-            )
-            yield Finding(finding_kinds.GROUP_UNPROVEN, "", f"recovery group {name}", "", detail, new.agent_id)
+        return  # Other findings report the prefixes that this credential may not list.
+    if not statement_paths:
+        return
+
+    certificates = {}
+    for revisions in revisions_by_key.values():
+        for agent in records.list_agents(revisions):
+            certificates[agent.agent_id] = agent.signing_certificate
+
+    newest_by_group: dict[str, tuple[str, Handover]] = {}
+    for signer_id, handover in _list_made(vault, statement_paths, certificates):
+        group_name = handover.successor.name
+        if group_name in newest_by_group:
+            _signer_id, newest = newest_by_group[group_name]
+            if handover.created <= newest.created:
+                continue
+        newest_by_group[group_name] = (signer_id, handover)
+
+    for group_name, (signer_id, handover) in sorted(newest_by_group.items()):
+        new_group = handover.successor
+        if not isinstance(new_group, NewGroup):
+            continue
+        pending = _find_waiting(vault, revisions_by_key, new_group, signer_id)
+        if not pending:
+            continue
+
+        key_count = len(_collect_key_ids(pending))
+        awaited = missing_steps.list_awaited(vault, new_group, signer_id, pending)
+        detail = (
+            f"{key_count} keys are being reshared to {new_group.threshold} of {len(new_group.agents)} agents, whose "
+            f"shares were created on {handover.created}; {missing_steps.describe_awaited(new_group, awaited)}"
+        )
+        location = f"recovery group {group_name}"
+        yield Finding(finding_kinds.GROUP_UNPROVEN, place=location, detail=detail, subject=new_group.agent_id)
 
 
-def _find_waiting(vault: Vault, sound: Mapping[str, Sequence[Record]], new: NewGroup, signer_id: str) -> set[Place]:
+def _find_waiting(
+    vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]], new_group: NewGroup, signer_id: str
+) -> set[Place]:
     """The places that have new shares, and no revision with the new group yet.
 
     The shares say which keys these are. Other agents alone do not: some of the new group may have successors by now,
     and such a group has got keys of its own since.
     """
-    concerned = {
-        key_id
-        for key_id, series in sound.items()
-        if any(successions.is_concerned(group, "", new) for group in series[-1].groups)
-    }
-    waiting: set[Place] = set()
-    if concerned:  # the shares are large: they are read only where the answer depends on them
-        for dummy, dummy2, handover in handovers.walk_handovers(vault, paths.handover, new.prover_id, signer_id):
-            if handover.successor == new:
-                shares = (share for share in handover.shares if share.key_id in concerned)
-                waiting |= {share.place for share in shares if _is_waiting(sound[share.key_id], share.record, new)}
-    gone = destroyed_archives.find(vault, {key_id for key_id, *dummy in waiting})
-    return {place for place in waiting if place[0] not in gone}
+    affected_key_ids = set()
+    for key_id, revisions in revisions_by_key.items():
+        if any(successions.is_concerned(group, "", new_group) for group in revisions[-1].groups):
+            affected_key_ids.add(key_id)
+
+    pending: set[Place] = set()
+    if affected_key_ids:  # The shares are large, so they are read only if the result depends on them.
+        stored_handovers = handovers.walk_handovers(vault, paths.handover, new_group.prover_id, signer_id)
+        for _path, _envelope, handover in stored_handovers:
+            if handover.successor != new_group:
+                continue
+            for share in handover.shares:
+                if share.key_id not in affected_key_ids:
+                    continue
+                if _is_waiting(revisions_by_key[share.key_id], share.record, new_group):
+                    pending.add(share.place)
+
+    destroyed = destroyed_archives.find(vault, _collect_key_ids(pending))
+    return {(key_id, number, group_name) for key_id, number, group_name in pending if key_id not in destroyed}
 
 
-def _is_waiting(series: Sequence[Record], number: int, new: NewGroup) -> bool:
+def _collect_key_ids(references: set[Place]) -> set[str]:
+    """Return the key IDs from triples of key ID, revision number and group name."""
+    return {key_id for key_id, _number, _group_name in references}
+
+
+def _is_waiting(revisions: Sequence[Record], number: int, new_group: NewGroup) -> bool:
     """Whether no later revision than this one has the same sealed key for the new group."""
-    sealed = {revision.sealed_key for revision in series if revision.number == number}
-    return bool(sealed) and not any(
-        revision.number > number and revision.sealed_key in sealed and any(map(new.is_group, revision.groups))
-        for revision in series
-    )
+    sealed_keys = {revision.sealed_key for revision in revisions if revision.number == number}
+    if not sealed_keys:
+        return False
+
+    for revision in revisions:
+        is_later_revision = revision.number > number and revision.sealed_key in sealed_keys
+        if is_later_revision and any(new_group.is_group(group) for group in revision.groups):
+            return False
+    return True
 
 
-def _list_made(vault: Vault, names: list[str], certificates: dict[str, bytes]) -> Iterator[tuple[str, Handover]]:
+def _list_made(
+    vault: Vault, statement_paths: list[str], certificates: dict[str, bytes]
+) -> Iterator[tuple[str, Handover]]:
     """Who has made the shares of a new group, and the signed statement that says so."""
-    for name, envelope in paging.read_each(vault, (name for name in names if name.split("/")[3] in certificates)):
-        signer_id = name.split("/")[3]
+    known_paths = (path for path in statement_paths if _get_signer_id(path) in certificates)
+    for path, envelope in paging.read_each(vault, known_paths):
+        signer_id = _get_signer_id(path)
         for handover in Handover.list_verified([envelope], certificates[signer_id]):
             if isinstance(handover.successor, NewGroup) and not handover.recipient_id:
                 yield signer_id, handover
+
+
+def _get_signer_id(statement_path: str) -> str:
+    """Return the ID of the signing agent from a vault path below ``approvals/succession/``."""
+    return statement_path.split("/")[3]

@@ -18,20 +18,37 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
-_REQUEST = {"path": str, "subject": str, "subject_alt_name": list, "extended_key_usage": list}
-#: Members in the order in which they are written, with their types.
-_ITEM: dict[str, Any] = {
-    **dict.fromkeys(("key", "usage", "algorithm", "mode", "owner", "group"), str),
-    **dict.fromkeys(("certificate", "leaf", "chain", "fullchain", "rotation_dir"), str),
-    "issuer": bool,
-    "request": {**_REQUEST, "certificate_authority": bool},
+#: The allowed members of an item's ``request`` and of the item itself, with their types, in the order of output.
+_REQUEST = {
+    "path": str,
+    "subject": str,
+    "subject_alt_name": list,
+    "extended_key_usage": list,
+    "certificate_authority": bool,
 }
+_ITEM: dict[str, Any] = {
+    "key": str,
+    "usage": str,
+    "algorithm": str,
+    "mode": str,
+    "owner": str,
+    "group": str,
+    "certificate": str,
+    "leaf": str,
+    "chain": str,
+    "fullchain": str,
+    "rotation_dir": str,
+    "issuer": bool,
+    "request": _REQUEST,
+}
+#: By the protection of a key, the lines about its passphrase.
 _PASSPHRASES = {
     None: [],
     "java_default": ["passphrase: changeit  # Java's public default"],
     "passphrase": ['# passphrase: "{{ a_variable_from_ansible_vault }}"'],
 }
 _SERVICES = "# reload: [SERVICE]  # or restart; without either, a service keeps using the old certificate"
+#: Text that cannot contain a Jinja template.
 _HARMLESS = re.compile(r"[\w ./=,@:*+-]*", re.ASCII)
 _MALFORMED = "found: the host's proposals are malformed; check the host, and pass the result of private_key_info"
 
@@ -52,67 +69,103 @@ def read_proposal(row: Any) -> Proposal:
     Raises:
         FormatError: it has another form.
     """
-    if not isinstance(row, Mapping) or not isinstance(row.get("item"), Mapping) or "key" not in row["item"]:
+    if not isinstance(row, Mapping):
         raise FormatError(_MALFORMED)
-    if row.get("protection") not in tuple(_PASSPHRASES):
+    item = row.get("item")
+    if not isinstance(item, Mapping) or "key" not in item:
         raise FormatError(_MALFORMED)
-    item = row["item"]
-    lines = [*_write_members(item, _ITEM), *_PASSPHRASES[row.get("protection")]]
-    if "serverAuth" in item.get("request", {}).get("extended_key_usage", ()):
+    protection = row.get("protection")
+    if protection not in tuple(_PASSPHRASES):  # A tuple, because the host's value may not be hashable.
+        raise FormatError(_MALFORMED)
+
+    lines = list(_write_members(item, _ITEM))
+    lines += _PASSPHRASES[protection]
+    extended_key_usage = item.get("request", {}).get("extended_key_usage", ())
+    if "serverAuth" in extended_key_usage:
         lines.append(_SERVICES)
+
     notes = read_sentences(row.get("notes"))
     obstacles = read_sentences(row.get("obstacles"))
     return Proposal(_escape(item["key"]), tuple(lines), notes, obstacles)
 
 
-def read_sentences(value: Any) -> tuple[str, ...]:
+def read_sentences(value: object) -> tuple[str, ...]:
     """A host's sentences, each as one printable line; raises FormatError for anything but a list of texts."""
     if not isinstance(value, (list, tuple)) or not all(isinstance(text, str) for text in value):
         raise FormatError(_MALFORMED)
-    return tuple(map(_escape, value))
+    return tuple(_escape(text) for text in value)
 
 
 def write_keys(proposals: Sequence[Proposal], not_looked_at: Sequence[str]) -> str:
     """The YAML document: the adopted keys, then those that are commented out, then the paths that were not read."""
     adopted = [proposal for proposal in proposals if not proposal.obstacles]
-    blocks = [_write_item(proposal) for proposal in sorted(proposals, key=lambda proposal: bool(proposal.obstacles))]
-    # Sentences without a path are counts, which differ from run to run.
-    if paths := [text for text in not_looked_at if text.startswith("/")]:
-        blocks.append("".join(f"# Not searched: {text}\n" for text in paths))
-    return f"---\nkeyops_keys:{'' if adopted else ' []'}\n" + "\n".join(blocks)
+    not_adopted = [proposal for proposal in proposals if proposal.obstacles]
+    blocks = [_write_item(proposal) for proposal in adopted + not_adopted]
+
+    # Sentences that do not begin with a path give counts, which differ from run to run.
+    skipped = [f"# Not searched: {text}\n" for text in not_looked_at if text.startswith("/")]
+    if skipped:
+        blocks.append("".join(skipped))
+
+    empty_list = "" if adopted else " []"
+    return f"---\nkeyops_keys:{empty_list}\n" + "\n".join(blocks)
 
 
 def _write_item(proposal: Proposal) -> str:
-    item = [f"- {proposal.lines[0]}", *(f"  {line}" for line in proposal.lines[1:])]
-    comments = [*(f"NOT ADOPTED: {text}" for text in proposal.obstacles), *proposal.notes]
+    comments = [f"NOT ADOPTED: {text}" for text in proposal.obstacles]
+    comments += proposal.notes
+
+    item_lines = [f"- {proposal.lines[0]}"]
+    for line in proposal.lines[1:]:
+        item_lines.append(f"  {line}")
+
     prefix = "# " if proposal.obstacles else ""
-    return "".join([*(f"  # {text}\n" for text in comments), *(f"  {prefix}{line}\n" for line in item)])
+    output = []
+    for text in comments:
+        output.append(f"  # {text}\n")
+    for line in item_lines:
+        output.append(f"  {prefix}{line}\n")
+    return "".join(output)
 
 
-def _write_members(members: Any, types: Mapping[str, Any]) -> Iterator[str]:
+def _write_members(members: object, types: Mapping[str, Any]) -> Iterator[str]:
     if not isinstance(members, Mapping) or not members.keys() <= types.keys():
         raise FormatError(_MALFORMED)
-    for name in (name for name in types if name in members):
-        if isinstance(types[name], dict):
+
+    for name, expected_type in types.items():
+        if name not in members:
+            continue
+        if isinstance(expected_type, dict):
             yield f"{name}:"
-            yield from (f"  {line}" for line in _write_members(members[name], types[name]))
+            for line in _write_members(members[name], expected_type):
+                yield f"  {line}"
         else:
-            yield f"{name}: {_write_value(members[name], types[name])}"
+            yield f"{name}: {_write_value(members[name], expected_type)}"
 
 
-def _write_value(value: Any, kind: type) -> str:
-    if not isinstance(value, kind):
+def _write_value(value: object, expected_type: type) -> str:
+    if not isinstance(value, expected_type):
         raise FormatError(_MALFORMED)
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, list):
-        return f"[{', '.join(_write_value(each, str) for each in value)}]"
+        elements = ", ".join(_write_value(element, str) for element in value)
+        return f"[{elements}]"
+
     text = str(value)
-    quoted = _escape(text.replace("\\", "\\\\").replace('"', '\\"'))
-    return f'"{quoted}"' if _HARMLESS.fullmatch(text) else f'!unsafe "{quoted}"'
+    escaped = _escape(text.replace("\\", "\\\\").replace('"', '\\"'))
+    if _HARMLESS.fullmatch(text):
+        return f'"{escaped}"'
+    return f'!unsafe "{escaped}"'
 
 
 def _escape(text: str) -> str:
     """With YAML's escapes for what is not printable. Lone surrogates, which YAML cannot hold, become question marks."""
     text = text.encode("utf-8", "replace").decode("utf-8")
-    return "".join(character if character.isprintable() else f"\\U{ord(character):08x}" for character in text)
+    characters = []
+    for character in text:
+        if character.isprintable():
+            characters.append(character)
+        else:
+            characters.append(f"\\U{ord(character):08x}")
+    return "".join(characters)

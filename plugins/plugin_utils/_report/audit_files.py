@@ -35,8 +35,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.audit_outc
 OUTCOME = "audit.json"
 HEAD = "head.json"
 HISTORY = "history"
-#: Bytes of an outcome, which grows with the fleet (100,000 keys make 150 MB), and of the small files.
-_OUTCOME_LIMIT, _SMALL_LIMIT = 1 << 31, 1 << 20
+#: The most bytes in audit.json, which grows with the fleet: 100,000 keys need 150 MB.
+_OUTCOME_LIMIT = 1 << 31
+#: The most bytes in any other file.
+_SMALL_LIMIT = 1 << 20
 #: Items of a list that become JSON together. One by one takes half as long again.
 _ROWS_AT_ONCE = 500
 _Read = TypeVar("_Read")
@@ -57,7 +59,9 @@ class KeptHeads:
     @property
     def expected(self) -> tuple[Head, ...]:
         """The heads that the log must have. An empty log proves nothing."""
-        heads = (*self.missed, *([self.last] if self.last else []))
+        heads = list(self.missed)
+        if self.last:
+            heads.append(self.last)
         return tuple(head for head in heads if head.number > 0)
 
 
@@ -72,16 +76,16 @@ def require_absolute(path: str, option: str) -> str:
     return os.path.normpath(path)
 
 
-def read_outcome(folder: str) -> Outcome | None:
+def read_outcome(directory: str) -> Outcome | None:
     """The outcome of the last audit, or None.
 
     Raises:
         FileError: the file cannot be read, or is no outcome.
     """
-    return _read(f"{folder}/{OUTCOME}", _read_outcome, "run the audit again, which rewrites it", _OUTCOME_LIMIT)
+    return _read(f"{directory}/{OUTCOME}", _read_outcome, "run the audit again, which rewrites it", _OUTCOME_LIMIT)
 
 
-def read_heads(folder: str) -> KeptHeads:
+def read_heads(directory: str) -> KeptHeads:
     """The heads of the log at past audits.
 
     Raises:
@@ -91,42 +95,53 @@ def read_heads(folder: str) -> KeptHeads:
         "restore it from a backup, or add the head from an earlier audit.json (vault.head) to keyops_expected_heads "
         "and remove the file; without a head, the audit cannot detect a rollback of the event log"
     )
-    return _read(f"{folder}/{HEAD}", _read_heads, remedy) or KeptHeads(None)
+    heads = _read(f"{directory}/{HEAD}", _read_heads, remedy)
+    if heads is None:
+        return KeptHeads(None)
+    return heads
 
 
-def read_history(folder: str) -> list[HistoryEntry]:
+def read_history(directory: str) -> list[HistoryEntry]:
     """Time and summary of past audits, the oldest first.
 
     Raises:
         FileError: a file cannot be read, or is no summary.
     """
-    past = f"{folder}/{HISTORY}"
+    history_directory = f"{directory}/{HISTORY}"
     try:
-        names = sorted(name for name in os.listdir(past) if name.endswith(".json") and name[0] != ".")
+        names = os.listdir(history_directory)
     except FileNotFoundError:
         return []
     except OSError as error:
-        raise FileError(f"{past}: {error.strerror}; find out who changed its mode or owner") from error
+        raise FileError(f"{history_directory}: {error.strerror}; find out who changed its mode or owner") from error
+
     remedy = "restore it from a backup, or remove it, which omits that audit from the report's chart"
-    audits = [_read(f"{past}/{name}", _read_summary, remedy) for name in names]
-    return [audit for audit in audits if audit is not None]
+    entries = []
+    for name in sorted(names):
+        if name.startswith(".") or not name.endswith(".json"):
+            continue
+        entry = _read(f"{history_directory}/{name}", _read_summary, remedy)
+        if entry is not None:
+            entries.append(entry)
+    return entries
 
 
-def make_outcome_files(folder: str, outcome: Outcome, heads: KeptHeads | None) -> list[NewFile]:
+def make_outcome_files(directory: str, outcome: Outcome, heads: KeptHeads | None) -> list[NewFile]:
     """The files that an audit keeps. Without ``heads`` (no vault), the kept head stays."""
-    short = HistoryEntry(time=outcome["time"], summary=outcome["summary"])
+    entry = HistoryEntry(time=outcome["time"], summary=outcome["summary"])
     if "limit" in outcome:
-        short["limit"] = outcome["limit"]
-    name = outcome["time"].replace(":", "")
+        entry["limit"] = outcome["limit"]
+    entry_name = outcome["time"].replace(":", "")
     files = [
-        make_streamed_json_file(f"{folder}/{OUTCOME}", lambda: outcome),
-        make_json_file(f"{folder}/{HISTORY}/{name}.json", short),
+        make_streamed_json_file(f"{directory}/{OUTCOME}", lambda: outcome),
+        make_json_file(f"{directory}/{HISTORY}/{entry_name}.json", entry),
     ]
+
     if heads and heads.last:
-        missed = [_make_row(head) for head in heads.missed]
-        files.append(
-            make_json_file(f"{folder}/{HEAD}", {**_make_row(heads.last), **({"missed": missed} if missed else {})})
-        )
+        content: dict[str, object] = dict(_make_row(heads.last))
+        if heads.missed:
+            content["missed"] = [_make_row(head) for head in heads.missed]
+        files.append(make_json_file(f"{directory}/{HEAD}", content))
     return files
 
 
@@ -147,6 +162,7 @@ def make_streamed_json_file(path: str, build: Callable[[], object]) -> NewFile:
 
 @dataclass(frozen=True)
 class _StreamedJson:
+
     build: Callable[[], object]
 
     def __iter__(self) -> Iterator[bytes]:
@@ -164,23 +180,30 @@ def _write_json(value: object) -> Iterator[str]:
     if not isinstance(value, dict) or not value:
         yield json.dumps(value)
         return
-    for number, (name, item) in enumerate(value.items()):
-        yield f"{', ' if number else '{'}{json.dumps(name)}: "
-        yield from _write_rows(item) if isinstance(item, (list, Iterator)) else _write_json(item)
+
+    prefix = "{"
+    for name, member in value.items():
+        yield f"{prefix}{json.dumps(name)}: "
+        prefix = ", "
+        if isinstance(member, (list, Iterator)):
+            yield from _write_rows(member)
+        else:
+            yield from _write_json(member)
     yield "}"
 
 
 def _write_rows(items: Iterable[object]) -> Iterator[str]:
-    if isinstance(items, list) and len(items) == 1:  # SARIF has all in one run
-        yield "["
+    yield "["
+    if isinstance(items, list) and len(items) == 1:
+        # A single item may be large: a SARIF log has all its results in one run.
         yield from _write_json(items[0])
     else:
-        rows = iter(items)
-        begin = "["
-        while together := list(itertools.islice(rows, _ROWS_AT_ONCE)):
-            yield begin + json.dumps(together)[1:-1]
-            begin = ", "
-        yield "[" if begin == "[" else ""
+        remaining = iter(items)
+        separator = ""
+        while batch := list(itertools.islice(remaining, _ROWS_AT_ONCE)):
+            without_brackets = json.dumps(batch)[1:-1]
+            yield separator + without_brackets
+            separator = ", "
     yield "]"
 
 
@@ -218,14 +241,17 @@ def write_files(files: Sequence[NewFile]) -> None:
 
 def _differs(file: NewFile) -> bool:
     if os.path.islink(file.path) or not os.path.isfile(file.path):
-        return safe_files.read_existing(file.path) is None  # raises unless the file is missing
+        return safe_files.read_existing(file.path) is None  # This raises unless the file is missing.
+
     try:
         with open(file.path, "rb") as existing:
-            return (
-                stat.S_IMODE(os.fstat(existing.fileno()).st_mode) != file.mode
-                or any(existing.read(len(piece)) != piece for piece in itertools.chain([file.content], file.more))
-                or existing.read(1) != b""
-            )
+            mode = stat.S_IMODE(os.fstat(existing.fileno()).st_mode)
+            if mode != file.mode:
+                return True
+            for chunk in itertools.chain([file.content], file.more):
+                if existing.read(len(chunk)) != chunk:
+                    return True
+            return existing.read(1) != b""
     except OSError as error:
         raise FileError(f"{file.path}: {error.strerror}; find out who changed its mode or owner") from error
 
@@ -234,14 +260,16 @@ def _make_row(head: Head) -> LogHead:
     return {"number": head.number, "digest": head.digest}
 
 
-def _read(path: str, form: Callable[[Any], _Read], remedy: str, limit: int = _SMALL_LIMIT) -> _Read | None:
+def _read(path: str, convert: Callable[[Any], _Read], remedy: str, limit: int = _SMALL_LIMIT) -> _Read | None:
     existing = safe_files.read_existing(path, limit)
     if existing is None:
         return None
+
     try:
-        text = existing.content.decode(json.detect_encoding(existing.content), "surrogatepass")
-        del existing  # otherwise a large outcome is there twice, beside what is made of it
-        return form(_parse_json(text))
+        encoding = json.detect_encoding(existing.content)
+        text = existing.content.decode(encoding, "surrogatepass")
+        del existing  # Otherwise a large file is in memory twice, in addition to the parsed value.
+        return convert(_parse_json(text))
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError, FormatError) as error:
         fault = "it is not valid JSON" if isinstance(error, ValueError) else "its JSON is not what an audit writes"
         raise FileError(
@@ -251,10 +279,16 @@ def _read(path: str, form: Callable[[Any], _Read], remedy: str, limit: int = _SM
 
 def _parse_json(text: str) -> Any:
     """As ``json.loads``, but equal strings are one object: rows repeat their host, path, title and remedy."""
-    share = {"": ""}.setdefault
+    strings = {"": ""}
 
     def read_object(members: list[tuple[str, Any]]) -> dict[str, Any]:
-        return {name: share(value, value) if isinstance(value, str) else value for name, value in members}
+        result = {}
+        for name, value in members:
+            if isinstance(value, str):
+                result[name] = strings.setdefault(value, value)
+            else:
+                result[name] = value
+        return result
 
     return json.loads(text, object_pairs_hook=read_object)
 
@@ -262,12 +296,14 @@ def _parse_json(text: str) -> Any:
 def _read_outcome(value: Any) -> Outcome:
     if value["format"] != FORMAT:
         raise FormatError("unsupported format")
-    value["summary"]["findings"].items()
+    value["summary"]["findings"].items()  # This raises unless the counts are a dictionary.
     return cast(Outcome, dict(value))
 
 
 def _read_heads(value: Any) -> KeptHeads:
-    return KeptHeads(_read_head(value), tuple(_read_head(head) for head in value.get("missed", [])))
+    last = _read_head(value)
+    missed = tuple(_read_head(head) for head in value.get("missed", []))
+    return KeptHeads(last, missed)
 
 
 def _read_head(value: Any) -> Head:

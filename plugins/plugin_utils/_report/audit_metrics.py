@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 
+#: The labels and value of each sample of one metric.
 _Samples = Iterable[tuple[Mapping[str, str], float]]
 
 
@@ -24,34 +25,35 @@ def render_metrics(audit: Outcome) -> str:
 
 def _write_lines(audit: Outcome) -> Iterator[str]:
     summary = audit["summary"]
-    by_id = summary["by_id"]
-    by_severity = summary["findings"]
-    keys = Counter((row["usage"] or "unknown", row["algorithm"] or "unknown") for row in audit["keys"])
-    yield from _write_gauge(
-        "findings", "Findings that are not accepted.", [({"severity": name}, by_severity[name]) for name in by_severity]
-    )
-    yield from _write_gauge(
-        "findings_by_kind",
-        "Findings that are not accepted, by kind.",
-        [({"id": kind.id, "slug": kind.slug}, by_id.get(kind.id, 0)) for kind in finding_kinds.KINDS],
-    )
-    yield from _write_gauge("accepted_findings", "Accepted findings.", [({}, summary["accepted"])])
-    yield from _write_gauge(
-        "key_places",
-        "Locations of private keys.",
-        [({"usage": usage, "algorithm": algorithm}, count) for (usage, algorithm), count in sorted(keys.items())],
-    )
-    yield from _write_gauge("hosts", "Hosts in the scope of the audit.", [({}, summary["hosts"])])
-    yield from _write_gauge("hosts_audited", "Hosts that were audited.", [({}, summary["hosts_audited"])])
-    yield from _write_gauge(
-        "encryption_keys", "Distinct encryption keys on the hosts.", [({}, summary["encryption_keys"])]
+    counts_by_id = summary["by_id"]
+
+    by_severity = [({"severity": severity}, count) for severity, count in summary["findings"].items()]
+    yield from _write_gauge("findings", "Findings that are not accepted.", by_severity)
+
+    by_kind = []
+    for kind in finding_kinds.KINDS:
+        by_kind.append(({"id": kind.id, "slug": kind.slug}, counts_by_id.get(kind.id, 0)))
+    yield from _write_gauge("findings_by_kind", "Findings that are not accepted, by kind.", by_kind)
+    yield from _write_single_gauge("accepted_findings", "Accepted findings.", summary["accepted"])
+
+    key_counts = Counter((row["usage"] or "unknown", row["algorithm"] or "unknown") for row in audit["keys"])
+    by_key_type = []
+    for (usage, algorithm), count in sorted(key_counts.items()):
+        by_key_type.append(({"usage": usage, "algorithm": algorithm}, count))
+    yield from _write_gauge("key_places", "Locations of private keys.", by_key_type)
+
+    yield from _write_single_gauge("hosts", "Hosts in the scope of the audit.", summary["hosts"])
+    yield from _write_single_gauge("hosts_audited", "Hosts that were audited.", summary["hosts_audited"])
+    yield from _write_single_gauge(
+        "encryption_keys", "Distinct encryption keys on the hosts.", summary["encryption_keys"]
     )
     if summary["archived"] is not None:
-        yield from _write_gauge(
-            "archived_keys", "Encryption keys on the hosts that are archived.", [({}, summary["archived"])]
+        yield from _write_single_gauge(
+            "archived_keys", "Encryption keys on the hosts that are archived.", summary["archived"]
         )
+
     yield from _write_states(audit)
-    yield from _write_gauge("time_seconds", "Time of the audit.", [({}, times.parse(audit["time"]).timestamp())])
+    yield from _write_single_gauge("time_seconds", "Time of the audit.", times.parse(audit["time"]).timestamp())
 
 
 def _write_states(audit: Outcome) -> Iterator[str]:
@@ -65,6 +67,7 @@ def _write_states(audit: Outcome) -> Iterator[str]:
         yield from _write_gauge(
             "certificates", "Certificates of declared keys that have expired or soon will.", samples
         )
+
     status = audit.get("status")
     if status:
         counts = cast("Mapping[str, int]", status["counts"])  # mypy types the values of any TypedDict as object
@@ -72,12 +75,20 @@ def _write_states(audit: Outcome) -> Iterator[str]:
         yield from _write_gauge("recoverability", "Archived keys; at_risk is a subset of recoverable.", samples)
 
 
+def _write_single_gauge(name: str, help_text: str, value: float) -> Iterator[str]:
+    """Yield the lines of a Prometheus gauge that has one sample without labels."""
+    yield from _write_gauge(name, help_text, [({}, value)])
+
+
 def _write_gauge(name: str, help_text: str, samples: _Samples) -> Iterator[str]:
     yield f"# HELP keyops_audit_{name} {help_text}"
     yield f"# TYPE keyops_audit_{name} gauge"
     for labels, value in samples:
-        written = ",".join(f'{label}="{_escape(text)}"' for label, text in labels.items())
-        yield f"keyops_audit_{name}{{{written}}} {value:.15g}" if written else f"keyops_audit_{name} {value:.15g}"
+        if labels:
+            label_list = ",".join(f'{label}="{_escape(text)}"' for label, text in labels.items())
+            yield f"keyops_audit_{name}{{{label_list}}} {value:.15g}"
+        else:
+            yield f"keyops_audit_{name} {value:.15g}"
 
 
 def _escape(text: str) -> str:

@@ -26,24 +26,24 @@ _RANKS = {"info": "0.5", "low": "3.0", "medium": "5.5", "high": "8.0", "critical
 SarifObject = dict[str, Any]
 
 
-def build_sarif(audit: Outcome, put: Callable[[Iterator[SarifObject]], object] = list) -> SarifObject:
+def build_sarif(audit: Outcome, collect: Callable[[Iterator[SarifObject]], object] = list) -> SarifObject:
     """The log file.
 
     Args:
         audit: the outcome.
         put: what becomes of the results; ``iter`` for whoever writes them and needs no more than some at once.
     """
-    kinds = list(finding_kinds.KINDS)
-    index = {kind.id: number for number, kind in enumerate(kinds)}
+    rule_indexes = {kind.id: index for index, kind in enumerate(finding_kinds.KINDS)}
+    results = (_make_result(row, rule_indexes) for row in audit["findings"])
     driver = {
         "name": "keyops.lifecycle fleet audit",
-        "rules": [_make_rule(kind) for kind in kinds],
+        "rules": [_make_rule(kind) for kind in finding_kinds.KINDS],
     }
     run = {
         "tool": {"driver": driver},
         "automationDetails": {"id": f"keyops-fleet-audit/{audit['time']}"},
         "invocations": [{"executionSuccessful": True, "endTimeUtc": audit["time"]}],
-        "results": put(_make_result(row, index) for row in audit["findings"]),
+        "results": collect(results),
     }
     return {"$schema": _SCHEMA, "version": "2.1.0", "runs": [run]}
 
@@ -59,19 +59,19 @@ def _make_rule(kind: finding_kinds.Kind) -> SarifObject:
     }
 
 
-def _make_result(row: FindingRow, index: Mapping[str, int]) -> SarifObject:
+def _make_result(row: FindingRow, rule_indexes: Mapping[str, int]) -> SarifObject:
     result = {
         "ruleId": row["id"],
-        "ruleIndex": index[row["id"]],
+        "ruleIndex": rule_indexes[row["id"]],
         "level": _LEVELS[row["severity"]],
         "message": {"text": f"{row['title']}: {row['detail']}. {row['remedy']}"},
         "locations": [_make_location(row)],
         "partialFingerprints": {"keyopsFinding/v1": row["fingerprint"]},
         "properties": {"severity": row["severity"], "host": row["host"], "keyId": row["key_id"]},
     }
-    if row["accepted"]:
-        accepted = row["accepted"]
-        justification = f"{accepted['reason']} (until {accepted['expires']})"
+    acceptance = row["accepted"]
+    if acceptance:
+        justification = f"{acceptance['reason']} (until {acceptance['expires']})"
         result["suppressions"] = [{"kind": "external", "status": "accepted", "justification": justification}]
     return result
 
@@ -81,5 +81,6 @@ def _make_location(row: FindingRow) -> SarifObject:
     location: SarifObject = {"logicalLocations": [{"fullyQualifiedName": name, "kind": "resource"}]}
     if row["host"] and row["place"][:1] == "/":
         path = quote(row["place"].encode("utf-8", "surrogatepass"))
-        location["physicalLocation"] = {"artifactLocation": {"uri": f"file://{quote(row['host'], safe='')}{path}"}}
+        host = quote(row["host"], safe="")
+        location["physicalLocation"] = {"artifactLocation": {"uri": f"file://{host}{path}"}}
     return location

@@ -13,6 +13,7 @@ import bisect
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import (
     HistoryEntry,
@@ -22,9 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_a
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
 
 WIDTH = 640
+#: In a bar chart: the width of the labels, the height of a row, and the height of a bar.
 _LABELS = 180
 _ROW = 34
 _BAR = 20
+#: In a column chart: the total height, and the margins for the labels below and to the left.
 _HEIGHT = 200
 _FOOT = 26
 _LEFT = 56
@@ -34,7 +37,8 @@ _MOST = 6
 _AUDITS = 30
 #: Parts of a cryptoperiod, and what the columns are called that end there.
 _PARTS = (0.25, 0.5, 0.75, 1.0)
-_SHARES = ("< 25 %", "< 50 %", "< 75 %", "< 100 %", "over")
+_OVERDUE_LABEL = "over"
+_SHARES = ("< 25 %", "< 50 %", "< 75 %", "< 100 %", _OVERDUE_LABEL)
 
 
 @dataclass(frozen=True)
@@ -85,54 +89,80 @@ class Chart:
     lines: tuple[float, ...] = ()
 
 
+class _Segment(NamedTuple):
+    """One part of a stacked bar or column. ``style`` is the CSS class of its colour."""
+
+    label: str
+    value: int
+    style: str
+
+
 def draw_charts(audit: Outcome, history: Sequence[HistoryEntry]) -> list[Chart]:
     """The page's charts; those that have nothing to show are left out."""
-    drawn = [_draw_usages(audit["keys"]), _archive(audit), _draw_ages(audit["keys"]), _draw_over_time(history)]
-    return [chart for chart in drawn if chart is not None]
+    charts = [_draw_usages(audit["keys"]), _archive(audit), _draw_ages(audit["keys"]), _draw_over_time(history)]
+    return [chart for chart in charts if chart is not None]
 
 
 def explain_missing_charts(charts: Sequence[Chart], audit: Outcome) -> list[str]:
     """Why a chart is not among those that were drawn, one sentence each."""
-    archive = "No vault was given" if audit["summary"]["archived"] is None else "No encryption key was found"
-    ages = "No key has both a known age and a cryptoperiod" if audit["policy"] else "No policy was given"
-    reasons = {
+    if audit["summary"]["archived"] is None:
+        archive_cause = "No vault was given"
+    else:
+        archive_cause = "No encryption key was found"
+
+    if audit["policy"]:
+        ages_cause = "No key has both a known age and a cryptoperiod"
+    else:
+        ages_cause = "No policy was given"
+
+    explanations = {
         "usages": "No private key was found, so there is no chart of usages and algorithms.",
-        "archive": f"{archive}, so there is no chart of the archive's coverage.",
-        "ages": f"{ages}, so there is no chart of ages against cryptoperiods.",
+        "archive": f"{archive_cause}, so there is no chart of the archive's coverage.",
+        "ages": f"{ages_cause}, so there is no chart of ages against cryptoperiods.",
         "history": "This is the first audit that was kept, so there is no chart of findings over time.",
     }
-    return [text for name, text in reasons.items() if name not in {chart.name for chart in charts}]
+    drawn = {chart.name for chart in charts}
+    return [text for name, text in explanations.items() if name not in drawn]
 
 
 def _draw_usages(keys: Sequence[KeyRow]) -> Chart | None:
-    counted = Counter((row["usage"] or "unknown", row["algorithm"] or "unreadable") for row in keys)
-    if not counted:
+    counts = Counter((row["usage"] or "unknown", row["algorithm"] or "unreadable") for row in keys)
+    if not counts:
         return None
-    algorithms = Counter(row["algorithm"] or "unreadable" for row in keys)
-    first = [name for name, dummy in algorithms.most_common(_MOST)]
-    style = {name: f"c{number}" for number, name in enumerate(first)}
-    usages = sorted({usage for usage, dummy in counted}, key=lambda name: -_count_total(counted, name))
-    most = max(_count_total(counted, usage) for usage in usages)
+
+    algorithm_counts = Counter(row["algorithm"] or "unreadable" for row in keys)
+    common_algorithms = [name for name, _count in algorithm_counts.most_common(_MOST)]
+    rare_algorithms = sorted(set(algorithm_counts) - set(common_algorithms))
+    styles = {name: f"c{index}" for index, name in enumerate(common_algorithms)}
+
+    distinct_usages = {usage for usage, _algorithm in counts}
+    totals = {usage: _count_total(counts, usage) for usage in distinct_usages}
+    usages = sorted(totals, key=lambda usage: -totals[usage])
+    largest_total = max(totals.values())
+
     boxes = []
     texts = []
-    for number, usage in enumerate(usages):
+    for index, usage in enumerate(usages):
         x = float(_LABELS)
-        y = number * _ROW + 6.0
+        y = index * _ROW + 6.0
         texts.append(Text(_LABELS - 8, y + 15, usage.replace("_", " "), "end"))
-        for algorithm in [*first, *sorted(set(algorithms) - set(first))]:
-            count = counted[usage, algorithm]
-            width = count / most * (WIDTH - _LABELS - 50)
+        for algorithm in common_algorithms + rare_algorithms:
+            count = counts[usage, algorithm]
             if count:
-                boxes.append(Box(x, y, width, _BAR, style.get(algorithm, "c6"), f"{usage}, {algorithm}: {count}"))
+                width = count / largest_total * (WIDTH - _LABELS - 50)
+                boxes.append(Box(x, y, width, _BAR, styles.get(algorithm, "c6"), f"{usage}, {algorithm}: {count}"))
                 x += width
-        texts.append(Text(x + 6, y + 15, str(_count_total(counted, usage))))
-    legend = [(style[name], name) for name in first] + ([("c6", "other")] if len(algorithms) > _MOST else [])
-    rows = [(usage, name, str(count)) for (usage, name), count in sorted(counted.items())]
-    totals = ", ".join(f"{usage.replace('_', ' ')} {_count_total(counted, usage)}" for usage in usages)
+        texts.append(Text(x + 6, y + 15, str(totals[usage])))
+
+    legend = [(styles[name], name) for name in common_algorithms]
+    if rare_algorithms:
+        legend.append(("c6", "other"))
+    rows = [(usage, algorithm, str(count)) for (usage, algorithm), count in sorted(counts.items())]
+    totals_text = ", ".join(f"{usage.replace('_', ' ')} {totals[usage]}" for usage in usages)
     return Chart(
         name="usages",
         title="Keys by usage and algorithm",
-        summary=f"Key locations by usage: {totals}.",
+        summary=f"Key locations by usage: {totals_text}.",
         height=len(usages) * _ROW + 6.0,
         boxes=tuple(boxes),
         texts=tuple(texts),
@@ -142,79 +172,111 @@ def _draw_usages(keys: Sequence[KeyRow]) -> Chart | None:
     )
 
 
-def _count_total(counted: Counter[tuple[str, str]], usage: str) -> int:
-    return sum(count for (name, dummy), count in counted.items() if name == usage)
+def _count_total(counts: Counter[tuple[str, str]], usage: str) -> int:
+    return sum(count for (counted_usage, _algorithm), count in counts.items() if counted_usage == usage)
 
 
 def _archive(audit: Outcome) -> Chart | None:
-    needed = audit["summary"]["encryption_keys"]
+    total = audit["summary"]["encryption_keys"]
     archived = audit["summary"]["archived"]
-    if archived is None or not needed:
+    if archived is None or not total:
         return None
-    parts = (("archived", archived, "good"), ("not archived", needed - archived, "bad"))
+
+    segments = (_Segment("archived", archived, "good"), _Segment("not archived", total - archived, "bad"))
     boxes = []
-    texts = []
+    rows = []
     x = 0.0
-    for name, count, style in parts:
-        width = count / needed * WIDTH
+    for label, count, style in segments:
+        width = count / total * WIDTH
         if count:
-            boxes.append(Box(x, 6, width, 40, style, f"{name}: {count}"))
+            boxes.append(Box(x, 6, width, 40, style, f"{label}: {count}"))
         x += width
-    texts.append(Text(0, 74, f"{archived / needed:.0%} archived"))
-    rows = tuple((name, str(count)) for name, count, dummy in parts)
+        rows.append((label, str(count)))
+
+    caption = Text(0, 74, f"{archived / total:.0%} archived")
     return Chart(
         name="archive",
         title="Archive coverage",
-        summary=f"Encryption keys on the hosts that are archived: {archived} of {needed}.",
+        summary=f"Encryption keys on the hosts that are archived: {archived} of {total}.",
         height=84.0,
         boxes=tuple(boxes),
-        texts=tuple(texts),
+        texts=(caption,),
         legend=(("good", "archived"), ("bad", "not archived")),
         columns=("Encryption keys", "Number"),
-        rows=rows,
+        rows=tuple(rows),
     )
 
 
 def _draw_ages(keys: Sequence[KeyRow]) -> Chart | None:
-    counted = Counter(
-        _SHARES[bisect.bisect(_PARTS, row["age_days"] / row["period_days"])]
-        for row in keys
-        if row["age_days"] is not None and row["period_days"]
-    )
-    without = sum(row["period_days"] is None for row in keys)
-    if not counted:
+    counts: Counter[str] = Counter()
+    for row in keys:
+        if row["age_days"] is not None and row["period_days"]:
+            elapsed_fraction = row["age_days"] / row["period_days"]
+            label = _SHARES[bisect.bisect(_PARTS, elapsed_fraction)]
+            counts[label] += 1
+    without_period = sum(row["period_days"] is None for row in keys)
+    if not counts:
         return None
-    columns = [[(name, counted[name], "bad" if name == "over" else "c0")] for name in _SHARES]
-    summary = f"Past their cryptoperiod: {counted['over']}. Without one, or of unknown age: {without}."
-    rows = tuple((name, str(counted[name])) for name in _SHARES)
+
+    columns = []
+    rows = []
+    for label in _SHARES:
+        style = "bad" if label == _OVERDUE_LABEL else "c0"
+        columns.append([_Segment(label, counts[label], style)])
+        rows.append((label, str(counts[label])))
+
+    summary = f"Past their cryptoperiod: {counts[_OVERDUE_LABEL]}. Without one, or of unknown age: {without_period}."
     return _draw_columns(
-        *("ages", "Age against cryptoperiod", summary, _SHARES, columns),
-        *((("c0", "within"), ("bad", "past it")), ("Part of the cryptoperiod", "Locations"), rows),
+        name="ages",
+        title="Age against cryptoperiod",
+        summary=summary,
+        labels=_SHARES,
+        columns=columns,
+        legend=(("c0", "within"), ("bad", "past it")),
+        headings=("Part of the cryptoperiod", "Locations"),
+        rows=tuple(rows),
     )
 
 
 def _draw_over_time(history: Sequence[HistoryEntry]) -> Chart | None:
-    past = list(history)[-_AUDITS:]
-    if len(past) < 2:
+    audits = list(history)[-_AUDITS:]
+    if len(audits) < 2:
         return None
+
     columns = []
-    names = []
     rows = []
-    for audit in past:
-        counted = audit["summary"]["findings"]
-        columns.append([(severity, counted.get(severity, 0), severity) for severity in SEVERITIES])
-        names.append(audit["time"][:10])
-        part = " (--limit)" if "limit" in audit else ""
-        rows.append((audit["time"] + part, *(str(counted.get(severity, 0)) for severity in reversed(SEVERITIES))))
-    first, last = (sum(audit["summary"]["findings"].values()) for audit in (past[0], past[-1]))
-    summary = f"{len(past)} audits: from {first} findings on {names[0]} to {last} on {names[-1]}."
-    parts = sum("limit" in audit for audit in past)
-    summary += f" {parts} of them covered only part of the fleet (--limit)." if parts else ""
-    shown = [names[0], *([""] * (len(names) - 2)), names[-1]]
-    legend = tuple((severity, severity) for severity in reversed(SEVERITIES))
+    for audit in audits:
+        counts = audit["summary"]["findings"]
+        segments = [_Segment(severity, counts.get(severity, 0), severity) for severity in SEVERITIES]
+        columns.append(segments)
+
+        row_heading = audit["time"]
+        if "limit" in audit:
+            row_heading += " (--limit)"
+        cells = [str(segment.value) for segment in reversed(segments)]
+        rows.append((row_heading, *cells))
+
+    first_date = audits[0]["time"][:10]
+    last_date = audits[-1]["time"][:10]
+    first_total = sum(audits[0]["summary"]["findings"].values())
+    last_total = sum(audits[-1]["summary"]["findings"].values())
+    summary = f"{len(audits)} audits: from {first_total} findings on {first_date} to {last_total} on {last_date}."
+    limited_count = sum("limit" in audit for audit in audits)
+    if limited_count:
+        summary += f" {limited_count} of them covered only part of the fleet (--limit)."
+
+    labels = [""] * len(audits)
+    labels[0] = first_date
+    labels[-1] = last_date
     return _draw_columns(
-        *("history", "Findings over time", summary, shown, columns, legend),
-        *(("Audit", *reversed(SEVERITIES)), tuple(rows)),
+        name="history",
+        title="Findings over time",
+        summary=summary,
+        labels=labels,
+        columns=columns,
+        legend=tuple((severity, severity) for severity in reversed(SEVERITIES)),
+        headings=("Audit", *reversed(SEVERITIES)),
+        rows=tuple(rows),
     )
 
 
@@ -222,32 +284,58 @@ def _draw_columns(
     name: str,
     title: str,
     summary: str,
-    names: Sequence[str],
-    columns: Sequence[Sequence[tuple[str, int, str]]],
+    labels: Sequence[str],
+    columns: Sequence[Sequence[_Segment]],
     legend: tuple[tuple[str, str], ...],
-    heads: tuple[str, ...],
+    headings: tuple[str, ...],
     rows: tuple[tuple[str, ...], ...],
 ) -> Chart:
     """Columns of stacked parts, each (word, number, colour class), over their names."""
-    most = max([sum(count for dummy, count, dummy2 in parts) for parts in columns] + [1])
+    largest_total = 1
+    for segments in columns:
+        total = sum(segment.value for segment in segments)
+        largest_total = max(largest_total, total)
+
     top = 16.0
-    floor = float(_HEIGHT - _FOOT)
-    scale = (floor - top) / most
+    baseline = float(_HEIGHT - _FOOT)
+    scale = (baseline - top) / largest_total
     step = (WIDTH - _LEFT) / len(columns)
+    column_width = step * 0.76
+    last_index = len(columns) - 1
+
     boxes = []
-    texts = [Text(_LEFT - 6, top + 4, str(most), "end"), Text(_LEFT - 6, floor, "0", "end")]
-    for number, parts in enumerate(columns):
-        x = _LEFT + number * step + step * 0.12
-        y = floor
-        for word, count, style in parts:
+    texts = [Text(_LEFT - 6, top + 4, str(largest_total), "end"), Text(_LEFT - 6, baseline, "0", "end")]
+    for index, segments in enumerate(columns):
+        x = _LEFT + index * step + step * 0.12
+        y = baseline
+        column_name = labels[index] or rows[index][0]
+        for label, count, style in segments:
             if count:
-                y -= count * scale
-                boxes.append(
-                    Box(x, y, step * 0.76, count * scale, style, f"{names[number] or rows[number][0]}, {word}: {count}")
-                )
-        anchor = "start" if number == 0 and len(columns) > 8 else "end" if number == len(columns) - 1 > 8 else "middle"
-        middle = {"start": x, "end": x + step * 0.76, "middle": x + step * 0.38}[anchor]
-        texts.append(Text(middle, _HEIGHT - 8, names[number], anchor))
+                height = count * scale
+                y -= height
+                boxes.append(Box(x, y, column_width, height, style, f"{column_name}, {label}: {count}"))
+
+        # Narrow columns are thinner than their labels, so the outermost labels are aligned with the chart's edges.
+        if index == 0 and len(columns) > 8:
+            anchor = "start"
+            label_x = x
+        elif index == last_index and last_index > 8:
+            anchor = "end"
+            label_x = x + column_width
+        else:
+            anchor = "middle"
+            label_x = x + step * 0.38
+        texts.append(Text(label_x, _HEIGHT - 8, labels[index], anchor))
+
     return Chart(
-        *(name, title, summary, float(_HEIGHT), tuple(boxes), tuple(texts), legend, heads, rows), lines=(top, floor)
+        name=name,
+        title=title,
+        summary=summary,
+        height=float(_HEIGHT),
+        boxes=tuple(boxes),
+        texts=tuple(texts),
+        legend=legend,
+        columns=headings,
+        rows=rows,
+        lines=(top, baseline),
     )

@@ -44,8 +44,9 @@ except ImportError as error:
 _FOLDER = Path(__file__).parent
 #: Rows of one table; more would slow down a browser. The page gives their number; audit.json has them all.
 _MOST_ROWS = 5_000
-#: Hosts with their own section, and rows in each.
-_MOST_HOSTS, _MOST_HOST_ROWS = 300, 50
+#: The most hosts that get their own section, and the most rows in each such section.
+_MOST_HOSTS = 300
+_MOST_HOST_ROWS = 50
 
 
 class _HostSection(HostRow):
@@ -66,52 +67,63 @@ def render_page(audit: Outcome, history: Sequence[HistoryEntry], title: str) -> 
         history: time and summary of past audits, the oldest first.
     """
     script = (_FOLDER / "report_page.js").read_text("utf-8")
-    digest = base64.b64encode(hashlib.sha256(script.encode()).digest()).decode()
+    style = (_FOLDER / "report_page.css").read_text("utf-8")
+    script_digest = hashlib.sha256(script.encode()).digest()
     charts = draw_charts(audit, history)
+
+    status_sections = []
     status = audit.get("status")
+    if status:
+        status_sections = screen.list_sections(status)
+
     return _load_template().render(
         audit=audit,
         title=title,
-        status=screen.list_sections(status) if status else [],
+        status=status_sections,
         charts=charts,
         chart_width=WIDTH,
         missing=explain_missing_charts(charts, audit),
-        severities=[*reversed(SEVERITIES)],
+        severities=list(reversed(SEVERITIES)),
         findings=audit["findings"][:_MOST_ROWS],
         keys=audit["keys"][:_MOST_ROWS],
         most=_MOST_ROWS,
         most_host_rows=_MOST_HOST_ROWS,
         hosts=_list_hosts(audit),
         script=_mark_safe(script),
-        style=_mark_safe((_FOLDER / "report_page.css").read_text("utf-8")),
-        digest=digest,
+        style=_mark_safe(style),
+        digest=base64.b64encode(script_digest).decode(),
     )
 
 
 def _list_hosts(audit: Outcome) -> list[_HostSection]:
     """What each host's section shows."""
-    keys: dict[str, list[KeyRow]] = {}
-    findings: dict[str, list[FindingRow]] = {}
-    for row in audit["keys"]:
-        keys.setdefault(row["host"], []).append(row)
+    keys_by_host: dict[str, list[KeyRow]] = {}
+    for key in audit["keys"]:
+        keys_by_host.setdefault(key["host"], []).append(key)
+
+    findings_by_host: dict[str, list[FindingRow]] = {}
     for finding in audit["findings"]:
-        findings.setdefault(finding["host"], []).append(finding)
+        findings_by_host.setdefault(finding["host"], []).append(finding)
+
     sections: list[_HostSection] = []
     for number, host in enumerate(audit["hosts"][:_MOST_HOSTS]):
-        own = findings.get(host["host"], [])
-        counts = Counter(row["severity"] for row in own if not row["accepted"])
-        rows = keys.get(host["host"], [])
-        sections.append({**host, "number": number, "rows": rows, "findings": own, "counts": counts})
+        keys = keys_by_host.get(host["host"], [])
+        findings = findings_by_host.get(host["host"], [])
+        counts = Counter(finding["severity"] for finding in findings if not finding["accepted"])
+        sections.append({**host, "number": number, "rows": keys, "findings": findings, "counts": counts})
     return sections
 
 
 @cache
 def _load_template() -> jinja2.Template:
+
     class Environment(jinja2.Environment):
         """Jinja looks for an attribute first. The rows are dictionaries, so that took a third of the page's time."""
 
         def getattr(self, obj: Any, attribute: str) -> Any:
-            return obj[attribute] if isinstance(obj, dict) and attribute in obj else super().getattr(obj, attribute)
+            if isinstance(obj, dict) and attribute in obj:
+                return obj[attribute]
+            return super().getattr(obj, attribute)
 
     environment = Environment(
         loader=jinja2.FileSystemLoader(_FOLDER),
@@ -126,4 +138,4 @@ def _load_template() -> jinja2.Template:
 
 def _mark_safe(text: str) -> object:
     """Mark our own style or script as safe. Never call this with anything else."""
-    return markupsafe.Markup(text)  # noqa: S704  # a file of this folder, never a value
+    return markupsafe.Markup(text)  # noqa: S704  # a file from this directory, never a value from the audit

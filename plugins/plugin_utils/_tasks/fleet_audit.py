@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import replace
+from itertools import islice
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -69,19 +70,27 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         FileError: what the last audit kept is broken, or nothing can be written there. All is read before it is judged.
         KeyopsError: as ``make_result``.
     """
-    lost = read_known_lost(task.params["known_lost_heads"])
-    folder = task.params["outcome_dir"]
-    if folder is None:
-        return dict(_mark_limited(task, make_result(task)))
-    folder = audit_files.require_absolute(folder, "outcome_dir")
-    kept = audit_files.read_heads(folder) if task.vault else audit_files.KeptHeads(None)
-    expected = [head for head in kept.expected if head.digest not in lost]
-    kept_heads = [protocol.LogHead(number=head.number, digest=head.digest) for head in expected]
+    acknowledged = read_known_lost(task.params["known_lost_heads"])
+    directory = task.params["outcome_dir"]
+    if directory is None:
+        result = make_result(task)
+        return dict(_mark_limited(task, result))
+
+    directory = audit_files.require_absolute(directory, "outcome_dir")
+    expected_heads = []
+    if task.vault:
+        stored_heads = audit_files.read_heads(directory)
+        expected_heads = [head for head in stored_heads.expected if head.digest not in acknowledged]
+
     params = task.params.copy()
-    params["expected_heads"] = [*params["expected_heads"], *kept_heads]
-    result = _mark_limited(task, make_result(replace(task, params=params)))
+    params["expected_heads"] = list(params["expected_heads"])
+    for head in expected_heads:
+        params["expected_heads"].append(protocol.LogHead(number=head.number, digest=head.digest))
+
+    result = make_result(replace(task, params=params))
+    result = _mark_limited(task, result)
     if not task.check_mode:
-        _keep(task, folder, result["audit"], expected)
+        _keep(task, directory, result["audit"], expected_heads)
     return {**result, "changed": True, "audit": _choose_shown(result["audit"])}
 
 
@@ -99,14 +108,19 @@ def read_known_lost(digests: Iterable[str]) -> frozenset[str]:
         ) from error
 
 
-def _keep(task: ControllerTask[protocol.Options], folder: str, outcome: protocol.Outcome, expected: list[Head]) -> None:
+def _keep(
+    task: ControllerTask[protocol.Options], directory: str, outcome: protocol.Outcome, expected_heads: list[Head]
+) -> None:
     heads = None
     if outcome["vault"] is not None:
-        last = Head(**outcome["vault"]["head"])
-        heads = audit_files.KeptHeads(last, tuple(event_log.find_lost(task.vault, expected)))
-    for path in (folder, f"{folder}/{audit_files.HISTORY}"):
-        audit_files.make_folder(path)
-    audit_files.write_files(audit_files.make_outcome_files(folder, outcome, heads))
+        current_head = Head(**outcome["vault"]["head"])
+        lost_heads = event_log.find_lost(task.vault, expected_heads)
+        heads = audit_files.KeptHeads(current_head, tuple(lost_heads))
+
+    audit_files.make_folder(directory)
+    audit_files.make_folder(f"{directory}/{audit_files.HISTORY}")
+    files = audit_files.make_outcome_files(directory, outcome, heads)
+    audit_files.write_files(files)
 
 
 def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Result) -> protocol.Result:
@@ -114,16 +128,16 @@ def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Resul
     limit = task.params["limit"]
     if not limit:
         return result
-    built = result["audit"]
-    return {
-        **result,
-        "audit": {**built, "limit": limit, "notes": [*built["notes"], f"hosts outside --limit {limit}"]},
-    }
+
+    outcome = result["audit"].copy()
+    outcome["limit"] = limit
+    outcome["notes"] = [*outcome["notes"], f"hosts outside --limit {limit}"]
+    return {**result, "audit": outcome}
 
 
 def _choose_shown(outcome: protocol.Outcome) -> protocol.Outcome:
-    counting = (row for row in outcome["findings"] if row["accepted"] is None)
-    return {**outcome, "keys": [], "findings": [row for row, dummy in zip(counting, range(_SHOWN))]}
+    unaccepted = (row for row in outcome["findings"] if row["accepted"] is None)
+    return {**outcome, "keys": [], "findings": list(islice(unaccepted, _SHOWN))}
 
 
 def make_result(task: ControllerTask[protocol.Options]) -> protocol.Result:
@@ -135,9 +149,46 @@ def make_result(task: ControllerTask[protocol.Options]) -> protocol.Result:
         VaultError: when the vault cannot be read.
     """
     params = task.params
-    wanted = all_findings.Wanted(
-        policy=policy_loading.load_policy(task.policy) if task.policy is not None else None,
-        moment=Moment(times.now(), times.parse_duration(params["expiring_within"], "expiring_within")),
+    settings = _read_settings(task)
+    acceptances = accepted_findings.read_acceptances(params["accepted"], settings.moment.now.date())
+    gathered = _read_mapping(params["gathered"], "gathered")
+    declared = _read_mapping(params["declared"], "declared")
+    hosts = gathered_facts.read_hosts(gathered, declared)
+
+    observed_vault = None
+    if task.vault:
+        observed_vault = _look(task, hosts)
+    evaluation = all_findings.judge_fleet(hosts, observed_vault, settings)
+
+    responses: list[protocol.ResponseRow] = []
+    if observed_vault and params["respond"]:
+        responses, new_head = respond(task, evaluation.signing, observed_vault)
+        if new_head:
+            observed_vault = replace(observed_vault, head=(new_head.number, new_head.digest))
+
+    outcome = audit_outcome.build_outcome(hosts, observed_vault, settings, evaluation, acceptances)
+    host_names = settings.hosts | {host.name for host in hosts}
+    status, status_notes = _read_status(task, observed_vault, host_names, bool(responses))
+    outcome["responses"] = responses
+    outcome["status"] = status
+    outcome["notes"] += status_notes
+
+    reached = params["fail_at"] != "never" and audit_outcome.is_reached(outcome, params["fail_at"])
+    return {"changed": bool(responses), "audit": outcome, "reached": reached}
+
+
+def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.Wanted:
+    """Load the policy, and collect the options that the audit's checks need."""
+    params = task.params
+    policy = None
+    if task.policy is not None:
+        policy = policy_loading.load_policy(task.policy)
+
+    now = times.now()
+    warning_period = times.parse_duration(params["expiring_within"], "expiring_within")
+    return all_findings.Wanted(
+        policy=policy,
+        moment=Moment(now, warning_period),
         recovery_groups=params["recovery_groups"],
         trust_anchors=params["trust_anchors"],
         weak_keys=params["weak_keys"],
@@ -146,53 +197,51 @@ def make_result(task: ControllerTask[protocol.Options]) -> protocol.Result:
         requesters=params["requesters"],
         hosts=frozenset([*task.hosts, "localhost"]),
     )
-    acceptances = accepted_findings.read_acceptances(params["accepted"], wanted.moment.now.date())
-    hosts = gathered_facts.read_hosts(
-        _read_mapping(params["gathered"], "gathered"), _read_mapping(params["declared"], "declared")
-    )
-    seen = _look(task, hosts) if task.vault else None
-    judgement = all_findings.judge_fleet(hosts, seen, wanted)
-    responses, head = respond(task, judgement.signing, seen) if seen and params["respond"] else ([], None)
-    if seen and head:
-        seen = replace(seen, head=(head.number, head.digest))
-    built = audit_outcome.build_outcome(hosts, seen, wanted, judgement, acceptances)
-    status, notes = _read_status(task, seen, wanted.hosts | {host.name for host in hosts}, bool(responses))
-    return {
-        "changed": bool(responses),
-        "audit": {**built, "responses": responses, "status": status, "notes": [*built["notes"], *notes]},
-        "reached": params["fail_at"] != "never" and audit_outcome.is_reached(built, params["fail_at"]),
-    }
 
 
 def respond(
-    task: ControllerTask[protocol.Options], signing: Mapping[str, Sequence[Evidence]], seen: VaultSeen
+    task: ControllerTask[protocol.Options], evidence_by_key: Mapping[str, Sequence[Evidence]], observed_vault: VaultSeen
 ) -> tuple[list[protocol.ResponseRow], Head | None]:
     """Freeze and alarm; per key what was done, or would be done in check mode, and the log's head after an alarm."""
-    proven = [key_id for key_id in signing if any(piece.proof for piece in signing[key_id])]
-    response = signing_response.plan(signing, freezes.read_evidence(task.vault, proven), seen)
+    proven_key_ids = []
+    for key_id, evidence in evidence_by_key.items():
+        if any(piece.proof for piece in evidence):
+            proven_key_ids.append(key_id)
+
+    stored_evidence = freezes.read_evidence(task.vault, proven_key_ids)
+    response = signing_response.plan(evidence_by_key, stored_evidence, observed_vault)
     if task.check_mode:
         return response.rows, None
-    for key_id, evidence in response.freezes.items():
-        freezes.freeze(task.vault, key_id, signing_response.REASON, evidence)
+
+    for key_id, evidence_texts in response.freezes.items():
+        freezes.freeze(task.vault, key_id, signing_response.REASON, evidence_texts)
     alarms.add(task.vault, dict(response.alarms))
+    if not response.alarms:
+        return response.rows, None
+
     detail = "archived keys that sign, found by the fleet audit"
-    return response.rows, task.log.write(ACTION, "alarm", response.alarms, detail) if response.alarms else None
+    new_head = task.log.write(ACTION, "alarm", response.alarms, detail)
+    return response.rows, new_head
 
 
 def _read_status(
-    task: ControllerTask[protocol.Options], seen: VaultSeen | None, hosts: frozenset[str], has_responded: bool
+    task: ControllerTask[protocol.Options], observed_vault: VaultSeen | None, hosts: frozenset[str], has_responded: bool
 ) -> tuple[Status | None, list[str]]:
     """The summary of the playbook ``status``, or a note on why there is none."""
     groups = task.params["recovery_groups"]
-    if seen is None or not seen.survey.keys:
+    if observed_vault is None or not observed_vault.survey.keys:
         return None, []
     if not groups:
         return None, ["whether today's agents can recover the archived keys: no host has keyops_recovery_groups"]
+
     try:
-        survey = read_survey(task.vault, groups, hosts) if has_responded else seen.survey  # keys may be frozen by now
-        return status_data.read_status(task.vault, survey, seen.events, hosts, task.inventory), []
+        survey = observed_vault.survey
+        if has_responded:  # This audit may have frozen keys since the vault was read.
+            survey = read_survey(task.vault, groups, hosts)
+        status = status_data.read_status(task.vault, survey, observed_vault.events, hosts, task.inventory)
     except VaultForbidden:
         return None, ["agents' proofs, requests and deposits: this credential may not read them; use the auditor's"]
+    return status, []
 
 
 def _look(task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...]) -> VaultSeen:
@@ -201,48 +250,76 @@ def _look(task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...]) -
         heads = [Head(item["number"], check_digest(item["digest"])) for item in params["expected_heads"]]
     except FormatError as error:
         raise OptionError("expected_heads: a digest is not 64 lower-case hexadecimal digits") from error
-    # Receipts are here for their heads only.
-    lost = {digest.lower() for digest in params["known_lost_heads"]}
-    seen = vault_facts.read_vault(
+    acknowledged = {digest.lower() for digest in params["known_lost_heads"]}
+    expected_heads = [head for head in heads if head.digest not in acknowledged]
+
+    # The receipts are needed only for the event log heads that they contain.
+    receipts = []
+    for host in hosts:
+        for receipt in host.receipts:
+            if receipt.log_digest not in acknowledged:
+                receipts.append(receipt)
+
+    known_problems = [identifier.lower() for identifier in params["known_log_problems"]]
+    signing_certificates = read_certificates(params["log_signing_certificates"], "log_signing_certificates")
+    observed_vault = vault_facts.read_vault(
         task.vault,
-        [receipt for host in hosts for receipt in host.receipts if receipt.log_digest not in lost],
-        [head for head in heads if head.digest not in lost],
-        [mark.lower() for mark in params["known_log_problems"]],
-        read_certificates(params["log_signing_certificates"], "log_signing_certificates"),
+        receipts,
+        expected_heads,
+        known_problems,
+        signing_certificates,
         params["recovery_groups"],
         frozenset(task.hosts),
     )
-    if not any(finding.kind is LOG_WENT_BACK for finding in seen.findings):
-        seen = replace(seen, findings=(*seen.findings, *_find_rollback(task, lost)))
-    task.log.remember_head(Head(*seen.head))
-    return replace(seen, belongs=_find_belonging(task, hosts, seen))
+
+    if not any(finding.kind is LOG_WENT_BACK for finding in observed_vault.findings):
+        rollback_findings = tuple(_find_rollback(task, acknowledged))
+        observed_vault = replace(observed_vault, findings=observed_vault.findings + rollback_findings)
+    task.log.remember_head(Head(*observed_vault.head))
+
+    expected_keys = _find_belonging(task, hosts, observed_vault)
+    return replace(observed_vault, belongs=expected_keys)
 
 
 def _find_belonging(
-    task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...], seen: VaultSeen
+    task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...], observed_vault: VaultSeen
 ) -> dict[str, places.Expected]:
     """By host, which key belongs where. Its receipts show which keys it archived under a former name."""
-    names = {host.name for host in hosts}
-    former = {series[-1].host for series in seen.records.values()} - names - set(task.hosts)
-    noted = places.find_everywhere(task.vault, names | former)
-    earlier = {key_id: place for name in sorted(former) for place, key_id in noted.get(name, {}).items()}
-    return {
-        host.name: {
-            **{earlier[item.key_id]: item.key_id for item in host.receipts if item.key_id in earlier},
-            **noted.get(host.name, {}),
-        }
-        for host in hosts
-    }
+    audited_names = {host.name for host in hosts}
+    recorded_names = {revisions[-1].host for revisions in observed_vault.records.values()}
+    former_names = recorded_names - audited_names - set(task.hosts)
+    recorded_by_host = places.find_everywhere(task.vault, audited_names | former_names)
+
+    former_locations = {}
+    for name in sorted(former_names):
+        for location, key_id in recorded_by_host.get(name, {}).items():
+            former_locations[key_id] = location
+
+    expected_by_host: dict[str, places.Expected] = {}
+    for host in hosts:
+        expected = {}
+        for receipt in host.receipts:
+            if receipt.key_id in former_locations:
+                expected[former_locations[receipt.key_id]] = receipt.key_id
+        # Locations that were recorded under the current host name take precedence.
+        expected.update(recorded_by_host.get(host.name, {}))
+        expected_by_host[host.name] = expected
+    return expected_by_host
 
 
-def _find_rollback(task: ControllerTask[protocol.Options], explained: Set[str]) -> list[Finding]:
+def _find_rollback(task: ControllerTask[protocol.Options], acknowledged: Set[str]) -> list[Finding]:
     """A rollback that neither a receipt nor an earlier audit shows."""
     try:
         lost = {head.digest for head in known_heads.find_lost(task.vault)}
     except StateError as error:
         return [Finding(PLACE_NOT_AUDITED, place="events/", detail=str(error))]
-    message = known_heads.explain_rollback(task.vault) if lost and not lost & explained else None
-    return [Finding(LOG_WENT_BACK, place="events/", detail=message, subject=min(lost))] if message else []
+    if not lost or lost & acknowledged:
+        return []
+
+    message = known_heads.explain_rollback(task.vault)
+    if not message:
+        return []
+    return [Finding(LOG_WENT_BACK, place="events/", detail=message, subject=min(lost))]
 
 
 def _read_mapping(value: object, option: str) -> Mapping[str, Any]:

@@ -30,24 +30,28 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         OptionError: a path is not absolute, or there is no outcome.
     """
     params = task.params
-    source = audit_files.require_absolute(params["audit_dir"], "audit_dir")
-    target = audit_files.require_absolute(params["report_dir"] or source, "report_dir")
-    metrics_file = audit_files.require_absolute(params["metrics_file"] or f"{target}/keyops_audit.prom", "metrics_file")
-    outcome = audit_files.read_outcome(source)
+    audit_dir = audit_files.require_absolute(params["audit_dir"], "audit_dir")
+    report_dir = audit_files.require_absolute(params["report_dir"] or audit_dir, "report_dir")
+    metrics_file = params["metrics_file"] or f"{report_dir}/keyops_audit.prom"
+    metrics_file = audit_files.require_absolute(metrics_file, "metrics_file")
+
+    outcome = audit_files.read_outcome(audit_dir)
     if outcome is None:
-        if task.check_mode:  # An audit in check mode keeps nothing.
+        if task.check_mode:  # An audit in check mode stores nothing.
             return {"changed": False, "files": []}
-        raise OptionError(f"audit_dir: there is no {source}/{audit_files.OUTCOME}; run the role audit first")
-    history = audit_files.read_history(source)
-    wanted = [
-        audit_files.make_text_file(f"{target}/report.html", render_page(outcome, history, params["title"])),
-        audit_files.make_streamed_json_file(f"{target}/audit.sarif", lambda: build_sarif(outcome, iter)),
+        raise OptionError(f"audit_dir: there is no {audit_dir}/{audit_files.OUTCOME}; run the role audit first")
+    history = audit_files.read_history(audit_dir)
+
+    files = [
+        audit_files.make_text_file(f"{report_dir}/report.html", render_page(outcome, history, params["title"])),
+        audit_files.make_streamed_json_file(f"{report_dir}/audit.sarif", lambda: build_sarif(outcome, iter)),
         audit_files.make_text_file(metrics_file, render_metrics(outcome), _METRICS_MODE),
     ]
-    if os.path.realpath(target) != os.path.realpath(source):
-        wanted.append(audit_files.make_streamed_json_file(f"{target}/{audit_files.OUTCOME}", lambda: outcome))
-    changed = audit_files.list_differing(wanted)
-    if changed and not task.check_mode:
-        audit_files.make_folder(target)
-        audit_files.write_files(changed)
-    return {"changed": bool(changed), "files": [file.path for file in wanted]}
+    if os.path.realpath(report_dir) != os.path.realpath(audit_dir):
+        files.append(audit_files.make_streamed_json_file(f"{report_dir}/{audit_files.OUTCOME}", lambda: outcome))
+
+    changed_files = audit_files.list_differing(files)
+    if changed_files and not task.check_mode:
+        audit_files.make_folder(report_dir)
+        audit_files.write_files(changed_files)
+    return {"changed": bool(changed_files), "files": [file.path for file in files]}
