@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Accepted findings: each acceptance has a reason and an end, and counts for nothing after that.
+"""Read the option ``accepted``, and match its acceptances to findings.
 
-An acceptance names the kind (ID or slug) and narrows it by host, place, key ID or fingerprint; a place may have ``*``.
-An acceptance of a whole kind is rejected, and so is one for longer than a year: both would cover findings that nobody
-has seen yet.
+An acceptance has a reason and an expiry date, after which it has no effect. It names a kind of finding (by ID or slug)
+and restricts it by host, location, key ID or fingerprint; the location may contain wildcards. An acceptance of a whole
+kind is rejected, and so is one for more than a year: both would cover findings that have not been reviewed yet.
 """
 
 from __future__ import annotations
@@ -24,16 +24,21 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import fin
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
 
 _LONGEST = datetime.timedelta(days=366)
-#: Wildcards in a place.
+#: The wildcard characters in a location pattern.
 _WILD = re.compile(r"[*?\[]")
-#: What must stand before the first wildcard: a whole folder, or the token.
+#: The prefix that must precede the first wildcard: a complete directory name, or the token.
 _NARROW = re.compile(r"(?:/?[^/*?\[]+/|pkcs11:[^;*?\[]+;)")
 _DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 
 
 @dataclass(frozen=True)
 class Acceptance:
-    """One item of the option ``accepted``; ``expires`` is the last day on which it counts."""
+    """One item of the option ``accepted``.
+
+    Attributes:
+        place: A shell pattern for the finding's location.
+        expires: The last day on which the acceptance applies.
+    """
 
     kind: finding_kinds.Kind
     host: str | None
@@ -44,7 +49,7 @@ class Acceptance:
     expires: datetime.date
 
     def fits(self, finding: Finding) -> bool:
-        """Whether this finding is what was accepted."""
+        """Return whether this acceptance covers the finding, regardless of its expiry date."""
         return (
             finding.kind is self.kind
             and self.host in (None, finding.host)
@@ -56,7 +61,7 @@ class Acceptance:
 
 @dataclass(frozen=True)
 class Accepted:
-    """The acceptance of one finding: the one that counts, or the last that is over."""
+    """Of the acceptances that cover a finding, the one that expires last, and whether it has expired."""
 
     acceptance: Acceptance
     is_over: bool
@@ -72,15 +77,16 @@ class _Narrowing(TypedDict):
 
 
 def read_acceptances(options: Sequence[AcceptedItem], today: datetime.date) -> list[Acceptance]:
-    """The acceptances of the option.
+    """Validate and parse the option ``accepted``, which lists the audit findings that the operator tolerates.
 
     Raises:
-        OptionError: names the item and its mistake.
+        OptionError: An item is invalid. The message names the item and the mistake.
     """
     return [_read(item, f"accepted[{index}]", today) for index, item in enumerate(options)]
 
 
 def _read(item: AcceptedItem, option_name: str, today: datetime.date) -> Acceptance:
+    """Validate and parse one item of the option ``accepted``."""
     kind_name = str(item["id"])
     kind = finding_kinds.BY_NAME.get(kind_name)
     if kind is None:
@@ -98,7 +104,11 @@ def _read(item: AcceptedItem, option_name: str, today: datetime.date) -> Accepta
 
 
 def _read_narrowing(item: AcceptedItem, option_name: str) -> _Narrowing:
-    """What the acceptance is narrowed by."""
+    """Return the host, location, key ID and fingerprint that an acceptance is limited to.
+
+    Raises:
+        OptionError: The acceptance is too broad.
+    """
     scope = _Narrowing(
         host=_read_optional_text(item.get("host")),
         place=_read_optional_text(item.get("place")),
@@ -121,13 +131,14 @@ def _read_narrowing(item: AcceptedItem, option_name: str) -> _Narrowing:
 
 
 def _read_optional_text(value: object) -> str | None:
+    """Convert a value to a string, unless it is None."""
     if value is None:
         return None
     return str(value)
 
 
 def _read_end(item: AcceptedItem, option_name: str, today: datetime.date) -> datetime.date:
-    """The last day."""
+    """Return the last day on which an acceptance applies; raise OptionError if that is more than a year away."""
     text = str(item["expires"])
     try:
         if not _DAY.fullmatch(text):
@@ -146,7 +157,11 @@ def _read_end(item: AcceptedItem, option_name: str, today: datetime.date) -> dat
 def match_acceptances(
     findings: Sequence[Finding], acceptances: Sequence[Acceptance], today: datetime.date
 ) -> tuple[list[Accepted | None], list[Acceptance]]:
-    """The acceptance of each finding or None, and the acceptances that fit no finding."""
+    """Determine which audit findings the operator has accepted.
+
+    Returns:
+        For each finding, its acceptance or None; and the acceptances that match no finding.
+    """
     if not acceptances:
         return [None] * len(findings), []
 

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Findings about recovery agents: certificates that end, and groups in which too few agents could still approve.
+"""Find problems with recovery agents: expiring certificates, and groups in which too few agents can still approve.
 
-Every certificate in the inventory is watched: with an expired one there, no host can archive. Those in the records are
-watched only if the inventory has no recovery groups.
+Every agent certificate in the inventory is checked, because no host can archive while one of them has expired. The
+certificates in archive records are checked only if the inventory has no recovery groups.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import UNPROVEN, Route
 
-#: The certificates of a configured agent.
+#: The purpose of each certificate of an agent, by the member that contains it.
 _MEMBERS = {
     "encryption_certificate": "encryption",
     "signing_certificate": "signing",
     "wrapping_certificate": "wrapping",
     "post_quantum_certificate": "post-quantum",
 }
-#: No module makes this certificate anew while the old one is there.
+#: By purpose, the remedies that replace the usual one. No module reissues this certificate while the old one exists.
 _REMEDIES = {
     "post-quantum": "Have the agent move post-quantum.pem away and run the playbook enrol again, which issues a new "
     "certificate for the same key. Then put the new agent.yml into the recovery group.",
@@ -47,7 +47,7 @@ class _AgentCertificate(NamedTuple):
 
 
 def list_agent_keys(vault: VaultSeen | None, recovery_groups: Sequence[Mapping[str, Any]]) -> frozenset[str]:
-    """Key IDs of all certificates of the agents, recorded and configured."""
+    """Return the key IDs of the recovery agents' certificates, from the archive records and from the inventory."""
     key_ids = set()
     for record in list_latest_records(vault):
         for group in record.groups:
@@ -66,9 +66,10 @@ def list_agent_keys(vault: VaultSeen | None, recovery_groups: Sequence[Mapping[s
 def find_agent_problems(
     vault: VaultSeen, recovery_groups: Sequence[Mapping[str, Any]], audit_time: Moment
 ) -> Iterator[Finding]:
-    """Certificates that expire, agents who cannot approve, and groups with too few valid certificates or proofs.
+    """Yield findings for expiring agent certificates, unavailable agents, and recovery groups whose quorum is at risk.
 
-    One finding per certificate, agent, and group with the same agents, however many records name them.
+    A quorum is at risk if too few agents have valid certificates, or have recently proved that they can decrypt their
+    shares. There is one finding per certificate, agent or group, however many archive records name it.
     """
     certificates = list(_read_current(recovery_groups))
     if not certificates:
@@ -111,14 +112,14 @@ def _collect_routes_by_group(vault: VaultSeen) -> list[list[Route]]:
 
 
 def list_latest_records(vault: VaultSeen | None) -> list[Record]:
-    """The last revision of each key's record."""
+    """Return the latest revision of each key's archive record."""
     if not vault:
         return []
     return [revisions[-1] for revisions in vault.records.values()]
 
 
 def _list_recorded(vault: VaultSeen) -> list[_AgentCertificate]:
-    """As ``_read_current``, from the newest revisions; those that expire last come first."""
+    """Return the distinct agent certificates in the latest archive records, starting with the one that expires last."""
     certificates = []
     for record in list_latest_records(vault):
         for group in record.groups:
@@ -133,10 +134,9 @@ def _list_recorded(vault: VaultSeen) -> list[_AgentCertificate]:
 
 
 def _find_expiring(certificates: Iterable[_AgentCertificate], audit_time: Moment) -> Iterator[Finding]:
-    """A finding for each key whose certificate ends.
+    """Yield a finding for each agent certificate that has expired or expires soon.
 
-    Args:
-        certificates: name of the agent, purpose and DER; of those for the same key, the first counts.
+    Of several certificates for the same key, only the first is checked.
     """
     first_by_key: dict[str | bytes, _AgentCertificate] = {}
     for certificate in certificates:
@@ -167,6 +167,7 @@ def _find_expiring(certificates: Iterable[_AgentCertificate], audit_time: Moment
 
 
 def _make_unavailable(agent: Agent) -> Finding:
+    """Build the finding for a recovery agent who is reported lost, or failed to prove access to their shares."""
     if agent.proof and not agent.is_lost:
         cause = f"failed the proof of {agent.proof.created}"
     else:
@@ -176,6 +177,7 @@ def _make_unavailable(agent: Agent) -> Finding:
 
 
 def _make_unproven(route: Route) -> Finding:
+    """Build the finding for a recovery group in which too few agents have recently proved access to their shares."""
     overdue = ", ".join(agent.name for agent in route.holders if not agent.is_proven)
     detail = (
         f"{len(route.proven)} of its agents have passed a proof within {agent_proofs.LASTING.days} days, and a "
@@ -186,6 +188,7 @@ def _make_unproven(route: Route) -> Finding:
 
 
 def _make_unreachable(routes: Sequence[Route], valid_count: int) -> Finding:
+    """Build the finding for a recovery group in which fewer agents have valid certificates than a quorum requires."""
     group = routes[0].group
     agent_names = ", ".join(agent.name for agent in group.agents)
     examples = ", ".join(f"{route.revision.host}:{route.revision.place}" for route in routes[:5])
@@ -198,11 +201,12 @@ def _make_unreachable(routes: Sequence[Route], valid_count: int) -> Finding:
 
 
 def _join_ids(route: Route) -> str:
+    """Return the IDs of a recovery group's agents, separated by commas."""
     return ",".join(agent.agent_id for agent in route.group.agents)
 
 
 def _read_current(recovery_groups: Sequence[Mapping[str, Any]]) -> Iterator[_AgentCertificate]:
-    """Name of the agent, purpose and DER of each certificate in ``recovery_groups``; what is none is left out."""
+    """Yield the agents' certificates in the option ``recovery_groups``, skipping missing and malformed ones."""
     for group in recovery_groups:
         for agent in group.get("agents") or ():
             for member, purpose in _MEMBERS.items():
@@ -214,6 +218,7 @@ def _read_current(recovery_groups: Sequence[Mapping[str, Any]]) -> Iterator[_Age
 
 
 def _read_key_id(der: bytes) -> str:
+    """Return the key ID of a certificate, or an empty string if the certificate is malformed."""
     try:
         return key_id_of_certificate(der)
     except FormatError:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The whole judgement, step by step: from the facts of hosts and vault to findings. It writes nothing."""
+"""Run all checks of the fleet audit on the facts from the hosts and the vault. Nothing is written here."""
 
 from __future__ import annotations
 
@@ -46,16 +46,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 
 @dataclass(frozen=True)
 class Wanted:
-    """What the audit is asked for, beside what was gathered.
+    """The inputs of an audit other than the facts about the hosts' keys and the vault.
 
     Attributes:
-        recovery_groups: as they are configured now.
-        trust_anchors: PEM.
-        weak_keys: ``auto``, ``required`` or ``off``.
-        tokens: host to the result of hsm_info.
-        inventory: as ``-i`` takes it.
-        requesters: host to the path of the certificate that signs its recovery requests.
-        hosts: all hosts of the inventory, audited or not.
+        recovery_groups: The recovery groups that are configured now.
+        trust_anchors: CA certificates in PEM format.
+        weak_keys: Whether to use the library badkeys: ``auto``, ``required`` or ``off``.
+        tokens: By host, the result of hsm_info.
+        inventory: The inventory sources, in the form that ``-i`` accepts.
+        requesters: By host, the path of the certificate with which it signs recovery requests.
+        hosts: All hosts of the inventory, whether audited or not.
     """
 
     policy: Policy | None
@@ -71,14 +71,14 @@ class Wanted:
 
 @dataclass(frozen=True)
 class Judgement:
-    """What the audit found.
+    """The results of all checks.
 
     Attributes:
-        usages: of every key, in the order of the hosts and their keys.
-        signing: archived keys of which there is evidence that they sign, with all of it.
-        notes: checks that could not be made.
-        unproven: host and place of keys whose public key does not prove their key ID; any host can claim the ID of any
-            key.
+        usages: The usage of every key, in the order of the hosts and their keys.
+        signing: By key ID, all evidence that an archived key signs.
+        notes: Descriptions of the checks that could not be run.
+        unproven: The host and location of each key whose key ID is not confirmed by a public key. Any host can claim
+            the ID of any key.
     """
 
     findings: tuple[Finding, ...]
@@ -89,10 +89,10 @@ class Judgement:
 
 
 def judge_fleet(hosts: Sequence[HostSeen], vault: VaultSeen | None, settings: Wanted) -> Judgement:
-    """Everything that is wrong, the worst first.
+    """Run every audit check on the hosts and the vault, and return the findings in the order of the checks.
 
     Raises:
-        OptionError: when a trust anchor cannot be read, or a required library is missing.
+        OptionError: A trust anchor cannot be read, or a required library is missing.
     """
     all_keys: list[KeySeen] = []
     for host in hosts:
@@ -148,7 +148,7 @@ def judge_fleet(hosts: Sequence[HostSeen], vault: VaultSeen | None, settings: Wa
 def _gather_signing(
     hosts: Sequence[HostSeen], all_keys: Sequence[KeySeen], vault: VaultSeen | None, anchor_pems: Sequence[str]
 ) -> dict[str, list[Evidence]]:
-    """Evidence by key ID, of archived keys only."""
+    """Return, by key ID, the evidence that archived keys are also used for signing."""
     all_certificates: list[CertificateSeen] = []
     for host in hosts:
         all_certificates += host.certificates
@@ -189,6 +189,7 @@ def _gather_signing(
 
 
 def _find_discarded(all_keys: Sequence[KeySeen], vault: VaultSeen) -> Iterator[Finding]:
+    """Yield findings for keys that were reported as compromised, or are in use again after a rotation replaced them."""
     for key in all_keys:
         key_id = key.key_id
         if not key_id:
@@ -205,6 +206,7 @@ def _find_discarded(all_keys: Sequence[KeySeen], vault: VaultSeen) -> Iterator[F
 
 
 def _find_registered(key_id: str, vault: VaultSeen) -> Iterator[Evidence]:
+    """Yield the key's entry in the vault's register of signing keys, if there is one, as evidence that it signs."""
     if key_id not in vault.registered:
         return
     proof = None
@@ -216,6 +218,7 @@ def _find_registered(key_id: str, vault: VaultSeen) -> Iterator[Evidence]:
 def _find_signing(
     evidence_by_key: Mapping[str, list[Evidence]], all_keys: Sequence[KeySeen], vault: VaultSeen
 ) -> Iterator[Finding]:
+    """Yield a finding for each archived key with evidence that it is used for signing."""
     first_copies: dict[str, KeySeen] = {}
     for key in all_keys:
         first_copies.setdefault(key.key_id or "", key)
@@ -236,7 +239,7 @@ def _find_signing(
 def _find_weak(
     hosts: Sequence[HostSeen], all_keys: Sequence[KeySeen], weaknesses: weak_keys.WeakKeys
 ) -> Iterator[Finding]:
-    """One per place of the private key; without a private key, one per certificate and SSH entry."""
+    """Yield a finding for each copy of a weak private key, or, if no host has it, each certificate and SSH entry."""
     located_key_ids = set()
     for key in all_keys:
         if key.key_id is not None and key.key_id in weaknesses.by_key_id:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Findings about the archive as a whole: recoverability, retention, escrow and the post-quantum layer."""
+"""Find problems with the archive as a whole: recoverability, retention, escrow and the post-quantum layer."""
 
 from __future__ import annotations
 
@@ -27,9 +27,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessmen
 def find_past_retention(
     vault: VaultSeen, policy: Policy | None, live_key_ids: Collection[str], audit_time: Moment
 ) -> Iterator[Finding]:
-    """Keys whose ``archive_retention`` is over; none that a host still has, and none that was destroyed.
+    """Yield a finding for each archived key whose retention period (the rule ``archive_retention``) has expired.
 
-    It counts from the end of the last certificate; without one, from when the key was archived.
+    The period starts when the key's last certificate expires or, without a certificate, when the key was archived.
+    Keys that a host still has, and keys that were destroyed, are skipped.
     """
     if not policy:
         return
@@ -58,7 +59,10 @@ def find_past_retention(
 
 
 def find_unlayered(vault: VaultSeen, policy: Policy | None) -> Iterator[Finding]:
-    """Keys that open without a post-quantum key, where some have the layer or the policy wants it: one per group."""
+    """Yield a finding for each recovery group that can decrypt archived keys without a post-quantum key.
+
+    A key counts only if the policy requires post-quantum encryption for it, or the vault already uses such encryption.
+    """
     records_by_group: dict[str, list[Record]] = {}
     severity = ""
     for key_id, revisions in vault.records.items():
@@ -96,7 +100,10 @@ def find_unlayered(vault: VaultSeen, policy: Policy | None) -> Iterator[Finding]
 
 
 def find_undeposited(vault: VaultSeen) -> Iterator[Finding]:
-    """Groups whose last deposit with a receipt lacks revisions, or is of no use to today's escrow agents."""
+    """Yield a finding for each escrow group whose last confirmed deposit is out of date.
+
+    Such a deposit lacks revisions of archive records, or the current escrow agents cannot use it.
+    """
     for deposit in vault.survey.deposits:
         outdated = []
         for assessment in vault.survey.keys.values():
@@ -118,7 +125,10 @@ def find_undeposited(vault: VaultSeen) -> Iterator[Finding]:
 
 
 def find_unrecoverable(vault: VaultSeen) -> Iterator[Finding]:
-    """Keys for which today's agents have no quorum. Frozen and damaged archives have findings of their own."""
+    """Yield a finding for each archived key for which the current recovery agents have no quorum.
+
+    Keys that are approved for destruction are included. Frozen keys and damaged archives have separate findings.
+    """
     for key_id, assessment in vault.survey.keys.items():
         if assessment.obstacle in (NO_QUORUM, CONDEMNED) and not assessment.is_written_off:
             latest = assessment.key.revisions[-1]
@@ -128,7 +138,7 @@ def find_unrecoverable(vault: VaultSeen) -> Iterator[Finding]:
 
 
 def find_hostless(vault: VaultSeen, host_names: Collection[str], live_key_ids: Collection[str]) -> Iterator[Finding]:
-    """Archived keys of hosts that are not in the inventory, unless the audit found them on another host."""
+    """Yield a finding for each archived key whose host is not in the inventory, unless another host has the key."""
     for key_id, assessment in vault.survey.keys.items():
         if key_id not in live_key_ids and assessment.key.is_without_host(host_names):
             latest = assessment.key.revisions[-1]

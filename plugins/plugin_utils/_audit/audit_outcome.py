@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The audit's outcome as data (audit.md, ``keyops-audit/1``): what is returned, kept in files and reported."""
+"""Build the audit's outcome: the data that is returned, stored in audit.json and shown in reports.
+
+docs/reference/audit.md describes the format, ``keyops-audit/1``.
+"""
 
 from __future__ import annotations
 
@@ -99,7 +102,7 @@ def build_outcome(
     evaluation: Judgement,
     acceptances: Sequence[Acceptance],
 ) -> protocol.Outcome:
-    """The outcome; findings the worst first."""
+    """Build the content of audit.json from the results of the checks, with the most severe findings first."""
     all_keys: list[KeySeen] = []
     for host in hosts:
         all_keys += host.keys
@@ -141,13 +144,14 @@ def _rank_finding(row: protocol.FindingRow) -> tuple[int, str, str, str]:
 
 
 def is_reached(outcome: protocol.Outcome, fail_at: str) -> bool:
-    """Whether there is a finding of this severity or a worse one that is not accepted."""
+    """Return whether the audit has a finding that is not accepted and has at least the severity ``fail_at``."""
     threshold = finding_kinds.SEVERITIES.index(fail_at)
     counts = outcome["summary"]["findings"]
     return any(counts[severity] for severity in finding_kinds.SEVERITIES[threshold:])
 
 
 def _describe_finding(finding: Finding, match: Accepted | None) -> protocol.FindingRow:
+    """Build a finding's row in audit.json, including the operator's acceptance of the finding, if any."""
     # Text that hosts sent is already escaped, but records and freezes in the vault also contain text from hosts.
     location = names.show(finding.place)
     detail = names.show(finding.detail)
@@ -183,6 +187,7 @@ def _list_keys(
     evaluation: Judgement,
     finding_rows: Iterable[protocol.FindingRow],
 ) -> list[protocol.KeyRow]:
+    """Build one row of audit.json for each location of a private key. The findings must be sorted by severity."""
     unaccepted_by_host: dict[str, list[protocol.FindingRow]] = {}
     for row in finding_rows:
         if row["accepted"] is None:
@@ -205,6 +210,7 @@ def _list_keys(
 def _describe_key(
     key: KeySeen, usage: Usage, vault: VaultSeen | None, settings: Wanted, severities: list[str]
 ) -> protocol.KeyRow:
+    """Build a key's row in audit.json. ``severities`` has one item per finding for the key, the highest first."""
     mode = None
     if key.mode is not None:
         mode = _write_mode(key.mode)
@@ -247,17 +253,22 @@ def _describe_key(
 
 
 def _describe_certificate(certificate: CertificateSeen) -> protocol.CertificateRow:
+    """Build the row of a certificate or CSR in audit.json."""
     row = _CertificateRow(certificate.kind, certificate.subject, certificate.not_after, certificate.source)
     return cast(protocol.CertificateRow, vars(row))
 
 
 @functools.lru_cache(maxsize=64)  # There are few distinct modes, so the rows can share their strings.
 def _write_mode(mode: int) -> str:
+    """Format a file mode as four octal digits."""
     return f"{mode:04o}"
 
 
 def _count_days(policy: Policy | None, usage: str | None, start: datetime.datetime) -> int | None:
-    """Days of the key's cryptoperiod: while it protects new data, or else while it may be used at all."""
+    """Return the length in days of a key's cryptoperiod, or None if the policy sets none.
+
+    This is the originator usage period if the policy has one, and otherwise the recipient usage period.
+    """
     if policy is None:
         return None
     rules = policy.rule_for(usage)
@@ -269,7 +280,10 @@ def _count_days(policy: Policy | None, usage: str | None, start: datetime.dateti
 
 
 def _is_proven(host: str, location: str, key_id: str | None, evaluation: Judgement) -> bool:
-    """Without its public key, a key ID is a host's word: it may be another's, or any number that are nowhere."""
+    """Return whether the key ID that a host reports for a key is confirmed by the public key.
+
+    Without the public key, the ID is only a claim: a host can report another key's ID, or any number of invented ones.
+    """
     return key_id is not None and (host, location) not in evaluation.unproven
 
 
@@ -281,6 +295,7 @@ def _summarize(
     evaluation: Judgement,
     key_count: int,
 ) -> protocol.Summary:
+    """Count the hosts, keys, certificates and findings for the audit's summary."""
     unaccepted = [row for row in finding_rows if row["accepted"] is None]
     unaccepted_by_severity = Counter(row["severity"] for row in unaccepted)
     unaccepted_by_id = Counter(row["id"] for row in unaccepted)
@@ -317,6 +332,7 @@ def _count_certificates(host: HostSeen) -> int:
 
 
 def _describe_host(host: HostSeen) -> protocol.HostRow:
+    """Build a host's row in audit.json."""
     return {
         "host": host.name,
         "audited": host.problem is None,
@@ -330,6 +346,7 @@ def _describe_host(host: HostSeen) -> protocol.HostRow:
 
 
 def _describe_vault(vault: VaultSeen | None) -> protocol.VaultSummary | None:
+    """Return the vault's key counts, and the number and digest of its latest event, for audit.json."""
     if vault is None:
         return None
     number, digest = vault.head
@@ -344,7 +361,10 @@ def _describe_vault(vault: VaultSeen | None) -> protocol.VaultSummary | None:
 def _list_repairs(
     all_keys: Sequence[KeySeen], evaluation: Judgement, policy: Policy | None
 ) -> dict[str, list[protocol.Repair]]:
-    """What can be mended without harm: modes that only lose bits, owners that somebody has named. One per file."""
+    """Return, by host, the safe fixes for wrong permissions of key files, one per file.
+
+    A fix only removes bits from the mode, or sets an owner or group that ``keyops_keys`` or the policy names.
+    """
     affected = set()
     for finding in evaluation.findings:
         if finding.kind in _REPAIRED:
@@ -368,6 +388,7 @@ def _list_repairs(
 
 
 def _repair(key: KeySeen, mode: int, rules: Mapping[str, Rule]) -> protocol.Permissions:
+    """Return the mode, owner and group that a key file should get, omitting whatever needs no change."""
     changes: protocol.Permissions = {}
 
     mode_rule = rules.get("maximum_mode")
@@ -391,7 +412,7 @@ def _repair(key: KeySeen, mode: int, rules: Mapping[str, Rule]) -> protocol.Perm
 
 
 def _choose_name(declared: object, rule: Rule | None) -> str | None:
-    """Return the owner or group from ``keyops_keys``, else the only one that the rule allows, else None."""
+    """Return the owner or group from ``keyops_keys``, else the only one that the policy rule allows, else None."""
     if declared:
         return str(declared)
     if rule and len(rule.value) == 1 and rule.value[0]:

@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a key is for, from all that says so, and what its certificates allow.
+"""Determine a key's usage from all available sources, and compare it with what its certificates allow.
 
-What somebody states (the key itself, the receipt, the record, the register, ``keyops_keys``) goes before what is only
-derived from certificates and from SSH. A certificate that allows more than the stated usage is a finding of its own.
+A usage that is stated explicitly (by the key itself, its type, the receipt, the archive record or ``keyops_keys``)
+takes precedence over one that is only derived from certificates or from use for SSH. A certificate that allows more
+than the stated usage is a separate finding.
 """
 
 from __future__ import annotations
@@ -26,7 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 
 #: The valid statements of a usage. Any other value is ignored.
 _KNOWN = frozenset(USAGE_BITS) | {CONFLICT}
-#: Beside the bits of the usage itself: an authority's key answers OCSP and signs its own requests.
+#: By usage, the key usage bits that are tolerated in addition to its own. For example, a CA key also signs OCSP
+#: responses and its own CSRs.
 _ALSO = {
     "certificate_signing": frozenset({"digitalSignature"}),
     "authentication": frozenset(),
@@ -39,12 +41,12 @@ _UNRESTRICTED = "everything (it has no key usage extension)"
 
 @dataclass(frozen=True)
 class Usage:
-    """What one key is for.
+    """The usage of one key, and the sources that it was determined from.
 
     Attributes:
-        name: one of the five usages, or None when nothing says one, or several do.
-        stated: every usage that somebody states, by who does.
-        derived: usages that certificates and SSH show.
+        name: One of the five usages, or None if the usage is unknown or the key has conflicting ones.
+        stated: Each explicitly stated usage, by a description of its source.
+        derived: The usages that follow from certificates and from use for SSH.
     """
 
     name: str | None
@@ -53,7 +55,7 @@ class Usage:
 
     @functools.cached_property  # Many keys share one instance.
     def is_dual(self) -> bool:
-        """Whether more than one usage is stated, or nothing is stated and certificates show signing and encryption."""
+        """Whether several usages are stated, or none is stated and certificates allow both signing and encryption."""
         if self.stated:
             names = set(self.stated.values())
             return CONFLICT in names or len(names) > 1
@@ -61,7 +63,7 @@ class Usage:
 
 
 def find_usage(key: KeySeen, vault: VaultSeen | None) -> Usage:
-    """What this key is for."""
+    """Determine a key's usage from explicit statements, its certificates and its use for SSH."""
     statements = []
     for source, name in _list_stated(key, vault):
         if name is not None and name in _KNOWN:
@@ -78,6 +80,7 @@ def find_usage(key: KeySeen, vault: VaultSeen | None) -> Usage:
 
 @functools.lru_cache(maxsize=1024)  # Keys with the same usage share one instance.
 def _choose_usage(statements: tuple[tuple[str, str], ...], derived: frozenset[str]) -> Usage:
+    """Choose a key's usage, preferring a stated one to one derived from certificates. A dual-use key gets none."""
     stated = dict(statements)
     undetermined = Usage(None, stated, derived)
     if undetermined.is_dual:
@@ -90,6 +93,7 @@ def _choose_usage(statements: tuple[tuple[str, str], ...], derived: frozenset[st
 
 
 def _list_stated(key: KeySeen, vault: VaultSeen | None) -> Iterable[tuple[str, str | None]]:
+    """Yield a description of each source that can state a key's usage, with the usage that it states or None."""
     yield "the key itself", key.usage
     yield "keyops_keys", key.declared.get("usage")
     if key.receipt:
@@ -101,20 +105,21 @@ def _list_stated(key: KeySeen, vault: VaultSeen | None) -> Iterable[tuple[str, s
 
 
 def read_certificate_usages(certificate: CertificateSeen, algorithm: str | None) -> frozenset[str]:
-    """The usages that a certificate or request for a key of this type shows; none when it allows everything."""
+    """Return the usages that a certificate or CSR implies for a key of this algorithm; none if it allows everything."""
     return certified_usages.read(
         certificate.key_usage, certificate.extended_key_usage, algorithm, _is_for_efs(certificate)
     )
 
 
 def _is_for_efs(certificate: CertificateSeen) -> bool:
+    """Return whether this is a certificate (not a CSR) that is only for the Windows Encrypting File System."""
     if certificate.kind != "certificate":
         return False
     return usages.is_for_efs(certificate.key_usage, certificate.extended_key_usage, certificate.ca)
 
 
 def list_surplus_uses(certificate: CertificateSeen, usage: str) -> tuple[str, ...]:
-    """What a certificate allows that a key of this usage is not for, as people read it."""
+    """Return readable names of the uses that a certificate or CSR allows beyond the key's own usage."""
     allowed_bits = USAGE_BITS[usage] | _ALSO[usage]
     if usage == "authentication" and usages.is_for_tls(certificate.key_usage, certificate.extended_key_usage):
         return ()
@@ -131,10 +136,10 @@ def list_surplus_uses(certificate: CertificateSeen, usage: str) -> tuple[str, ..
 
 
 def list_signing_uses(certificate: CertificateSeen) -> tuple[str, ...]:
-    """Why a certificate or request says that the key signs; empty when it does not, or says nothing.
+    """Return readable names of the signing uses that a certificate or CSR allows.
 
-    A certificate without a key usage allows signing, but for one that is for EFS alone. A request without one says
-    nothing: its own signature is the proof of possession that every request has.
+    A certificate without a key usage extension allows signing, unless it is only for EFS. A CSR without that extension
+    implies nothing: its signature is just the proof of possession that every CSR has.
     """
     if _is_for_efs(certificate):
         return ()

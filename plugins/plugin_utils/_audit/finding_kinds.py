@@ -2,18 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The kinds of findings: stable ID, slug, severity, title and remedy. The table in docs/reference/audit.md is made
-from them (tests/lib/page_tables.py).
+"""Define the kinds of audit findings, each with a stable ID, slug, severity, title and remedy.
 
-An ID is never given to another kind, and a kind that nothing yields any more stays here: acceptances, SARIF readers
-and past audits name them.
+The table in docs/reference/audit.md is generated from them (tests/lib/page_tables.py).
+
+An ID is never reused, and a kind stays here even if no check reports it any more, because acceptances, SARIF consumers
+and past audits refer to it.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
-#: From the mildest to the worst.
+#: In ascending order.
 SEVERITIES = ("info", "low", "medium", "high", "critical")
 
 
@@ -23,10 +24,10 @@ class Kind:
 
     Attributes:
         id: ``KL`` and three digits.
-        slug: the same for people; an acceptance may name either.
-        severity: one of SEVERITIES; a finding may have another.
-        title: one line.
-        remedy: what to do.
+        slug: A readable alternative to the ID. An acceptance may use either.
+        severity: One of ``SEVERITIES``. An individual finding may override it.
+        title: A one-line summary.
+        remedy: Instructions for fixing the problem.
     """
 
     id: str

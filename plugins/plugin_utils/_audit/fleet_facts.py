@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The frozen dataclasses that the audit's stages hand on. They hold public facts only."""
+"""Define the frozen dataclasses that the stages of the audit exchange. They contain only public facts."""
 
 from __future__ import annotations
 
@@ -21,27 +21,30 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 
 @functools.lru_cache(maxsize=1024)
 def _share(text: str) -> str:
-    """The same text once in memory: half of a fleet's findings say what another says."""
+    """Return a cached string equal to ``text``, to save memory: half of a fleet's findings repeat another's text."""
     return text
 
 
 @functools.lru_cache(maxsize=1024)
 def _begin_with_capital(text: str) -> str:
+    """Capitalize the first letter and leave the rest unchanged. Equal results share their memory."""
     return text[:1].upper() + text[1:]
 
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """Something that is wrong.
+    """One problem that the audit found.
 
     Attributes:
-        kind: one of ``finding_kinds``.
-        host: inventory name, or empty for what is in the vault.
-        place: path, token URI, or path in the vault.
-        key_id: empty when the finding is not about a single key.
-        detail: what exactly is wrong; its first letter becomes a capital.
-        subject: tells apart findings of one kind at one place (a rule, a certificate); part of the fingerprint.
-        severity, remedy: replace the kind's, or are empty.
+        kind: One of the constants in ``finding_kinds``.
+        host: The inventory name, or empty for a problem in the vault.
+        place: The location of the problem, such as a file path, a token URI or a path in the vault.
+        key_id: Empty if the finding is not about a single key.
+        detail: A description of the problem. Its first letter is capitalized automatically.
+        subject: Distinguishes findings of one kind at one location, for example by rule or by certificate. It is part
+            of the fingerprint.
+        severity: Overrides the kind's severity, unless empty.
+        remedy: Overrides the kind's remedy, unless empty.
     """
 
     kind: Kind
@@ -54,29 +57,30 @@ class Finding:
     remedy: str = ""
 
     def __post_init__(self) -> None:
-        # Here and not where it is shown: so there is one text, and not two of each.
+        # Capitalizing here rather than on output keeps one copy of each text in memory instead of two.
         object.__setattr__(self, "detail", _begin_with_capital(self.detail))
         object.__setattr__(self, "subject", _share(self.subject))
 
     @property
     def fingerprint(self) -> str:
-        """Identifies the finding in every audit for as long as it is there."""
+        """A hash that identifies the finding across audits, for as long as the problem persists."""
         parts = (self.kind.id, self.host, self.place, self.key_id, self.subject)
         return hashlib.sha256("\0".join(parts).encode("utf-8", "surrogatepass")).hexdigest()[:20]
 
 
 @dataclass(frozen=True, slots=True)
 class CertificateSeen:
-    """A certificate or certificate request that lies on a host.
+    """A certificate or CSR that was found on a host.
 
     Attributes:
+        source: The location at which it was found.
         kind: ``certificate`` or ``certificate request``.
-        key_usage: RFC 5280 names, or None without the extension.
-        extended_key_usage: names or OIDs, or None without the extension.
-        not_before, not_after: as the formats write times, or None.
-        ca: whether it is an authority's.
-        others: further paths where it lies.
-        der: its bytes, empty where the host did not send them.
+        key_usage: The RFC 5280 names of the bits, or None without the extension.
+        extended_key_usage: Names or OIDs, or None without the extension.
+        not_before, not_after: Timestamps as text, or None.
+        ca: Whether it is a CA certificate.
+        others: The paths of further copies on the same host.
+        der: Empty if the host did not send the content.
     """
 
     host: str
@@ -95,7 +99,12 @@ class CertificateSeen:
 
 @dataclass(frozen=True, slots=True)
 class ReceiptSeen:
-    """A host's receipt; number and digest are those of the log's head when the key was archived."""
+    """A host's receipt for an archived key.
+
+    Attributes:
+        sealed_key: The digest of the sealed key.
+        log_number, log_digest: The head of the event log when the key was archived.
+    """
 
     host: str
     key_id: str
@@ -107,17 +116,21 @@ class ReceiptSeen:
 
 @dataclass(frozen=True, slots=True)
 class KeySeen:
-    """One private key at one place of one host.
+    """One private key at one location on one host.
 
     Attributes:
-        key_id, algorithm, public_key: None when the key could not be read; the public key is PEM.
-        usage: the usage inside the key, ``conflict``, or None.
-        encrypted, mode, owner, group: None when unknown; keys on tokens have no mode.
-        certificates: for this key, on this host; elsewhere: on other hosts, without copies of those here.
-        ssh_uses: files of SSH that name its public key.
-        declared: its item of ``keyops_keys``, or an empty dictionary.
-        path: the reference as the host knows it, without the number of the key in its file.
-        allows_everything: its token lets it both sign and decrypt, which does not show that it has signed.
+        place: The key's location. If a file contains several keys, this includes the key's number in the file.
+        key_id, algorithm, public_key: None if the key could not be read. The public key is in PEM format.
+        usage: The usage that is stored in the key, ``conflict``, or None.
+        encrypted, mode, owner, group: None if unknown. Keys on tokens have no mode.
+        certificates: The key's certificates and CSRs on this host.
+        elsewhere: The key's certificates and CSRs on other hosts, except copies of those on this host.
+        ssh_uses: The SSH files that contain its public key.
+        refusal: The reason why the key cannot be archived, or None.
+        error: The reason why the key could not be read, or None.
+        declared: The key's item in ``keyops_keys``, or an empty dictionary.
+        path: The key reference as the host knows it, without the key's number in its file.
+        allows_everything: Whether its token lets it both sign and decrypt. This does not show that it has signed.
     """
 
     host: str
@@ -144,20 +157,21 @@ class KeySeen:
 
     @property
     def on_token(self) -> bool:
-        """Whether it lives in a token."""
+        """Whether the key is stored on a PKCS#11 token."""
         return self.place.startswith("pkcs11:")
 
 
 @dataclass(frozen=True, slots=True)
 class HostSeen:
-    """The facts of one host.
+    """The facts that one host reported.
 
     Attributes:
-        authorized: key ID and place of each SSH entry.
-        public_keys: PEM by key ID, of keys whose private half is not here.
-        absent: keys that its ``keyops_keys`` names and that are missing.
-        cut_short: whether a limit ended the search early.
-        problem: why facts are missing, or None.
+        not_looked_at: The host's sentences about what it did not search.
+        authorized: The key ID and location of each entry in an authorized_keys file.
+        public_keys: By key ID, the PEM public keys whose private key is not on this host.
+        cut_short: Whether a limit stopped the search early.
+        problem: The reason why facts are missing, or None.
+        absent: The locations of the keys that the host's ``keyops_keys`` lists but that do not exist.
     """
 
     name: str
@@ -174,23 +188,25 @@ class HostSeen:
 
 @dataclass(frozen=True, slots=True)
 class VaultSeen:
-    """The vault, as far as the audit needs it.
+    """The facts that the audit needs from the vault.
 
     Attributes:
-        records: every sound revision of every key.
-        incomplete: key ID and number of records whose sealed key or shares are missing.
-        registered: key IDs in the signing register; proven: those whose entry the key itself made.
-        frozen: reason by key ID.
-        findings: what is wrong with the vault's objects and with its log.
-        belongs: key ID by host and place, of archived keys.
-        alarms: key ID and detail of alarms that are in the log already.
-        head: number and digest of the log's last event.
-        survey: the recoverability of every key.
-        events: those that the status needs.
-        unlayered: by key ID, the recovery group that opens the key without a post-quantum key; None in a vault without
-            any post-quantum layer.
-        banned: key IDs.
-        replacements: the paths of the notes about replaced keys (key_notes.py).
+        records: By key ID, all valid revisions of the archive record.
+        incomplete: The key ID and number of each revision whose sealed key or shares are missing.
+        registered: The key IDs in the signing register.
+        proven: The archived keys among ``registered`` whose entry has a proof by the key itself.
+        created: By key ID, the creation time in the signing register.
+        frozen: By key ID, the reason for the freeze.
+        findings: The problems with the vault's objects and its event log.
+        alarms: The key ID and detail of each alarm that is already in the event log.
+        head: The number and digest of the latest event.
+        belongs: By host and key location, the ID of the archived key that is expected there.
+        survey: The recoverability of every key.
+        events: The events that the archive status needs.
+        unlayered: By key ID, a recovery group that can decrypt the key without a post-quantum key. None if the vault
+            has no post-quantum layer at all.
+        banned: The IDs of the keys that were reported as compromised.
+        replacements: The vault paths of the notes that record which keys a rotation replaced (key_notes.py).
     """
 
     records: dict[str, tuple[Record, ...]] = field(default_factory=dict)
@@ -212,7 +228,7 @@ class VaultSeen:
 
 @dataclass(frozen=True, slots=True)
 class Moment:
-    """The time of the audit, and how long before an end it warns."""
+    """The time of the audit, and how long before an expiry it starts to warn."""
 
     now: datetime.datetime
     warn: datetime.timedelta

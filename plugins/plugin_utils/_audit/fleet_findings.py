@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Findings for which more than one key or host is compared: copies, lost keys, lonely certificates, receipts."""
+"""Find problems that show only across keys or hosts: copies, lost keys, certificates without keys, and receipts."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.key_findings import parse_moment
 
-#: Places that a finding about copies names.
+#: The most locations that a finding about copies lists.
 _NAMED = 20
 _MISSING_SEVERITY = "medium"
 _KEEP_CERTIFICATE = "Keep the certificate. If its key is needed, recover it with the playbook request."
@@ -37,7 +37,7 @@ _BOUND = re.compile(r"search\.max_(?:files|seconds|results)")
 
 
 def find_copies(keys: Iterable[KeySeen]) -> Iterator[Finding]:
-    """Private keys that lie in more than one place of the fleet, one finding per key."""
+    """Yield one finding for each private key that is stored in more than one location in the fleet."""
     copies_by_key: dict[str, list[KeySeen]] = {}
     for key in keys:
         if key.key_id:
@@ -58,10 +58,10 @@ def find_copies(keys: Iterable[KeySeen]) -> Iterator[Finding]:
 
 
 def find_lost_keys(hosts: Sequence[HostSeen], vault: VaultSeen, inventory: Sequence[str]) -> Iterator[Finding]:
-    """Archived keys that are not at their place, nor anywhere else in the fleet.
+    """Yield a finding for each archived key that is missing from its location and is nowhere else in the fleet.
 
     Args:
-        inventory: as ``-i`` takes it, for the command that asks for them.
+        inventory: The inventory sources, for the ``-i`` options of the recovery command that the finding suggests.
     """
     existing_key_ids = _collect_key_ids(hosts)
     for host in hosts:
@@ -94,7 +94,7 @@ def _collect_key_ids(hosts: Sequence[HostSeen]) -> set[str]:
 def find_lonely_certificates(
     hosts: Sequence[HostSeen], agent_key_ids: frozenset[str], vault: VaultSeen | None
 ) -> Iterator[Finding]:
-    """Certificates whose private key is nowhere in the fleet. Authorities' and recovery agents' are left out."""
+    """Yield a finding for each certificate whose private key is on no host, except for CAs and recovery agents."""
     known_key_ids = _collect_key_ids(hosts)
     known_key_ids.update(agent_key_ids)
     for host in hosts:
@@ -122,7 +122,7 @@ def find_lonely_certificates(
 
 
 def find_expiring_certificates(keys: Iterable[KeySeen], audit_time: Moment) -> Iterator[Finding]:
-    """For each key in ``keyops_keys``, the certificate that its item names; else the one that expires last."""
+    """Yield a finding for each key in ``keyops_keys`` whose certificate has expired or expires soon."""
     for key in keys:
         if not key.declared:
             continue
@@ -160,10 +160,10 @@ def _is_stored_at(certificate: CertificateSeen, path: str | None) -> bool:
 def find_ending_requesters(
     hosts: Sequence[HostSeen], paths_by_host: Mapping[str, Any], audit_time: Moment
 ) -> Iterator[Finding]:
-    """Requesters' certificates that end.
+    """Yield a finding for each expired or expiring certificate with which a host signs its recovery requests.
 
     Args:
-        named: host to the path of its certificate.
+        paths_by_host: The path of that certificate on each host.
     """
     for host in hosts:
         path = str(paths_by_host.get(host.name) or "")
@@ -187,7 +187,10 @@ def find_ending_requesters(
 
 
 def find_ending_data_recovery_agents(hosts: Sequence[HostSeen], audit_time: Moment) -> Iterator[Finding]:
-    """Certificates of data recovery agents for EFS that end. Old generations stay for old files, and are no finding."""
+    """Yield a finding for each Windows EFS data recovery agent whose newest certificate has expired or expires soon.
+
+    Older certificates are not reported, because they are kept for existing files.
+    """
     newest_by_subject: dict[str, CertificateSeen] = {}
     for host in hosts:
         for certificate in host.certificates:
@@ -216,7 +219,11 @@ def find_ending_data_recovery_agents(hosts: Sequence[HostSeen], audit_time: Mome
 
 
 def _judge_end(certificate: CertificateSeen, audit_time: Moment) -> tuple[str, str] | None:
-    """The verb, and the severity where it is not the kind's; None for a certificate that does not end soon."""
+    """Check whether a certificate has expired or expires soon.
+
+    Returns:
+        The verb for the finding's text and its severity (empty for the default), or None if there is no finding.
+    """
     not_after = parse_moment(certificate.not_after)
     if not_after is None or not_after > audit_time.now + audit_time.warn:
         return None
@@ -226,7 +233,7 @@ def _judge_end(certificate: CertificateSeen, audit_time: Moment) -> tuple[str, s
 
 
 def find_receipts_without_record(hosts: Sequence[HostSeen], vault: VaultSeen) -> Iterator[Finding]:
-    """Receipts for which the vault has no sound record with the same sealed key."""
+    """Yield a finding for each host's archive receipt that no valid archive record in the vault matches."""
     for host in hosts:
         for receipt in host.receipts:
             revisions = vault.records.get(receipt.key_id, ())
@@ -244,7 +251,11 @@ def find_receipts_without_record(hosts: Sequence[HostSeen], vault: VaultSeen) ->
 
 
 def find_frozen_keys(vault: VaultSeen, already_reported: frozenset[str]) -> Iterator[Finding]:
-    """Archived keys that are frozen, without ``but``: the evidence against those is a finding already."""
+    """Yield a finding for each archived key whose recovery is blocked by a freeze.
+
+    Args:
+        already_reported: The IDs of keys to skip, because the evidence that they sign is a finding already.
+    """
     for key_id, reason in sorted(vault.frozen.items()):
         if key_id in vault.records and key_id not in already_reported:
             latest = vault.records[key_id][-1]
@@ -252,7 +263,7 @@ def find_frozen_keys(vault: VaultSeen, already_reported: frozenset[str]) -> Iter
 
 
 def find_unaudited_places(hosts: Sequence[HostSeen]) -> Iterator[Finding]:
-    """Hosts and places that were not searched."""
+    """Yield findings for hosts that were not audited, searches that stopped early, and paths that were skipped."""
     for host in hosts:
         if host.problem:
             yield Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=host.problem)
@@ -260,12 +271,13 @@ def find_unaudited_places(hosts: Sequence[HostSeen]) -> Iterator[Finding]:
         if host.cut_short:
             limits = ", ".join(_list_exceeded_limits(host.not_looked_at)) or "a limit"
             detail = f"the search ended early, because of {limits}"
-            # What lies beyond the limit is as unknown as a host that nobody asked.
+            # The files beyond the limit are as unknown as those of a host that was not audited.
             severity = finding_kinds.HOST_NOT_AUDITED.severity
             yield Finding(finding_kinds.PLACE_NOT_AUDITED, host.name, detail=detail, severity=severity)
 
         for path, reasons in _group_reasons_by_path(host.not_looked_at).items():
-            # Somebody asked for this folder, so it is more than a remark.
+            # A missing directory is more serious, because the operator asked for it to be searched. The host
+            # (host_search.py) writes this reason from the same constant, so the two sides cannot drift apart.
             severity = _MISSING_SEVERITY if NO_FOLDER in reasons else ""
             detail = "; ".join(dict.fromkeys(reasons))
             yield Finding(finding_kinds.PLACE_NOT_AUDITED, host.name, path, detail=detail, severity=severity)

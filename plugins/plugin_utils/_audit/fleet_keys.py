@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The public keys of the fleet, with the key ID and algorithm that they prove, not those that a host claims.
+"""Collect the fleet's public keys, and verify the key ID and algorithm that hosts claim for them.
 
-No host can hide another's weak key by claiming something better for the same key ID. What a public key proves goes
-before any claim; where no host sent the public key, the weakest claim counts.
+A host cannot hide another host's weak key by claiming a stronger algorithm for the same key ID. Facts computed from a
+public key take precedence over any claim. If no host sent the public key, a weak claim takes precedence over others.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 
 
 class _Claim(NamedTuple):
-    """What a host claims about a key; the public key is PEM."""
+    """A host's unverified statement about a key. The public key is in PEM format."""
 
     host: str
     place: str
@@ -34,12 +34,12 @@ class _Claim(NamedTuple):
 
 @dataclass(frozen=True)
 class PublicKeys:
-    """The public keys by key ID.
+    """The fleet's public keys, and the results of verifying the hosts' claims about them.
 
     Attributes:
-        known: algorithm and PEM by key ID, each None where no host sent it.
-        contradictions: findings about claims that their own public key disproves.
-        unproven: host and place of private keys whose key ID is a host's word only.
+        known: By key ID, the algorithm and the PEM public key. Either is None if no host sent it.
+        contradictions: Findings for claims that the accompanying public key disproves.
+        unproven: The host and location of each private key whose key ID is not confirmed by a public key.
     """
 
     known: dict[str, tuple[str | None, str | None]]
@@ -48,7 +48,7 @@ class PublicKeys:
 
 
 def collect_public_keys(hosts: Sequence[HostSeen]) -> PublicKeys:
-    """Every public key once, wherever it lies."""
+    """Collect the distinct public keys of all hosts, and check the reported key IDs and algorithms against them."""
     verified: dict[str, tuple[str | None, str | None]] = {}
     claimed: dict[str, tuple[str | None, str | None]] = {}
     contradictions: list[Finding] = []
@@ -77,6 +77,7 @@ def collect_public_keys(hosts: Sequence[HostSeen]) -> PublicKeys:
 
 
 def _list_claims(hosts: Sequence[HostSeen]) -> Iterator[_Claim]:
+    """Yield the key ID, algorithm and public key that the hosts report for each private or public key."""
     for host in hosts:
         for key in host.keys:
             if key.key_id:
@@ -87,7 +88,7 @@ def _list_claims(hosts: Sequence[HostSeen]) -> Iterator[_Claim]:
 
 @functools.lru_cache(maxsize=1024)  # A key may be stored in many locations.
 def _identify(pem: str) -> tuple[str, str] | None:
-    """Key ID and algorithm of a public key, or None when it cannot be parsed."""
+    """Compute the key ID and algorithm of a PEM public key, or return None if it cannot be parsed."""
     body = "".join(line for line in pem.splitlines() if not line.startswith("-----"))
     try:
         der = base64.b64decode(body, validate=True)
@@ -97,6 +98,7 @@ def _identify(pem: str) -> tuple[str, str] | None:
 
 
 def _find_contradiction(claim: _Claim, actual: tuple[str, str] | None) -> str | None:
+    """Describe how a host's claim differs from the public key's actual key ID and algorithm, or return None."""
     if actual is None:
         return "the public key that the host reported cannot be parsed"
 

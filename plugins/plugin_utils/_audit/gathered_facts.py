@@ -2,19 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Turns the results of ``private_key_info`` into the audit's dataclasses.
+"""Convert the results of ``private_key_info`` into the audit's dataclasses.
 
-The protocol's types check only the names of members here: the values are not trusted.
-A host may lie or be broken. A malformed row is left out; the other rows count, and the host is reported as not audited.
-It never ends the audit of other hosts. Nothing here is proven; evidence that freezes a key is verified in
-``proof_of_signing.py``.
+A host may be malicious or broken, so the protocol's types check only the names of members here; the values are not
+trusted. A malformed row is skipped, the other rows still count, and the host is reported as not audited. A bad result
+never stops the audit of other hosts. Nothing is verified here; ``proof_of_signing.py`` verifies the evidence that
+freezes a key.
 
-Everything that a host sends comes in here, so it is made harmless here:
+Everything that a host sends enters the audit here, so it is sanitized here:
 
-1. Every text is escaped (``names.show``): terminals, logs and pages show it as it is, with no control characters,
-   line breaks or changes of the writing direction.
-2. What a row holds is bounded, and so are the algorithms of a host. The number of its rows is bounded where they come
-   to the controller (plugin_utils/_tasks/private_key_info.py).
+1. All text is escaped (``names.show``), so that terminals, logs and pages display it literally, without control
+   characters, line breaks or changes of the writing direction.
+2. The content of each row is bounded, and so is the number of algorithms per host. The number of rows is bounded when
+   they reach the controller (plugin_utils/_tasks/private_key_info.py).
 """
 
 from __future__ import annotations
@@ -45,22 +45,22 @@ _KEY_ID = re.compile(r"[0-9a-f]{64}")
 _NO_FACTS = "no facts: the host was not reached, or its task failed"
 #: The highest event number that a receipt may contain.
 _LARGEST = 2**53
-#: Certificates on other hosts for one key.
+#: The most certificates from other hosts that are attached to one key.
 _ELSEWHERE = 100
-#: Algorithms of one host.
+#: The most distinct algorithms that one host may report.
 _ALGORITHMS = 32
-#: What ``keyops_keys`` says of nearly every key.
+#: The item of every key that is not in ``keyops_keys``. Nearly all keys share it.
 _UNDECLARED: DeclaredKey = {}
 _PUBLIC_KEY_PEM = "-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n"
 
 
 def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tuple[HostSeen, ...]:
-    """The facts of each host, sorted by name.
+    """Parse and sanitize each host's result of private_key_info, and return the hosts sorted by name.
 
     Args:
-        gathered: inventory name to the result of private_key_info; None or a failed result where there is none.
-            Spooled rows are loaded for one host at a time.
-        declared: inventory name to the host's ``keyops_keys``.
+        gathered: By inventory name, the result of private_key_info, which may be None or a failure. Rows that were
+            spooled to disk are loaded for one host at a time.
+        declared: By inventory name, the host's ``keyops_keys``.
     """
     hosts = []
     for name in sorted(gathered):
@@ -69,7 +69,7 @@ def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tupl
 
 
 def _add_elsewhere(hosts: Sequence[HostSeen]) -> tuple[HostSeen, ...]:
-    """The same hosts; each key also has its certificates on other hosts."""
+    """Return copies of the hosts in which each key also lists its certificates on other hosts."""
     certificates_by_key: dict[str, list[CertificateSeen]] = {}
     for host in hosts:
         for certificate in host.certificates:
@@ -83,6 +83,7 @@ def _add_elsewhere(hosts: Sequence[HostSeen]) -> tuple[HostSeen, ...]:
 
 
 def _add_others(key: KeySeen, certificates_by_key: Mapping[str, Sequence[CertificateSeen]]) -> KeySeen:
+    """Return the key with its certificates from other hosts attached, without duplicates."""
     if not key.key_id:
         return key
     certificates = certificates_by_key.get(key.key_id, ())
@@ -104,7 +105,7 @@ def _add_others(key: KeySeen, certificates_by_key: Mapping[str, Sequence[Certifi
 
 
 def _identify_content(certificate: CertificateSeen) -> tuple[object, ...]:
-    """What copies of a certificate have in common."""
+    """Return a hashable value that is equal for all copies of a certificate."""
     if certificate.der:
         return (certificate.der,)
     return (
@@ -118,6 +119,7 @@ def _identify_content(certificate: CertificateSeen) -> tuple[object, ...]:
 
 
 def _check_host(name: str, result: Any, declared: Any) -> HostSeen:
+    """Load and parse one host's result of private_key_info. If it has no facts, return a host with only the reason."""
     try:
         result = spool.take(result)
     except FileError as error:
@@ -132,9 +134,9 @@ def _check_host(name: str, result: Any, declared: Any) -> HostSeen:
 
 
 def explain_failure(result: Any) -> str | None:
-    """Why the result has no facts, or None when it has.
+    """Return the reason why a module result contains no facts, or None if the module succeeded.
 
-    With ``failed_when: false`` a failed result does not say that it failed; but each failure of a module of this
+    With ``failed_when: false``, a failed result is not marked as failed. However, every failure of a module of this
     collection has an ``error_class``.
     """
     if not isinstance(result, Mapping):
@@ -146,6 +148,7 @@ def explain_failure(result: Any) -> str | None:
 
 
 def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> HostSeen:
+    """Parse a successful result of private_key_info, skipping and counting malformed rows."""
     reader = host_rows.Reader(result)
     certificates = reader.each("certificates", lambda row: _read_certificate(name, row, "certificate"))
     certificates += reader.each("certificate_requests", lambda row: _read_certificate(name, row, "certificate request"))
@@ -203,18 +206,22 @@ def _merge_receipts(listed: Iterable[ReceiptSeen], keys: Iterable[KeySeen]) -> t
 
 
 def _exists(row: protocol.Row) -> bool:
+    """Return whether the host reports that the key exists."""
     return bool(row.get("exists"))
 
 
 def _read_absent_key(row: protocol.Row) -> str | None:
-    """Return the reference of a key that does not exist, or None if the key exists."""
+    """Return the location of a key that does not exist, or None if the key exists."""
     if _exists(row):
         return None
     return host_rows.read_text(row.get("key"))
 
 
 def _limit_algorithms(keys: Sequence[KeySeen], reader: host_rows.Reader) -> list[KeySeen]:
-    """Each algorithm is a series of metrics and a choice on the page; a host that claims many is not believed."""
+    """Replace the algorithms beyond the limit for one host with ``unknown``, and count their rows as malformed.
+
+    Each algorithm becomes a time series in the metrics and a filter choice in the report, so their number is bounded.
+    """
     accepted: set[str | None] = set()
     limited = []
     for key in keys:
@@ -229,11 +236,12 @@ def _limit_algorithms(keys: Sequence[KeySeen], reader: host_rows.Reader) -> list
 
 
 def _is_cut_short(statistics: protocol.SearchStatistics | None) -> bool:
+    """Return whether the host reports that its search for keys was incomplete."""
     return statistics is not None and statistics.get("complete") is False
 
 
 def _read_entry(row: protocol.AuthorizedKeyRow) -> tuple[str, str] | None:
-    """Key ID and place of an SSH entry; None for an entry without a key."""
+    """Return the key ID and location of an entry in an authorized_keys file, or None if the entry has no key."""
     path = host_rows.read_text(row.get("path"))
     line = host_rows.read_text(row.get("line"))
     if not row.get("key_id"):
@@ -243,7 +251,7 @@ def _read_entry(row: protocol.AuthorizedKeyRow) -> tuple[str, str] | None:
 
 
 def _read_public_keys(value: Any) -> dict[str, str]:
-    """Key ID to PEM."""
+    """Convert a host's Base64 public keys to PEM, by key ID."""
     if value is None:
         return {}
     public_keys = {}
@@ -259,6 +267,7 @@ def _read_key(
     certificates_by_key: Mapping[str, list[CertificateSeen]],
     declared_by_path: Mapping[str, DeclaredKey],
 ) -> KeySeen:
+    """Parse a host's row for one private key, and attach its certificates and its item in ``keyops_keys``."""
     path = host_rows.read_text(row.get("key")) or ""
     key_id = _read_digest(row.get("key_id"))
     location = path
@@ -328,6 +337,7 @@ def _read_digest(value: object) -> str | None:
 
 
 def _allows_everything(token: object) -> bool:
+    """Return whether a key's PKCS#11 attributes let it both sign and decrypt."""
     if not isinstance(token, Mapping):
         return False
     attributes = token.get("attributes")
@@ -335,16 +345,16 @@ def _allows_everything(token: object) -> bool:
 
 
 def _read_declared(item: Mapping[str, Any]) -> DeclaredKey:
-    """An item of ``keyops_keys`` as the modules read it."""
+    """Convert the values in an item of ``keyops_keys`` to the types that the modules use."""
     try:
         return typed.read_listed_key(item)
     except OptionError:
-        # The roles reject such an item. Here it must not end the audit of all hosts, so it counts as it is written.
+        # The roles reject such an item. Here it must not stop the audit of all hosts, so it is used unconverted.
         return cast(DeclaredKey, dict(item))
 
 
 def _name_owner(item: DeclaredKey, row: protocol.Row) -> DeclaredKey:
-    """The item; where it has the number of the file's owner or group, it gets the name."""
+    """Return an item of ``keyops_keys`` in which the key file's numeric UID and GID are replaced with their names."""
     names: dict[str, str | None] = {}
     if "owner" in item and str(item["owner"]) == str(row.get("uid")):
         names["owner"] = host_rows.read_text(row.get("owner"))
@@ -356,7 +366,7 @@ def _name_owner(item: DeclaredKey, row: protocol.Row) -> DeclaredKey:
 
 
 def _merge(searched: Sequence[CertificateSeen], nearby: Sequence[CertificateSeen]) -> tuple[CertificateSeen, ...]:
-    """The certificates of the search, and those beside the key that the search missed."""
+    """Return a key's certificates from the host-wide search, then those next to the key that the search missed."""
     if not nearby:
         return tuple(searched)
 
@@ -373,6 +383,7 @@ def _merge(searched: Sequence[CertificateSeen], nearby: Sequence[CertificateSeen
 
 
 def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> CertificateSeen:
+    """Parse a host's row for one certificate or CSR."""
     key_usage = row.get("key_usage")
     extended_key_usage = row.get("extended_key_usage")
     paths = host_rows.require_texts(row.get("paths"))
@@ -398,11 +409,12 @@ def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> Certif
 
 @functools.lru_cache(maxsize=256)
 def _share(usages: tuple[str, ...] | None) -> tuple[str, ...] | None:
-    """The same, once in memory: nearly all certificates allow one of a few things."""
+    """Return a cached tuple equal to ``usages``, to save memory: nearly all certificates have one of a few."""
     return usages
 
 
 def _read_der(text: object) -> bytes:
+    """Decode the Base64 content of a certificate or CSR. Return empty bytes if it is missing or malformed."""
     if not isinstance(text, str):
         return b""
     try:
@@ -412,6 +424,7 @@ def _read_der(text: object) -> bytes:
 
 
 def _read_receipt(host: str, row: Mapping[str, object]) -> ReceiptSeen | None:
+    """Parse a host's receipt for an archived key. Return None unless it has a valid key ID and sealed key digest."""
     key_id = _read_digest(row.get("key_id"))
     sealed_key = _read_digest(row.get("sealed_key"))
     if key_id is None or sealed_key is None:
@@ -432,6 +445,7 @@ def _read_receipt(host: str, row: Mapping[str, object]) -> ReceiptSeen | None:
 
 
 def _read_message(error: object) -> str | None:
+    """Return the escaped message of an error that a host reported, or None."""
     if not isinstance(error, Mapping):
         return None
     return host_rows.read_text(error.get("message"))

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Makes what a host sent harmless: malformed rows are left out, texts are escaped, and lists are bounded.
+"""Sanitize the values that a host sent: skip malformed rows, escape text, and bound lists.
 
-Everything that the audit reads from a host goes through here. So a lying host can neither exhaust the controller's
-memory nor deceive whoever reads the outcome.
+Everything that the audit reads from a host passes through here, so that a malicious host can neither exhaust the
+controller's memory nor deceive the reader of a report.
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import n
 #: The most characters in any text, and in a short name such as a usage.
 _LONGEST = 8192
 _LONGEST_WORD = 64
-#: Items of a list within a row. Honest hosts send fewer: 32 certificates and uses, and those that keyops_keys names.
+#: The most items in a list within a row. Honest hosts send fewer: 32 certificates and SSH uses, in addition to those
+#: that keyops_keys names.
 IN_ROW = 200
 _OID = r"[0-2](?:\.(?:0|[1-9][0-9]{0,9})){2,15}"
 _ALGORITHM = re.compile(
@@ -35,7 +36,12 @@ _ValueT = TypeVar("_ValueT")
 
 
 class Reader:
-    """Reads the rows of one host's result, and counts those that are malformed or too many."""
+    """A parser for the rows of one host's module result, which counts the rows that it has to skip.
+
+    Attributes:
+        unread: The number of malformed rows.
+        cut: The number of rows beyond a limit.
+    """
 
     def __init__(self, result: Mapping[str, Any]) -> None:
         self._result = result
@@ -43,14 +49,15 @@ class Reader:
         self.cut = 0
 
     def each(self, name: str, parse: Callable[[Any], _ValueT | None]) -> list[_ValueT]:
-        """What ``read`` makes of every well-formed row of this name, without None."""
+        """Parse each row of the result's list ``name``, skipping malformed rows and those that parse to None."""
         return self._read_all(self._result.get(name), parse)
 
     def list_dicts(self, row: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
-        """The dictionaries in a row's list."""
+        """Return a bounded number of dictionaries from the list ``row[name]``, skipping malformed items."""
         return self._read_all(row.get(name), dict, IN_ROW)
 
     def _read_all(self, rows: Any, parse: Callable[[Any], _ValueT | None], limit: int | None = None) -> list[_ValueT]:
+        """Parse up to ``limit`` rows, and count those that are malformed or beyond the limit."""
         if rows is None:
             return []
         if not isinstance(rows, (list, tuple)):
@@ -67,17 +74,17 @@ class Reader:
         return values
 
     def read(self, parse: Callable[[Any], _ValueT], value: Any) -> _ValueT | None:
-        """What ``read`` makes of a value, or None when the value is malformed."""
+        """Return ``parse(value)``. If the value is malformed, count it and return None."""
         try:
             return parse(value)
-        # Raised when a value has another type than documented, or is out of range.
+        # These are raised when a value does not have the documented type, or is out of range.
         except (TypeError, ValueError, KeyError, AttributeError, ArithmeticError, RecursionError):
             self.unread += 1
             return None
 
     @property
     def problem(self) -> str | None:
-        """What could not be read, or None."""
+        """A description of the rows that were skipped, or None if there were none."""
         problems = []
         if self.unread:
             problems.append(f"{self.unread} of the rows that it sent are malformed and were left out")
@@ -90,14 +97,14 @@ class Reader:
 
 
 def read_dicts(value: object) -> list[Mapping[str, Any]]:
-    """The dictionaries of a list; nothing when the value is no list."""
+    """Return the dictionaries in a list, or an empty list if the value is not a list."""
     if not isinstance(value, (list, tuple)):
         return []
     return [row for row in value if isinstance(row, Mapping)]
 
 
 def read_text(value: object) -> str | None:
-    """A text that is safe to write and show anywhere (``names.show``), at most as long as a path."""
+    """Convert an untrusted value to escaped text of bounded length that is safe to display. None stays None."""
     if isinstance(value, str) and len(value) <= _LONGEST and value.isprintable():
         return str(value)  # This is the usual case, and does not copy a plain string.
     if value is None:
@@ -107,10 +114,12 @@ def read_text(value: object) -> str | None:
 
 
 def read_pem(value: object) -> str | None:
-    """A PEM text or a part of one, line by line; None stays None. It is decoded and never shown.
+    """Sanitize untrusted PEM or Base64 text, keeping its line breaks. None stays None.
+
+    The result is only for decoding, and is never displayed.
 
     Raises:
-        TypeError: the value is no text.
+        TypeError: The value is not a string.
     """
     if value is None:
         return None
@@ -121,7 +130,7 @@ def read_pem(value: object) -> str | None:
 
 
 def read_algorithm(value: object) -> str | None:
-    """The name of an algorithm; any other text is ``unknown``."""
+    """Return a recognized algorithm name unchanged, ``unknown`` for any other string, and None for other types."""
     if not isinstance(value, str):
         return None
     if value in _ALGORITHM_WORDS or _ALGORITHM.fullmatch(value):
@@ -130,7 +139,7 @@ def read_algorithm(value: object) -> str | None:
 
 
 def read_message(value: object) -> str | None:
-    """A text for people, or None when it cannot be written (a number of very many digits)."""
+    """Convert an untrusted value to escaped text, or return None if that fails, as it does for a huge integer."""
     try:
         return read_text(value)
     except (ValueError, RecursionError):
@@ -138,25 +147,22 @@ def read_message(value: object) -> str | None:
 
 
 def require_text(value: object) -> str:
-    """The same as ``read_text``, for a value that must be a text.
-
-    Raises:
-        TypeError: the value is no text.
-    """
+    """Escape and truncate an untrusted string; raise TypeError if the value is not a string."""
     return read_text(_describe_whole(value)) or ""
 
 
 def _describe_whole(value: object) -> str:
+    """Truncate a string to the maximum length, without escaping it; raise TypeError for any other type."""
     if not isinstance(value, str):
         raise TypeError("not a string")
     return value[:_LONGEST]
 
 
 def require_texts(value: object) -> tuple[str, ...] | None:
-    """The texts of a list; None stays None.
+    """Escape and truncate an untrusted list of strings. None stays None.
 
     Raises:
-        TypeError: the value is no list of texts.
+        TypeError: The value is not a list of strings.
     """
     if value is None:
         return None
@@ -166,7 +172,7 @@ def require_texts(value: object) -> tuple[str, ...] | None:
 
 
 def read_word(value: object) -> str | None:
-    """A short text; None when the value is no text."""
+    """Escape and truncate a short untrusted name, such as a usage. Return None if the value is not a string."""
     if not isinstance(value, str):
         return None
     text = read_text(value) or ""
@@ -174,7 +180,7 @@ def read_word(value: object) -> str | None:
 
 
 def read_mode(value: object) -> int | None:
-    """A file's mode; None when the value is no text of octal digits."""
+    """Parse an untrusted file mode. Return None unless the value is a string of octal digits."""
     if not isinstance(value, str) or len(value) > 5:
         return None
     return _parse_mode(value)
@@ -182,6 +188,7 @@ def read_mode(value: object) -> int | None:
 
 @functools.lru_cache(maxsize=64)  # There are few distinct modes, so the keys can share their integers.
 def _parse_mode(text: str) -> int | None:
+    """Parse three to five octal digits, or return None."""
     if not _MODE.fullmatch(text):
         return None
     return int(text, 8)

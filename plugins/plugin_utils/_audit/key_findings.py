@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Findings about single keys: file, usage, certificates, archive, age, policy.
+"""Find problems with individual keys: their file, usage, certificates, archive, age and compliance with the policy.
 
-Where the policy has a rule, the rule decides, and gives severity and source. Elsewhere the audit's own defaults decide.
-The more serious finding replaces the lesser: an archived key that signs is not also reported as a key with two usages.
+If the policy has a rule for something, that rule decides, and supplies the severity and source. Otherwise the audit's
+defaults apply. A more serious finding replaces a lesser one: an archived key that signs is not also reported as a key
+with two usages.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_ru
 _OPEN_TO_OTHERS = 0o077
 _MODE = re.compile("0?[0-7]{3}")
 _LAST = datetime.datetime(9000, 1, 1, tzinfo=datetime.timezone.utc)
-#: Rules of a policy that have a kind of finding of their own; breaking any other is KL023.
+#: The policy rules that have their own kind of finding. A violation of any other rule is KL023.
 _KINDS = {
     "maximum_mode": finding_kinds.READABLE_BY_OTHERS,
     "owners": finding_kinds.WRONG_OWNER,
@@ -54,13 +55,13 @@ _CertificatePurposes = tuple[str | None, tuple[str, ...], tuple[str, ...]]
 
 @dataclass(frozen=True)
 class Known:
-    """What a key is judged by.
+    """The context in which all keys of one audit are evaluated.
 
     Attributes:
-        vault: None without a vault; then archives are not judged.
-        signing: key IDs of archived keys that sign, by the evidence.
-        of_type: what the policy says of keys of one usage, algorithm and protection, kept from one key to the next.
-        of_purposes: the same of certificates of keys of one usage, by what they allow.
+        vault: None if there is no vault, in which case archiving is not checked.
+        signing: The IDs of the archived keys with evidence that they sign.
+        of_type: A cache of the policy violations that follow from a key's usage, algorithm and protection.
+        of_purposes: A cache of the policy violations that follow from a key's usage and what its certificate allows.
     """
 
     policy: Policy | None
@@ -72,7 +73,7 @@ class Known:
 
 
 def judge_key(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
-    """Everything that is wrong with one key at one place."""
+    """Yield all audit findings for one private key at one location."""
     yield from _judge_file(key, usage, context)
     if key.key_id is None:
         detail = key.error or "its public key cannot be read without a passphrase"
@@ -87,7 +88,12 @@ def judge_key(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
 
 
 class FirstSight(NamedTuple):
-    """The earliest moment at which a key is known to have existed, what shows it, and the moment as that writes it."""
+    """The earliest time at which a key is known to have existed.
+
+    Attributes:
+        what: A description of the source of this time, such as a certificate.
+        text: The time as that source writes it.
+    """
 
     moment: datetime.datetime
     what: str
@@ -95,7 +101,7 @@ class FirstSight(NamedTuple):
 
 
 def find_first_sight(key: KeySeen, vault: VaultSeen | None) -> FirstSight | None:
-    """When the key was first seen; None when nothing tells."""
+    """Estimate when a key was generated, from its certificates, the vault or its file. Return None if unknown."""
     timestamps = []
     for certificate in key.certificates:
         if certificate.kind == "certificate":
@@ -127,7 +133,7 @@ def _choose_earliest(timestamps: list[tuple[str | None, str]]) -> FirstSight | N
 
 @functools.lru_cache(maxsize=4096)  # Several rules need the same timestamps of a key.
 def parse_moment(text: str | None) -> datetime.datetime | None:
-    """The moment of a text that a host sent, or None."""
+    """Parse a timestamp that a host sent, capped at the year 9000. Return None if it is missing or malformed."""
     if not text:
         return None
     try:
@@ -139,7 +145,7 @@ def parse_moment(text: str | None) -> datetime.datetime | None:
 
 
 def is_archived(key_id: str | None, vault: VaultSeen | None) -> bool | None:
-    """Whether the vault has a whole archive of the key; None without a vault."""
+    """Return whether the vault has a complete archive of the key, or None without a vault or key ID."""
     if vault is None or key_id is None:
         return None
     revisions = vault.records.get(key_id, ())
@@ -147,7 +153,10 @@ def is_archived(key_id: str | None, vault: VaultSeen | None) -> bool | None:
 
 
 def read_declared_mode(key: KeySeen) -> int | None:
-    """The key's mode in ``keyops_keys``; None for a value that no module takes, such as 384 (0600 without quotes)."""
+    """Return the file mode that ``keyops_keys`` specifies for a key.
+
+    Return None if there is none, or if the modules would reject it, such as 384 (0600 without quotes).
+    """
     text = str(key.declared.get("mode"))
     if not _MODE.fullmatch(text):
         return None
@@ -155,10 +164,12 @@ def read_declared_mode(key: KeySeen) -> int | None:
 
 
 def _make_finding(key: KeySeen, kind: Kind, detail: str, subject: str = "", severity: str = "") -> Finding:
+    """Build a finding with the host, location and ID of this key."""
     return Finding(kind, key.host, key.place, key.key_id or "", detail, subject, severity)
 
 
 def _judge_file(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+    """Check a key file's mode, owner and group against ``keyops_keys`` and the audit's defaults."""
     rules = context.policy.rule_for(usage.name) if context.policy else {}
 
     if key.mode is not None and key.mode & _OPEN_TO_OTHERS and "maximum_mode" not in rules:
@@ -183,6 +194,7 @@ def _judge_file(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]
 
 
 def _judge_usage(key: KeySeen, usage: Usage) -> Iterator[Finding]:
+    """Check that a key has exactly one usage, and that its certificates and CSRs allow no more than that."""
     if usage.is_dual:
         yield _make_finding(key, finding_kinds.DUAL_USAGE, _explain_dual_usage(key, usage))
         return
@@ -218,6 +230,7 @@ def _explain_dual_usage(key: KeySeen, usage: Usage) -> str:
 
 
 def _judge_certificates(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+    """Check a key's certificates against the policy, and report a key that should have a certificate but has none."""
     issued = [certificate for certificate in key.certificates if certificate.kind == "certificate"]
     if context.policy:
         for certificate in issued:
@@ -237,6 +250,7 @@ def _judge_certificates(key: KeySeen, usage: Usage, context: Known) -> Iterator[
 def _list_certificate_violations(
     policy: Policy, usage_name: str | None, certificate: CertificateSeen, context: Known
 ) -> tuple[Violation, ...]:
+    """Return the policy violations of a certificate's validity period, key usage and extended key usage."""
     key_usage = certificate.key_usage or ()
     extended_key_usage = certificate.extended_key_usage or ()
     purposes = (usage_name, key_usage, extended_key_usage)
@@ -252,6 +266,7 @@ def _list_certificate_violations(
 
 
 def _judge_archive(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+    """Yield a finding if an encryption key should be archived but is not."""
     archived = is_archived(key.key_id, context.vault)
     if archived is None or archived or usage.name not in NONSIGNING:
         return
@@ -276,6 +291,7 @@ def _judge_archive(key: KeySeen, usage: Usage, context: Known) -> Iterator[Findi
 
 
 def _judge_policy(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+    """Check a key's algorithm, protection, file permissions, age and archive against the policy."""
     policy = context.policy
     if policy is None:
         return
@@ -305,6 +321,7 @@ def _judge_policy(key: KeySeen, usage: Usage, context: Known) -> Iterator[Findin
 
 
 def _judge_type(key: KeySeen, usage: Usage, context: Known, policy: Policy) -> tuple[Violation, ...]:
+    """Return the policy violations of a key's algorithm, and of its storage in a file or on a token."""
     key_type = (usage.name, key.algorithm, key.on_token)
     if key_type not in context.of_type:
         protection = "token" if key.on_token else "file"
@@ -315,6 +332,7 @@ def _judge_type(key: KeySeen, usage: Usage, context: Known, policy: Policy) -> t
 
 
 def _make_violation(key: KeySeen, violation: Violation, prefix: str = "", suffix: str = "") -> Finding:
+    """Convert a policy violation to a finding. ``prefix`` and ``suffix`` surround the violation's text."""
     rule_name = violation.rule.rsplit(".", 1)[-1]
     kind = _KINDS.get(rule_name, finding_kinds.POLICY_VIOLATION)
     detail = (
@@ -327,4 +345,5 @@ def _make_violation(key: KeySeen, violation: Violation, prefix: str = "", suffix
 
 @functools.lru_cache(maxsize=256)  # A policy has few remedies, so the findings can share their strings.
 def _write_sentence(text: str) -> str:
+    """Capitalize the first letter and append a full stop."""
     return f"{text[:1].upper()}{text[1:]}."

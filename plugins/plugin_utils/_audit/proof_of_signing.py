@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Evidence that an archived key signs, and whether an adversary could have forged it (retroactive detection).
+"""Find evidence that an archived key signs, and determine whether an attacker could have forged that evidence.
 
-Only evidence that a trusted authority or the key itself must have made freezes a key (docs/reference/audit.md):
+A key is frozen only on evidence that a trusted CA or the key itself must have created (docs/reference/audit.md):
 
-1. A certificate whose usage signs and which chains to a configured trust anchor, each link verified.
-2. A certificate or request whose usage signs and which the key itself has signed.
-3. An entry of the signing register with the key's own proof.
+1. A certificate that allows signing and chains to a configured trust anchor, with every link verified.
+2. A certificate or CSR that allows signing and that the key itself has signed.
+3. An entry in the signing register with the key's own proof.
 
-Anything else, such as a certificate that anybody may have made, or a line in somebody's ``authorized_keys``, raises the
-alarm and freezes nothing: otherwise whoever can write a file on any host could block the recovery of another's key.
-Dates do not matter: an expired certificate shows just as well what the key was for.
+Anything else, such as a certificate from an unknown issuer or a line in an ``authorized_keys`` file, raises an alarm
+but freezes nothing. Otherwise, an attacker who can write a file on any host could block the recovery of any key.
+Dates do not matter: an expired certificate shows the key's purpose just as well.
 """
 
 from __future__ import annotations
@@ -51,11 +51,13 @@ class Evidence:
     """One piece of evidence that a key signs.
 
     Attributes:
-        text: what it is and where it is. An alarm is written once for the same texts, so another wording would repeat
-            the alarms of every vault.
-        proof: why nobody but an authority or the key's holder can have made it, or None: then it only raises the alarm.
-        attachments: what a later reader verifies it with (DER): the certificate or request, then each authority's
-            certificate up to the anchor.
+        text: A description of the evidence and its location. An alarm is written only once for the same texts, so a
+            change of wording would repeat the alarms in every vault.
+        proof: The reason why only a CA or the key's holder can have created the evidence. If it is None, the evidence
+            only raises an alarm.
+        attachments: The DER objects with which the evidence can be verified later: the certificate or CSR, then each
+            CA certificate up to the trust anchor.
+        is_ssh_use: Whether the evidence is an SSH file that contains the public key.
     """
 
     text: str
@@ -72,21 +74,27 @@ class Evidence:
 
 @dataclass(frozen=True)
 class Chain:
-    """The authorities above a certificate: name of the anchor, and their certificates (DER), the anchor's last."""
+    """A verified chain of CA certificates.
+
+    Attributes:
+        anchor: The subject name of the trust anchor.
+        certificates: The DER certificates, from the issuing CA up to the trust anchor.
+    """
 
     anchor: str
     certificates: tuple[bytes, ...]
 
 
 class Anchors:
-    """The configured trust anchors, and the authorities below them of which the hosts sent certificates.
+    """The configured trust anchors, and the intermediate CAs below them whose certificates the hosts sent.
 
-    An adversary may craft certificates that are expensive to follow. So authorities are verified in a few rounds from
-    the anchors downwards, and issuers are never followed upwards. Only verified authorities take a place under their
-    name, one for each key, so no number of false or renewed certificates displaces a true authority.
+    An attacker can craft certificates whose chains are expensive to follow. CAs are therefore verified in a few rounds
+    from the anchors downwards, and issuers are never followed upwards. Only verified CAs count towards the limit for a
+    subject name, once per key, so no number of forged or renewed certificates can displace a genuine CA.
     """
 
     def __init__(self, pems: Iterable[str], certificates: Iterable[CertificateSeen] = ()) -> None:
+        """Load the PEM trust anchors, and trust each CA among ``certificates`` that chains to one of them."""
         # By subject name and encoded public key, each trusted CA's public key and chain.
         self._trusted: dict[x509.Name, dict[bytes, tuple[Any, Chain]]] = {}
 
@@ -104,7 +112,7 @@ class Anchors:
             pending = unverified
 
     def chain_of(self, certificate: x509.Certificate) -> Chain | None:
-        """The authorities above the certificate up to an anchor, or None."""
+        """Return the verified chain from a certificate's issuer to a trust anchor, or None if there is none."""
         issuers = self._trusted.get(certificate.issuer, {})
         for public_key, issuer_chain in issuers.values():
             if is_signed_by(certificate, public_key):
@@ -126,6 +134,7 @@ class Anchors:
         return unverified
 
     def _trust(self, certificate: x509.Certificate, ca_chain: Chain) -> None:
+        """Add a verified CA, unless its key is already trusted under its subject name or that name has too many."""
         public_key = certificate.public_key()
         encoded_key = _encode_public_key(public_key)
         same_subject = self._trusted.setdefault(certificate.subject, {})
@@ -134,9 +143,10 @@ class Anchors:
 
 
 def _list_authorities(certificates: Iterable[CertificateSeen]) -> list[x509.Certificate]:
-    """Certificates of authorities, each once: the first of every host, then the second of every host, and so on.
+    """Parse a bounded number of the distinct CA certificates that the hosts sent.
 
-    So a host that sends very many takes no place from the others.
+    They are taken in turns, the first of every host, then the second of every host, and so on. A host that sends very
+    many therefore cannot displace those of other hosts.
     """
     by_host: dict[str, list[bytes]] = {}
     for certificate in certificates:
@@ -157,11 +167,11 @@ def _list_authorities(certificates: Iterable[CertificateSeen]) -> list[x509.Cert
 def find_evidence(
     copies: Sequence[KeySeen], certificates: Iterable[CertificateSeen], anchors: Anchors
 ) -> list[Evidence]:
-    """All evidence on the hosts that this archived key signs; what cannot be forged comes first.
+    """Return all evidence on the hosts that an archived key signs, starting with what cannot be forged.
 
     Args:
-        places: where the private key is.
-        certificates: every certificate and request for the key, on whatever host.
+        copies: Every copy of the private key.
+        certificates: Every certificate and CSR for the key, on any host.
     """
     evidence: dict[str, Evidence] = {}
     for certificate in certificates:
@@ -187,6 +197,7 @@ def build_ssh_evidence(host: str, location: str) -> Evidence:
 
 
 def _make_from_certificate(certificate: CertificateSeen, signing_uses: Sequence[str], anchors: Anchors) -> Evidence:
+    """Build the evidence from a certificate or CSR that allows signing, with a proof if it can be verified."""
     text = f"{certificate.kind} {certificate.host}:{certificate.source} allows {', '.join(signing_uses)}"
     if not certificate.der:
         return Evidence(text)
@@ -201,7 +212,11 @@ def _make_from_certificate(certificate: CertificateSeen, signing_uses: Sequence[
 
 
 def _find_proof(parsed: Any, certificate: CertificateSeen, anchors: Anchors) -> tuple[str | None, tuple[bytes, ...]]:
-    """Why nobody but an authority or the key's holder can have made it, and the authorities' certificates."""
+    """Verify that a certificate or CSR allows signing, and that the key itself or a trusted CA has signed it.
+
+    Returns:
+        The reason why it cannot be forged, or None; and the CA certificates up to the trust anchor, if any.
+    """
     # The host's description is not trusted, so the key and the key usage are read from the DER content.
     if identity.key_id_of_public_key(parsed.public_key()) != certificate.key_id:
         return None, ()
@@ -218,7 +233,7 @@ def _find_proof(parsed: Any, certificate: CertificateSeen, anchors: Anchors) -> 
 
 
 def _really_signs(parsed: Any, kind: str) -> bool:
-    """Whether the certificate's or request's own bytes allow signing."""
+    """Return whether the extensions of a parsed certificate or CSR allow signing."""
     try:
         key_usage = parsed.extensions.get_extension_for_class(x509.KeyUsage).value
     except x509.ExtensionNotFound:
@@ -230,28 +245,33 @@ def _really_signs(parsed: Any, kind: str) -> bool:
 
 
 def _load_or_none(certificate: CertificateSeen) -> Any:
-    """The certificate or request, or None when the library cannot read it."""
+    """Parse the DER content of a certificate or CSR, or return None if it is malformed."""
     if certificate.kind == "certificate":
         return _load(x509.load_der_x509_certificate, certificate.der)
     return _load(x509.load_der_x509_csr, certificate.der)
 
 
 def _load(parse: Callable[[bytes], Any], der: bytes) -> Any:
+    """Return ``parse(der)``, or None if the content is malformed."""
     return _try_reading(lambda: parse(der), None)
 
 
 def _try_reading(read: Callable[[], Any], default: Any) -> Any:
-    """What ``read`` returns, or ``otherwise`` when the library cannot parse somebody's certificate."""
+    """Call a function that reads an untrusted certificate, and return ``default`` if it raises any exception."""
     try:
         return read()
-    # The library's exceptions for malformed certificates have no common class: some derive from Exception alone.
+    # The library's exceptions for malformed certificates have no common class: some derive only from Exception.
     # Catching all is safe: the certificate then proves nothing, so it freezes nothing, and the alarm is raised anyway.
     except Exception:  # noqa: BLE001
         return default
 
 
 def _load_anchor(der: bytes) -> tuple[x509.Certificate, str]:
-    """The certificate and its name."""
+    """Parse a trust anchor, and return its certificate and subject name.
+
+    Raises:
+        OptionError: The public key or the name cannot be read, so no chain could ever end at this anchor.
+    """
     certificate = _load(x509.load_der_x509_certificate, der)
     name = None
     if certificate:
@@ -268,19 +288,22 @@ def _read_anchor_name(certificate: x509.Certificate) -> str:
 
 
 def _decode(certificate: x509.Certificate) -> bytes:
+    """Return the DER encoding of a certificate."""
     return certificate.public_bytes(serialization.Encoding.DER)
 
 
 def _encode_public_key(key: Any) -> bytes:
+    """Return the DER SubjectPublicKeyInfo of a public key."""
     return key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
 
 
 def _may_issue(certificate: x509.Certificate) -> bool:
-    """Whether it is an authority's, and can be parsed as far as it is needed later."""
+    """Return whether this is a CA certificate in which every field needed for chain building can be parsed."""
     return bool(_try_reading(lambda: _is_authority(certificate), False))
 
 
 def _is_authority(certificate: x509.Certificate) -> bool:
+    """Return whether a certificate may issue others. The library raises an exception for a malformed field."""
     _encode_public_key(certificate.public_key())  # only to detect an unreadable key
     subject = certificate.subject
     issuer = certificate.issuer

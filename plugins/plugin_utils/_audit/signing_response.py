@@ -2,14 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the audit does about an archived key that signs: freeze where the evidence cannot be forged, and the alarm.
+"""Plan the response to an archived key that signs: an alarm, and a freeze if the evidence cannot be forged.
 
-The freeze comes before the event, as everywhere. Each alarm is written once: the log is
-asked whether it has the same words for the same key already, so that a recurring audit does not fill it.
+As everywhere, the freeze is written before the event. An alarm is skipped if the event log already has one with the
+same text for the same key, so that recurring audits do not fill the log.
 
-Whether to freeze is decided by the evidence alone: a key with proven evidence that no freeze of it names is frozen
-again, held or lifted as it may be. A lift is given for the freezes as they stand, so agents who have not seen this
-evidence have lifted nothing of it; and what revisions the record has, which others may write, changes nothing.
+The evidence alone decides whether to freeze. A key with verified evidence that none of its freezes lists is frozen
+again, whether it is currently frozen or unfrozen. Agents unfreeze a key for the freezes that exist at that time, so
+their approval does not cover evidence that they have not seen. The revisions of the archive record play no part,
+because others may be able to write them.
 """
 
 from __future__ import annotations
@@ -28,7 +29,8 @@ REASON = "archived, and evidence shows that it signs"
 _KEPT = 3
 #: The most pieces of evidence that a freeze lists.
 _NAMED = 100
-#: Characters of certificates in one piece: whoever holds the key can make one that no object of the vault has room for.
+#: The most characters of encoded certificates in one piece of evidence. The key's holder can create a certificate that
+#: is too large for any vault object.
 _ROOM = 100_000
 #: Separates the ID, description and certificates of a piece of evidence in a stored freeze.
 _FIELD_SEPARATOR = ": "
@@ -36,7 +38,13 @@ _FIELD_SEPARATOR = ": "
 
 @dataclass
 class Response:
-    """What is to be done: a row for each key, the evidence of new freezes by key ID, and the keys of the alarm."""
+    """The freezes and alarms that the audit is to write.
+
+    Attributes:
+        rows: One result row for each key that gets a freeze or an alarm.
+        freezes: By key ID, the evidence to store in a new freeze.
+        alarms: The key ID and detail of each new alarm.
+    """
 
     rows: list[ResponseRow] = field(default_factory=list)
     freezes: dict[str, list[str]] = field(default_factory=dict)
@@ -46,7 +54,11 @@ class Response:
 def plan(
     evidence_by_key: Mapping[str, Sequence[Evidence]], stored_by_key: Mapping[str, Sequence[str]], vault: VaultSeen
 ) -> Response:
-    """The response to this evidence; ``held`` is the evidence in the existing freezes."""
+    """Decide which archived keys to freeze and which alarms to raise, given the evidence that these keys sign.
+
+    Args:
+        stored_by_key: By key ID, the evidence that existing freezes already contain.
+    """
     response = Response()
     for key_id, evidence in evidence_by_key.items():
         proven = [piece for piece in evidence if piece.proof]
@@ -68,6 +80,7 @@ def plan(
 
 
 def _write_detail(proven: Sequence[Evidence], evidence: Sequence[Evidence]) -> str:
+    """Build an alarm's text: whether signing is proven, a digest of all evidence, and one example of the evidence."""
     if proven:
         verdict = "proven"
         example = proven[0]
@@ -82,15 +95,18 @@ def _write_detail(proven: Sequence[Evidence], evidence: Sequence[Evidence]) -> s
 
 
 def _list_not_held(key_id: str, proven: Sequence[Evidence], stored: Sequence[str]) -> list[Evidence]:
-    """What no freeze names: what agents have lifted does not freeze again, and more of it does."""
+    """Return the verified evidence of signing that none of the key's existing freezes lists.
+
+    Once agents have unfrozen a key, the same evidence therefore does not freeze it again, but new evidence does.
+    """
     stored_ids = {text.split(_FIELD_SEPARATOR)[0] for text in stored}
     return [piece for piece in _choose_first(key_id, proven) if _mark(key_id, piece) not in stored_ids]
 
 
 def _choose_first(key_id: str, proven: Sequence[Evidence]) -> list[Evidence]:
-    """As many as a freeze names, the same ones wherever they lie.
+    """Select as much evidence as a freeze can list, in an order that does not depend on where it was found.
 
-    Of what the key itself has signed, its holder makes as much as he likes, so that comes last.
+    Self-signed evidence comes last, because the key's holder can create any amount of it.
     """
 
     def rank(piece: Evidence) -> tuple[bool, str]:
@@ -102,20 +118,24 @@ def _choose_first(key_id: str, proven: Sequence[Evidence]) -> list[Evidence]:
 
 
 def _shorten_pieces(key_id: str, evidence: Sequence[Evidence]) -> list[str]:
-    """The first pieces whole, for whoever looks into them later; the others by name."""
+    """Format evidence for storage in a freeze: the first few pieces in full for later review, the others by ID."""
     texts = [_write_whole(key_id, piece) for piece in evidence[:_KEPT]]
     texts += [_mark(key_id, piece) for piece in evidence[_KEPT:]]
     return texts
 
 
 def _mark(key_id: str, piece: Evidence) -> str:
-    """Its name: that of the certificate or request, wherever it lies and whoever is above it; or the register's."""
+    """Return a stable ID for verified evidence: the digest of its certificate or CSR, or its signing register path.
+
+    The ID depends neither on where the certificate was found nor on its chain.
+    """
     if piece.attachments:
         return f"SHA-256 {canonical.hash_bytes(piece.attachments[0])}"
     return paths.signing_key(key_id)
 
 
 def _write_whole(key_id: str, piece: Evidence) -> str:
+    """Format a piece of evidence as its ID, its description and, unless they are too large, its certificates."""
     encoded = " ".join(canonical.encode(der) for der in piece.attachments)
     fields = [_mark(key_id, piece), piece.describe()]
     if 0 < len(encoded) <= _ROOM:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Findings about tokens: properties that a token does not enforce, and hosts whose tokens could not be probed."""
+"""Find PKCS#11 tokens that do not enforce a security property, and hosts whose tokens could not be probed."""
 
 from __future__ import annotations
 
@@ -13,20 +13,25 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, gathered_facts, host_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
 
-#: Failing probes of one host.
+#: The most failing probes that are reported for one host.
 _PROBES = 1000
 
 
 @dataclass(frozen=True)
 class Probed:
-    """A host's tokens: label, probe and detail of each failing probe; and why facts are missing, or None."""
+    """The results of probing one host's tokens.
+
+    Attributes:
+        failing: The token label, probe name and detail of each failing probe.
+        problem: The reason why results are missing, or None.
+    """
 
     failing: tuple[tuple[str, str, str], ...] = ()
     problem: str | None = None
 
 
 def read_probes(result: Any) -> Probed:
-    """Read one result of hsm_info."""
+    """Extract the failed security tests of PKCS#11 tokens from one host's untrusted result of hsm_info."""
     problem = gathered_facts.explain_failure(result)
     if problem:
         return Probed(problem=problem)
@@ -49,11 +54,11 @@ def read_probes(result: Any) -> Probed:
 def find_unsound_tokens(
     results_by_host: Mapping[str, Any], already_reported: frozenset[str] = frozenset()
 ) -> Iterator[Finding]:
-    """Properties that a token does not enforce, and hosts whose tokens could not be probed.
+    """Yield findings for security properties that a token does not enforce, and for tokens that could not be tested.
 
     Args:
-        probed: the result of hsm_info by host; a host without tokens has none, or a skipped one.
-        but: hosts that have the finding "not audited" already.
+        results_by_host: The results of hsm_info. A host without tokens has no result, or a skipped one.
+        already_reported: The hosts that are already reported as not audited.
     """
     for host, result in sorted(results_by_host.items()):
         if not result or (isinstance(result, Mapping) and result.get("skipped")):

@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Recovery groups that have got new shares, and are in no record yet: nobody knows whether these shares are right."""
+"""Find unfinished resharings: groups that have received new shares but are not in the archive records yet.
+
+Until a resharing is completed, it is unknown whether the new shares are correct.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +27,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def find_unproven(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]) -> Iterator[Finding]:
-    """A finding for each group of which a recipient has made new shares, and records still have the old agents.
+    """Yield a finding for each recovery group that has new shares while the archive records still name the old agents.
 
     Args:
-        sound: by key ID the revisions of its record.
+        revisions_by_key: By key ID, the valid revisions of the archive record.
     """
     try:
         statement_paths = vault.list("approvals/succession/")
@@ -71,10 +74,10 @@ def find_unproven(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]
 def _find_waiting(
     vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]], new_group: NewGroup, signer_id: str
 ) -> set[Place]:
-    """The places that have new shares, and no revision with the new group yet.
+    """Return the key ID, revision and group name of each archive that has new shares but no record of the new group.
 
-    The shares say which keys these are. Other agents alone do not: some of the new group may have successors by now,
-    and such a group has got keys of its own since.
+    The keys are identified from the shares. Comparing agents is not enough: some agents of the new group may have been
+    replaced by now, and further keys may have been archived for the resulting group.
     """
     affected_key_ids = set()
     for key_id, revisions in revisions_by_key.items():
@@ -103,7 +106,7 @@ def _collect_key_ids(references: set[Place]) -> set[str]:
 
 
 def _is_waiting(revisions: Sequence[Record], number: int, new_group: NewGroup) -> bool:
-    """Whether no later revision than this one has the same sealed key for the new group."""
+    """Return whether revision ``number`` exists, and no later revision assigns its sealed key to the new group."""
     sealed_keys = {revision.sealed_key for revision in revisions if revision.number == number}
     if not sealed_keys:
         return False
@@ -118,7 +121,11 @@ def _is_waiting(revisions: Sequence[Record], number: int, new_group: NewGroup) -
 def _list_made(
     vault: Vault, statement_paths: list[str], certificates: dict[str, bytes]
 ) -> Iterator[tuple[str, Handover]]:
-    """Who has made the shares of a new group, and the signed statement that says so."""
+    """Yield the signer's ID and each verified statement in which an agent declares having created a new group's shares.
+
+    Args:
+        certificates: By agent ID, the signing certificate. Statements of other signers are not read.
+    """
     known_paths = (path for path in statement_paths if _get_signer_id(path) in certificates)
     for path, envelope in paging.read_each(vault, known_paths):
         signer_id = _get_signer_id(path)

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Reads the vault for the audit: records, register and freezes, and what is wrong with its objects and its log.
+"""Read the vault for the audit, and find problems with its objects and its event log.
 
-The vault is read page by page, so a large one takes little memory beyond its records.
+The vault is read page by page, so a large one needs little memory beyond its archive records.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _NAMES = 5000
 #: The number of keys whose post-quantum layer is checked at once.
 _KEYS = 500
-#: Action and outcome of the audit's own events.
+#: The action of the events that the audit writes.
 ACTION = "audit"
 #: The length of a SHA-256 digest in hexadecimal.
 _DIGEST = 64
@@ -54,14 +54,15 @@ def read_vault(
     recovery_groups: Sequence[Mapping[str, Any]] = (),
     hosts: frozenset[str] = frozenset(),
 ) -> VaultSeen:
-    """Everything that the audit needs from the vault.
+    """Read the archive records, signing register and freezes for the audit, and verify the vault's objects and log.
 
     Args:
-        receipts: of all hosts; each holds a head that the log had.
-        expected_heads: further heads.
-        known_problems: marks of problems with the log that are explained.
-        signing_certificates: DER, of those who sign events.
-        recovery_groups, hosts: as the inventory has them today.
+        receipts: The receipts of all hosts. Each names an event that the log must still contain.
+        expected_heads: Further events that the log must contain.
+        known_problems: The identifiers of event log problems that the operator has acknowledged.
+        signing_certificates: The DER certificates of the keys that sign events.
+        recovery_groups: The recovery groups in the current inventory.
+        hosts: The host names in the current inventory.
     """
     survey = read_survey(vault, recovery_groups, hosts)
     keys = [assessment.key for assessment in survey.keys.values()]
@@ -113,6 +114,7 @@ def _collect_referenced_paths(keys: Iterable[ArchivedKey]) -> set[str]:
 
 
 def _list_notes(vault: Vault, prefix: str, findings: list[Finding]) -> frozenset[str]:
+    """Return the vault paths below a prefix. If listing is forbidden, append a finding and return no paths."""
     try:
         return frozenset(paging.walk_paths(vault, prefix))
     except VaultForbidden:
@@ -126,7 +128,10 @@ def _build_forbidden_finding(prefix: str) -> Finding:
 
 
 def _find_unlayered(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]) -> dict[str, str] | None:
-    """Of a vault in which a share has the post-quantum layer; others are not read for it."""
+    """Return, by key ID, a recovery group that can decrypt the archived key without a post-quantum key.
+
+    If no share in the vault has post-quantum encryption, return None without reading further.
+    """
     try:
         if not vault.list("layered/", limit=1):
             return None
@@ -142,7 +147,10 @@ def _find_unlayered(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record
 
 
 def _explain_freeze(freeze: freezes.Frozen) -> str:
-    """The reason. A key counts as frozen until all revisions of its record are lifted, whoever wrote them."""
+    """Return the reason why a key's recovery is blocked, and name any revisions that are already unfrozen.
+
+    A key counts as frozen until all revisions of its archive record are unfrozen, regardless of who wrote them.
+    """
     if not freeze.lifted_for:
         return freeze.reason
     unfrozen = ", ".join(str(number) for number in sorted(freeze.lifted_for))
@@ -150,7 +158,10 @@ def _explain_freeze(freeze: freezes.Frozen) -> str:
 
 
 def _list_incomplete(vault: Vault, keys: Iterable[ArchivedKey]) -> list[Record]:
-    """Revisions that lack their sealed key or a share. A deposit has the shares of one group only."""
+    """Return the revisions of archive records whose sealed key or shares are missing from the vault.
+
+    If the vault is an escrow deposit, only the shares of the deposit's own group are expected.
+    """
     damaged_keys = [key for key in keys if key.missing]
     if not damaged_keys:
         return []
@@ -165,6 +176,7 @@ def _list_incomplete(vault: Vault, keys: Iterable[ArchivedKey]) -> list[Record]:
 
 
 def _find_damage(vault: Vault, survey: Survey, incomplete: Sequence[Record]) -> Iterator[Finding]:
+    """Yield findings for archive records that are incomplete, invalid or unreachable."""
     still_needed = {}
     for revision in incomplete:
         assessment = survey.keys[revision.key_id]
@@ -187,6 +199,7 @@ def _find_damage(vault: Vault, survey: Survey, incomplete: Sequence[Record]) -> 
 
 
 def _make_incomplete(record: Record) -> Finding:
+    """Build the finding for an archive record whose sealed key or shares are missing."""
     return _make_finding(
         finding_kinds.ARCHIVE_INCOMPLETE,
         paths.record(record.key_id, record.number),
@@ -196,7 +209,7 @@ def _make_incomplete(record: Record) -> Finding:
 
 
 def _find_orphans(vault: Vault, referenced: set[str]) -> Iterator[Finding]:
-    """Sealed keys and shares that no record names. Names of destroyed objects remain, and are no orphans."""
+    """Yield a finding for each sealed key or share in the vault that no archive record refers to."""
     for prefix in ("sealed/", "shares/", "layered/"):
         unreferenced = []
         try:
@@ -215,7 +228,7 @@ def _find_orphans(vault: Vault, referenced: set[str]) -> Iterator[Finding]:
 
 
 def _find_strangers(vault: Vault) -> Iterator[Finding]:
-    """Objects under names that the format does not have; those among the events are found with the log."""
+    """Yield a finding for each vault object whose name the vault format does not allow."""
     detail = "this is not a valid name for a vault object; something else wrote it"
     for prefix in paths.FOLDERS:
         if prefix == "events":
@@ -231,7 +244,12 @@ def _find_strangers(vault: Vault) -> Iterator[Finding]:
 def _register(
     vault: Vault, revisions_by_key: dict[str, tuple[Record, ...]]
 ) -> tuple[frozenset[str], frozenset[str], dict[str, str]]:
-    """The signing register: all its key IDs; those of archived keys with the key's own proof; when each was made."""
+    """Read the vault's register of signing keys.
+
+    Returns:
+        All registered key IDs; the archived keys among them whose entry has a proof by the key itself; and the creation
+        time of each entry, by key ID.
+    """
     registered = set()
     try:
         for path in paging.walk_paths(vault, "signing/"):
@@ -255,6 +273,7 @@ def _register(
 
 
 def _read_created(content: bytes) -> str:
+    """Return the creation time in an entry of the signing register, or an empty string if the entry is malformed."""
     try:
         entry = canonical.loads(content)
     except FormatError:
@@ -269,7 +288,7 @@ def _read_created(content: bytes) -> str:
 
 
 def _list_heads(receipts: Iterable[ReceiptSeen]) -> list[Head]:
-    """Each head once. A receipt without a digest shows none."""
+    """Return the distinct event log heads (event number and digest) that the hosts' receipts contain, in order."""
     distinct = {(receipt.log_number, receipt.log_digest) for receipt in receipts}
     heads = []
     for number, digest in sorted(distinct):
@@ -279,6 +298,11 @@ def _list_heads(receipts: Iterable[ReceiptSeen]) -> list[Head]:
 
 
 def _judge_log(report: LogReport, acknowledged: set[str]) -> tuple[list[Finding], frozenset[tuple[str, str]]]:
+    """Convert the result of verifying the event log to findings, except for problems that the operator acknowledged.
+
+    Returns:
+        The findings, and the key ID and detail of each alarm that earlier audits wrote to the log.
+    """
     findings = []
     for problem in report.problems:
         if problem.mark is not None and problem.mark in acknowledged:
@@ -297,4 +321,5 @@ def _judge_log(report: LogReport, acknowledged: set[str]) -> tuple[list[Finding]
 
 
 def _make_finding(kind: finding_kinds.Kind, path: str, detail: str, key_id: str = "") -> Finding:
+    """Build a finding about a path in the vault."""
     return Finding(kind, place=path, key_id=key_id, detail=detail)

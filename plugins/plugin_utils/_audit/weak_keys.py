@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Finds weak and publicly known keys by their public halves. Each public key is checked once, wherever it lies.
+"""Detect weak and publicly known keys from their public keys. Each is checked once, however many copies exist.
 
-Sizes and types are judged here. The library badkeys, where it is installed, finds keys from flawed generators and keys
-whose private half is public (PyPI; it needs cryptography 49 or later). Its blocklist of keys that are
-publicly known is downloaded by ``badkeys --update-bl`` and never by this code, which opens no connection.
+Key types and sizes are checked here. The optional library badkeys (from PyPI; it needs cryptography 49 or later) finds
+keys from flawed generators, and keys whose private key has been published. Its blocklist of such keys is downloaded by
+``badkeys --update-bl`` and never by this code, which opens no network connection.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
 
-#: NIST SP 800-57 Part 1, table 2: less than 112 bits of strength.
+#: Smaller RSA keys and these curves have less than 112 bits of strength (NIST SP 800-57 Part 1, table 2).
 _RSA_BITS = 2048
 _CURVES = ("ec-p192", "ec-secp192", "ec-sect163", "ec-sect193", "ec-secp112", "ec-secp128", "ec-secp160")
 _SIZE = re.compile(r"(?:rsa|rsassa-pss)-([0-9]+)")
@@ -44,11 +44,11 @@ _WORDS = {
 
 @dataclass(frozen=True)
 class WeakKeys:
-    """The weak keys.
+    """The result of checking the fleet's public keys.
 
     Attributes:
-        by_key_id: kind and detail.
-        note: for the user, checks that could not be made; or None.
+        by_key_id: The kind and detail of the finding for each weak key.
+        note: A message for the operator about checks that could not be run, or None.
     """
 
     by_key_id: Mapping[str, tuple[Kind, str]]
@@ -64,14 +64,14 @@ class _Badkeys:
 
 
 def find_weak_keys(keys: Mapping[str, tuple[str | None, str | None]], badkeys_mode: str) -> WeakKeys:
-    """Check every public key once.
+    """Check public keys for weak algorithms, small sizes and, with the library badkeys, known vulnerabilities.
 
     Args:
-        keys: key ID to algorithm and public key (PEM).
-        wanted: ``auto`` uses badkeys where it is installed, ``required`` fails without it, ``off`` does not use it.
+        keys: By key ID, the algorithm and the PEM public key.
+        badkeys_mode: ``auto`` uses badkeys if it is installed, ``required`` fails without it, ``off`` does not use it.
 
     Raises:
-        OptionError: badkeys or its blocklist is required and missing.
+        OptionError: The library or its blocklist is required but missing.
     """
     weaknesses = {}
     for key_id, (algorithm, _pem) in keys.items():
@@ -95,7 +95,7 @@ def find_weak_keys(keys: Mapping[str, tuple[str | None, str | None]], badkeys_mo
 
 
 def judge_size(algorithm: str | None) -> tuple[Kind, str] | None:
-    """What is wrong with a key's type or size, or None."""
+    """Return the kind and detail of a finding if a key's algorithm or size is too weak, and otherwise None."""
     if not algorithm:
         return None
     rsa_size = _SIZE.fullmatch(algorithm)
@@ -109,7 +109,14 @@ def judge_size(algorithm: str | None) -> tuple[Kind, str] | None:
 
 
 def _load_badkeys(required: bool) -> tuple[_Badkeys | None, str | None]:
-    """The library's functions and the names of its checks, or None; and what is missing."""
+    """Import the optional library badkeys.
+
+    Returns:
+        The library, or None if it is unusable; and a message about the checks that cannot be run, or None.
+
+    Raises:
+        OptionError: ``required`` is set, and the library or its blocklist is missing.
+    """
     try:
         checks = importlib.import_module("badkeys.checks")
         cache_directory = importlib.import_module("badkeys.utils")._cachedir()
@@ -135,6 +142,7 @@ def _load_badkeys(required: bool) -> tuple[_Badkeys | None, str | None]:
 
 
 def _ask_badkeys(badkeys: _Badkeys, pem: str) -> tuple[Kind, str] | None:
+    """Check a public key with the library badkeys, and return the kind and detail of a finding, or None."""
     try:
         results = badkeys.check_public_key(pem, badkeys.check_names).get("results", {})
     except (ValueError, TypeError, ArithmeticError):

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A host's proposals as the YAML of ``keyops_keys``.
+"""Format a host's proposals for adopting its existing keys as the YAML of ``keyops_keys``.
 
-Everything here comes from a host, which may lie. Only the members that are listed here are written. Each value is one
-quoted scalar on one line, tagged ``!unsafe`` unless it consists of characters that no template has. Each comment is one
-line of printable characters. No passphrase of a host is written, only the constant that is Java's public default.
+All input comes from a host, which may be malicious. Only the members that are listed here are written. Each string is
+one quoted scalar on one line, tagged ``!unsafe`` unless its characters cannot form a template. Each comment is one line
+of printable characters. No passphrase from a host is written, only the constant that is Java's public default.
 """
 
 from __future__ import annotations
@@ -55,7 +55,14 @@ _MALFORMED = "found: the host's proposals are malformed; check the host, and pas
 
 @dataclass(frozen=True)
 class Proposal:
-    """One key: its path, the lines of its item, and comments. With obstacles, the item is commented out."""
+    """A proposed item of ``keyops_keys`` for one existing key.
+
+    Attributes:
+        key: The key's path.
+        lines: The item's lines of YAML, without the list's indentation.
+        notes: Comments for the operator.
+        obstacles: The reasons why the key cannot be adopted. If there are any, the item is commented out.
+    """
 
     key: str
     lines: tuple[str, ...]
@@ -64,10 +71,10 @@ class Proposal:
 
 
 def read_proposal(row: Any) -> Proposal:
-    """One row of ``proposals``.
+    """Validate an item that a host proposes for ``keyops_keys``, and convert it to lines of YAML.
 
     Raises:
-        FormatError: it has another form.
+        FormatError: The row is malformed.
     """
     if not isinstance(row, Mapping):
         raise FormatError(_MALFORMED)
@@ -90,14 +97,17 @@ def read_proposal(row: Any) -> Proposal:
 
 
 def read_sentences(value: object) -> tuple[str, ...]:
-    """A host's sentences, each as one printable line; raises FormatError for anything but a list of texts."""
+    """Escape each of a host's messages to one printable line; raise FormatError unless they are a list of strings."""
     if not isinstance(value, (list, tuple)) or not all(isinstance(text, str) for text in value):
         raise FormatError(_MALFORMED)
     return tuple(_escape(text) for text in value)
 
 
 def write_keys(proposals: Sequence[Proposal], not_looked_at: Sequence[str]) -> str:
-    """The YAML document: the adopted keys, then those that are commented out, then the paths that were not read."""
+    """Return a YAML document that defines ``keyops_keys``.
+
+    It lists the adopted keys, then, as comments, the keys that cannot be adopted and the paths that were not searched.
+    """
     adopted = [proposal for proposal in proposals if not proposal.obstacles]
     not_adopted = [proposal for proposal in proposals if proposal.obstacles]
     blocks = [_write_item(proposal) for proposal in adopted + not_adopted]
@@ -112,6 +122,7 @@ def write_keys(proposals: Sequence[Proposal], not_looked_at: Sequence[str]) -> s
 
 
 def _write_item(proposal: Proposal) -> str:
+    """Format one key as a YAML list item after its comments. A key that cannot be adopted is commented out."""
     comments = [f"NOT ADOPTED: {text}" for text in proposal.obstacles]
     comments += proposal.notes
 
@@ -129,6 +140,7 @@ def _write_item(proposal: Proposal) -> str:
 
 
 def _write_members(members: object, types: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a dictionary as lines of YAML; raise FormatError unless its members have the names and types given."""
     if not isinstance(members, Mapping) or not members.keys() <= types.keys():
         raise FormatError(_MALFORMED)
 
@@ -144,6 +156,7 @@ def _write_members(members: object, types: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _write_value(value: object, expected_type: type) -> str:
+    """Format a Boolean, string or list of strings as one line of YAML that Ansible will not treat as a template."""
     if not isinstance(value, expected_type):
         raise FormatError(_MALFORMED)
     if isinstance(value, bool):
@@ -160,7 +173,7 @@ def _write_value(value: object, expected_type: type) -> str:
 
 
 def _escape(text: str) -> str:
-    """With YAML's escapes for what is not printable. Lone surrogates, which YAML cannot hold, become question marks."""
+    """Replace unprintable characters with YAML escapes, and lone surrogates, which YAML forbids, with ``?``."""
     text = text.encode("utf-8", "replace").decode("utf-8")
     characters = []
     for character in text:

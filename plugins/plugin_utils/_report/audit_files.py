@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The files that an audit keeps on the controller, and those of a report: read and written here and nowhere else.
+"""Read and write the files of audits and reports on the controller. No other code accesses them.
 
-- Every file appears whole or not at all, and is the user's own (0600, folders 0700); metrics are for everybody (0644).
-- A kept file that is damaged is an error that names the file and the remedy. Without the kept head, a log that was
-  rolled back would pass; without the history, the page would look like the first.
+- Every file is written atomically and is private to the user (0600, directories 0700). Only metrics are public (0644).
+- A damaged file from an earlier audit is an error that names the file and the remedy. Without the stored event log
+  head, a rollback of the log would go unnoticed; without the history, the report would look like the first one.
 """
 
 from __future__ import annotations
@@ -39,18 +39,18 @@ HISTORY = "history"
 _OUTCOME_LIMIT = 1 << 31
 #: The most bytes in any other file.
 _SMALL_LIMIT = 1 << 20
-#: Items of a list that become JSON together. One by one takes half as long again.
+#: The number of list items that are encoded as JSON in one call. Encoding them one by one takes 50 % longer.
 _ROWS_AT_ONCE = 500
 _Read = TypeVar("_Read")
 
 
 @dataclass(frozen=True)
 class KeptHeads:
-    """Heads of the event log at past audits.
+    """The heads of the event log that past audits observed.
 
     Attributes:
-        last: of the last audit; its number is 0 where the log was empty.
-        missed: earlier heads that the log has lost, and whose loss nobody has acknowledged.
+        last: The head at the last audit. Its number is 0 if the log was empty.
+        missed: Earlier heads that the log has lost, and whose loss the operator has not acknowledged.
     """
 
     last: Head | None
@@ -58,7 +58,7 @@ class KeptHeads:
 
     @property
     def expected(self) -> tuple[Head, ...]:
-        """The heads that the log must have. An empty log proves nothing."""
+        """The events that the log must still contain. The head of an empty log is omitted, since it proves nothing."""
         heads = list(self.missed)
         if self.last:
             heads.append(self.last)
@@ -66,30 +66,26 @@ class KeptHeads:
 
 
 def require_absolute(path: str, option: str) -> str:
-    """The path without a slash at its end.
-
-    Raises:
-        OptionError: unless it is an absolute path.
-    """
+    """Return the normalized path; raise OptionError for ``option`` unless the path is absolute."""
     if not os.path.isabs(path):
         raise OptionError(f"{option}: must be an absolute path on the controller")
     return os.path.normpath(path)
 
 
 def read_outcome(directory: str) -> Outcome | None:
-    """The outcome of the last audit, or None.
+    """Read the last audit's results from audit.json, or return None if the file does not exist.
 
     Raises:
-        FileError: the file cannot be read, or is no outcome.
+        FileError: The file is unreadable or damaged.
     """
     return _read(f"{directory}/{OUTCOME}", _read_outcome, "run the audit again, which rewrites it", _OUTCOME_LIMIT)
 
 
 def read_heads(directory: str) -> KeptHeads:
-    """The heads of the log at past audits.
+    """Read the event log heads (event number and digest) that past audits stored to detect a rollback.
 
     Raises:
-        FileError: the file cannot be read, or holds no head.
+        FileError: The file is unreadable or damaged.
     """
     remedy = (
         "restore it from a backup, or add the head from an earlier audit.json (vault.head) to keyops_expected_heads "
@@ -102,10 +98,10 @@ def read_heads(directory: str) -> KeptHeads:
 
 
 def read_history(directory: str) -> list[HistoryEntry]:
-    """Time and summary of past audits, the oldest first.
+    """Read the time and summary of each past audit, the oldest first.
 
     Raises:
-        FileError: a file cannot be read, or is no summary.
+        FileError: A file is unreadable or damaged.
     """
     history_directory = f"{directory}/{HISTORY}"
     try:
@@ -127,7 +123,10 @@ def read_history(directory: str) -> list[HistoryEntry]:
 
 
 def make_outcome_files(directory: str, outcome: Outcome, heads: KeptHeads | None) -> list[NewFile]:
-    """The files that an audit keeps. Without ``heads`` (no vault), the kept head stays."""
+    """Prepare audit.json, the audit's history entry and the file of event log heads, without writing them.
+
+    Without ``heads`` (an audit without a vault), the existing file of heads is left unchanged.
+    """
     entry = HistoryEntry(time=outcome["time"], summary=outcome["summary"])
     if "limit" in outcome:
         entry["limit"] = outcome["limit"]
@@ -146,22 +145,26 @@ def make_outcome_files(directory: str, outcome: Outcome, heads: KeptHeads | None
 
 
 def make_text_file(path: str, text: str, mode: int = 0o600) -> NewFile:
-    """A file of text. Bytes that are no Unicode, as in some file names, become question marks."""
+    """Prepare a UTF-8 file for writing. Invalid Unicode, as in some file names, is replaced with question marks."""
     return NewFile(path, text.encode("utf-8", "replace"), mode)
 
 
 def make_json_file(path: str, value: object) -> NewFile:
-    """A file of JSON."""
+    """Prepare a JSON file for writing."""
     return NewFile(path, b"".join(_encode_json(value)))
 
 
 def make_streamed_json_file(path: str, build: Callable[[], object]) -> NewFile:
-    """A file of JSON whose text is never in memory as a whole. ``build`` is called to compare it, and to write it."""
+    """Prepare a JSON file whose complete text is never in memory.
+
+    ``build`` returns the value to encode. It is called each time the file is compared or written.
+    """
     return NewFile(path, b"", more=_StreamedJson(build))
 
 
 @dataclass(frozen=True)
 class _StreamedJson:
+    """The JSON encoding of a value in chunks, which can be iterated more than once."""
 
     build: Callable[[], object]
 
@@ -170,13 +173,14 @@ class _StreamedJson:
 
 
 def _encode_json(value: object) -> Iterator[bytes]:
+    """Yield a value's JSON encoding in chunks of ASCII, followed by a newline."""
     for text in _write_json(value):
         yield text.encode("ascii")
     yield b"\n"
 
 
 def _write_json(value: object) -> Iterator[str]:
-    """What ``json.dumps`` writes, in pieces: the lists in a dictionary so many items at once."""
+    """Yield the same text as ``json.dumps``, in chunks. Lists and iterators in a dictionary are encoded in batches."""
     if not isinstance(value, dict) or not value:
         yield json.dumps(value)
         return
@@ -193,6 +197,7 @@ def _write_json(value: object) -> Iterator[str]:
 
 
 def _write_rows(items: Iterable[object]) -> Iterator[str]:
+    """Yield the text of a JSON array in chunks, each with a batch of items."""
     yield "["
     if isinstance(items, list) and len(items) == 1:
         # A single item may be large: a SARIF log has all its results in one run.
@@ -208,10 +213,10 @@ def _write_rows(items: Iterable[object]) -> Iterator[str]:
 
 
 def make_folder(path: str) -> None:
-    """Make the folder if it is missing, and close it to other users.
+    """Create a directory if it is missing, and set its mode to 0700.
 
     Raises:
-        FileError: it cannot be made, or belongs to another user.
+        FileError: The directory cannot be created, or belongs to another user.
     """
     safe_files.make_private_folder(path)
     try:
@@ -222,24 +227,25 @@ def make_folder(path: str) -> None:
 
 
 def list_differing(files: Sequence[NewFile]) -> list[NewFile]:
-    """The files whose content or mode on disk differs.
+    """Return the files that are missing on disk, or have a different content or mode there.
 
     Raises:
-        FileError: the name of a file belongs to something else.
+        FileError: A path exists but is not a readable regular file.
     """
     return [file for file in files if _differs(file)]
 
 
 def write_files(files: Sequence[NewFile]) -> None:
-    """Write the files, each whole or not at all.
+    """Write each file atomically.
 
     Raises:
-        FileError: a folder is not writable, or the disk is full.
+        FileError: A directory is not writable, or the disk is full.
     """
     safe_files.replace_all(files)
 
 
 def _differs(file: NewFile) -> bool:
+    """Return whether the file is missing on disk, or has a different content or mode there."""
     if os.path.islink(file.path) or not os.path.isfile(file.path):
         return safe_files.read_existing(file.path) is None  # This raises unless the file is missing.
 
@@ -257,10 +263,16 @@ def _differs(file: NewFile) -> bool:
 
 
 def _make_row(head: Head) -> LogHead:
+    """Convert an event log head (event number and digest) to its JSON form."""
     return {"number": head.number, "digest": head.digest}
 
 
 def _read(path: str, convert: Callable[[Any], _Read], remedy: str, limit: int = _SMALL_LIMIT) -> _Read | None:
+    """Read a JSON file from an earlier audit and pass its value to ``convert``. Return None if it does not exist.
+
+    Raises:
+        FileError: The file is unreadable or damaged. If it is damaged, the message ends with ``remedy``.
+    """
     existing = safe_files.read_existing(path, limit)
     if existing is None:
         return None
@@ -278,10 +290,11 @@ def _read(path: str, convert: Callable[[Any], _Read], remedy: str, limit: int = 
 
 
 def _parse_json(text: str) -> Any:
-    """As ``json.loads``, but equal strings are one object: rows repeat their host, path, title and remedy."""
+    """Parse JSON so that equal strings share one object, because rows repeat their host, path, title and remedy."""
     strings = {"": ""}
 
     def read_object(members: list[tuple[str, Any]]) -> dict[str, Any]:
+        """Build the dictionary for one JSON object, reusing strings that have occurred before."""
         result = {}
         for name, value in members:
             if isinstance(value, str):
@@ -294,6 +307,7 @@ def _parse_json(text: str) -> Any:
 
 
 def _read_outcome(value: Any) -> Outcome:
+    """Check the format and the summary of the parsed content of audit.json, and return the content."""
     if value["format"] != FORMAT:
         raise FormatError("unsupported format")
     value["summary"]["findings"].items()  # This raises unless the counts are a dictionary.
@@ -301,12 +315,14 @@ def _read_outcome(value: Any) -> Outcome:
 
 
 def _read_heads(value: Any) -> KeptHeads:
+    """Validate the parsed content of head.json, and return its event log heads."""
     last = _read_head(value)
     missed = tuple(_read_head(head) for head in value.get("missed", []))
     return KeptHeads(last, missed)
 
 
 def _read_head(value: Any) -> Head:
+    """Validate the JSON form of an event log head (event number and digest), and return the head."""
     number = value["number"]
     if not isinstance(number, int) or isinstance(number, bool) or number < 0:
         raise FormatError("not a number")
@@ -314,6 +330,7 @@ def _read_head(value: Any) -> Head:
 
 
 def _read_summary(value: Any) -> HistoryEntry:
+    """Check the time and the counts of findings in a past audit's parsed summary, and return the summary."""
     times.parse(value["time"])
     counts = value["summary"]["findings"].values()
     if not all(isinstance(count, int) for count in counts):

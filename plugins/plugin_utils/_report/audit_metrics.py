@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The audit's numbers as metrics, in the text format of Prometheus' textfile collector."""
+"""Format the audit's counts as metrics for the textfile collector of Prometheus."""
 
 from __future__ import annotations
 
@@ -19,11 +19,12 @@ _Samples = Iterable[tuple[Mapping[str, str], float]]
 
 
 def render_metrics(audit: Outcome) -> str:
-    """The file's text."""
+    """Return an audit's metrics in the Prometheus text format."""
     return "".join(f"{line}\n" for line in _write_lines(audit))
 
 
 def _write_lines(audit: Outcome) -> Iterator[str]:
+    """Yield the lines of all Prometheus metrics for an audit."""
     summary = audit["summary"]
     counts_by_id = summary["by_id"]
 
@@ -57,7 +58,7 @@ def _write_lines(audit: Outcome) -> Iterator[str]:
 
 
 def _write_states(audit: Outcome) -> Iterator[str]:
-    """Outcomes of earlier releases have neither of these."""
+    """Yield the metrics for certificate expiry and key recoverability, which audits of earlier releases lack."""
     summary = audit["summary"]
     if "expired_certificates" in summary:
         samples = [
@@ -81,6 +82,7 @@ def _write_single_gauge(name: str, help_text: str, value: float) -> Iterator[str
 
 
 def _write_gauge(name: str, help_text: str, samples: _Samples) -> Iterator[str]:
+    """Yield the HELP, TYPE and sample lines of one Prometheus gauge."""
     yield f"# HELP keyops_audit_{name} {help_text}"
     yield f"# TYPE keyops_audit_{name} gauge"
     for labels, value in samples:
@@ -92,4 +94,5 @@ def _write_gauge(name: str, help_text: str, samples: _Samples) -> Iterator[str]:
 
 
 def _escape(text: str) -> str:
+    """Escape a label value for the Prometheus text format."""
     return text.replace("\\", r"\\").replace('"', r"\"").replace("\n", r"\n")

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The audit's findings as SARIF 2.1.0 (OASIS standard), for code scanning, ticket systems and security dashboards.
+"""Convert the audit's findings to SARIF 2.1.0 (an OASIS standard), for code scanning, ticket systems and dashboards.
 
-A place on a host is ``file://HOST/PATH`` (RFC 8089); what is in the vault has a logical location only. Accepted
-findings are there with a suppression, so that readers keep their history.
+A file on a host is ``file://HOST/PATH`` (RFC 8089); an object in the vault has only a logical location. Accepted
+findings are included with a suppression, so that consumers keep their history.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import fin
 
 _SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 _LEVELS = {"info": "note", "low": "note", "medium": "warning", "high": "error", "critical": "error"}
-#: As code scanning services rank them, 0 to 10.
+#: By severity, the score from 0 to 10 that code scanning services use.
 _RANKS = {"info": "0.5", "low": "3.0", "medium": "5.5", "high": "8.0", "critical": "9.5"}
 
 #: A JSON object whose members the SARIF schema defines. It is only written, never read.
@@ -27,11 +27,10 @@ SarifObject = dict[str, Any]
 
 
 def build_sarif(audit: Outcome, collect: Callable[[Iterator[SarifObject]], object] = list) -> SarifObject:
-    """The log file.
+    """Build the SARIF log for an audit's findings.
 
     Args:
-        audit: the outcome.
-        put: what becomes of the results; ``iter`` for whoever writes them and needs no more than some at once.
+        collect: Converts the iterator of results. Pass ``iter`` to stream them instead of building a list in memory.
     """
     rule_indexes = {kind.id: index for index, kind in enumerate(finding_kinds.KINDS)}
     results = (_make_result(row, rule_indexes) for row in audit["findings"])
@@ -49,6 +48,7 @@ def build_sarif(audit: Outcome, collect: Callable[[Iterator[SarifObject]], objec
 
 
 def _make_rule(kind: finding_kinds.Kind) -> SarifObject:
+    """Build the SARIF rule for one kind of finding."""
     return {
         "id": kind.id,
         "name": "".join(part.capitalize() for part in kind.slug.split("-")),
@@ -60,6 +60,7 @@ def _make_rule(kind: finding_kinds.Kind) -> SarifObject:
 
 
 def _make_result(row: FindingRow, rule_indexes: Mapping[str, int]) -> SarifObject:
+    """Build the SARIF result for one finding, with a suppression if the finding is accepted."""
     result = {
         "ruleId": row["id"],
         "ruleIndex": rule_indexes[row["id"]],
@@ -77,6 +78,7 @@ def _make_result(row: FindingRow, rule_indexes: Mapping[str, int]) -> SarifObjec
 
 
 def _make_location(row: FindingRow) -> SarifObject:
+    """Build a finding's SARIF location, which includes a file URI if the finding is about a file on a host."""
     name = f"{row['host'] or 'vault'}:{row['place']}"
     location: SarifObject = {"logicalLocations": [{"fullyQualifiedName": name, "kind": "resource"}]}
     if row["host"] and row["place"][:1] == "/":

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The page's charts as numbers: what is drawn where. The template turns them into SVG and into tables beside it.
+"""Compute the layout of the HTML report's charts. The template renders each as SVG and as a table.
 
-Lengths are in the units of each chart's view box, whose width is always 640.
+Lengths are in the units of the chart's SVG view box, whose width is always 640.
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ _BAR = 20
 _HEIGHT = 200
 _FOOT = 26
 _LEFT = 56
-#: Algorithms with their own colour; the others share one.
+#: The most algorithms that get their own colour. The others share one.
 _MOST = 6
-#: Past audits in the chart.
+#: The most past audits in the history chart.
 _AUDITS = 30
-#: Parts of a cryptoperiod, and what the columns are called that end there.
+#: The elapsed fractions of a cryptoperiod that separate the columns of the age chart, and the columns' labels.
 _PARTS = (0.25, 0.5, 0.75, 1.0)
 _OVERDUE_LABEL = "over"
 _SHARES = ("< 25 %", "< 50 %", "< 75 %", "< 100 %", _OVERDUE_LABEL)
@@ -43,11 +43,11 @@ _SHARES = ("< 25 %", "< 50 %", "< 75 %", "< 100 %", _OVERDUE_LABEL)
 
 @dataclass(frozen=True)
 class Box:
-    """A rectangle of a chart.
+    """A rectangle in a chart.
 
     Attributes:
-        style: class of its colour.
-        label: what it stands for, with its number.
+        style: The CSS class of its colour.
+        label: A description of what it represents, including the count.
     """
 
     x: float
@@ -60,7 +60,7 @@ class Box:
 
 @dataclass(frozen=True)
 class Text:
-    """A word in a chart; ``anchor`` is SVG's text-anchor."""
+    """A label in a chart. ``anchor`` is the value of the SVG attribute text-anchor."""
 
     x: float
     y: float
@@ -70,11 +70,13 @@ class Text:
 
 @dataclass(frozen=True)
 class Chart:
-    """One chart, with the table of what it shows.
+    """One chart, and a table with the same data.
 
     Attributes:
-        legend: pairs of colour class and word.
-        lines: heights of horizontal lines.
+        legend: The CSS class and description of each colour.
+        columns: The headings of the table.
+        rows: The cells of the table.
+        lines: The y coordinates of horizontal grid lines.
     """
 
     name: str
@@ -98,13 +100,13 @@ class _Segment(NamedTuple):
 
 
 def draw_charts(audit: Outcome, history: Sequence[HistoryEntry]) -> list[Chart]:
-    """The page's charts; those that have nothing to show are left out."""
+    """Lay out the charts of the HTML report, omitting those without data."""
     charts = [_draw_usages(audit["keys"]), _archive(audit), _draw_ages(audit["keys"]), _draw_over_time(history)]
     return [chart for chart in charts if chart is not None]
 
 
 def explain_missing_charts(charts: Sequence[Chart], audit: Outcome) -> list[str]:
-    """Why a chart is not among those that were drawn, one sentence each."""
+    """Return one sentence for each chart that the report lacks, explaining why."""
     if audit["summary"]["archived"] is None:
         archive_cause = "No vault was given"
     else:
@@ -126,6 +128,7 @@ def explain_missing_charts(charts: Sequence[Chart], audit: Outcome) -> list[str]
 
 
 def _draw_usages(keys: Sequence[KeyRow]) -> Chart | None:
+    """Lay out a chart with one bar per key usage, divided by algorithm. Return None if there are no keys."""
     counts = Counter((row["usage"] or "unknown", row["algorithm"] or "unreadable") for row in keys)
     if not counts:
         return None
@@ -173,10 +176,12 @@ def _draw_usages(keys: Sequence[KeyRow]) -> Chart | None:
 
 
 def _count_total(counts: Counter[tuple[str, str]], usage: str) -> int:
+    """Return the number of keys with this usage, given the counts by usage and algorithm."""
     return sum(count for (counted_usage, _algorithm), count in counts.items() if counted_usage == usage)
 
 
 def _archive(audit: Outcome) -> Chart | None:
+    """Lay out a bar that shows how many encryption keys are archived. Return None without a vault or such keys."""
     total = audit["summary"]["encryption_keys"]
     archived = audit["summary"]["archived"]
     if archived is None or not total:
@@ -208,6 +213,7 @@ def _archive(audit: Outcome) -> Chart | None:
 
 
 def _draw_ages(keys: Sequence[KeyRow]) -> Chart | None:
+    """Lay out a histogram of how much of their cryptoperiod the keys have used. Return None if no key has one."""
     counts: Counter[str] = Counter()
     for row in keys:
         if row["age_days"] is not None and row["period_days"]:
@@ -239,6 +245,7 @@ def _draw_ages(keys: Sequence[KeyRow]) -> Chart | None:
 
 
 def _draw_over_time(history: Sequence[HistoryEntry]) -> Chart | None:
+    """Lay out a chart of the findings of recent audits by severity. Return None for fewer than two audits."""
     audits = list(history)[-_AUDITS:]
     if len(audits) < 2:
         return None
@@ -290,7 +297,7 @@ def _draw_columns(
     headings: tuple[str, ...],
     rows: tuple[tuple[str, ...], ...],
 ) -> Chart:
-    """Columns of stacked parts, each (word, number, colour class), over their names."""
+    """Lay out a stacked column chart with a label below each column. ``headings`` and ``rows`` form its table."""
     largest_total = 1
     for segments in columns:
         total = sum(segment.value for segment in segments)

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The audit as one page: an HTML file with everything in it, which works offline and opens no connection.
+"""Render the audit as one self-contained HTML page, which works offline and opens no network connection.
 
-Subjects, paths and reasons are other people's texts. Three things keep them from being more than text: the template
-escapes every value (autoescape), no value stands inside a script or style, and the page's own policy
-(Content-Security-Policy) runs one script, named by its digest, and loads nothing.
+Subjects, paths and reasons are untrusted text. Three measures prevent them from being executed: the template escapes
+every value (autoescape), no value appears inside a script or style, and the page's Content-Security-Policy allows one
+script, identified by its digest, and loads nothing.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ except ImportError as error:
     note_missing_library(error)
 
 _FOLDER = Path(__file__).parent
-#: Rows of one table; more would slow down a browser. The page gives their number; audit.json has them all.
+#: The most rows in one table, because more would slow down a browser. The page gives the total; audit.json has all.
 _MOST_ROWS = 5_000
 #: The most hosts that get their own section, and the most rows in each such section.
 _MOST_HOSTS = 300
@@ -60,11 +60,11 @@ class _HostSection(HostRow):
 
 
 def render_page(audit: Outcome, history: Sequence[HistoryEntry], title: str) -> str:
-    """The page's HTML.
+    """Render the HTML report of an audit.
 
     Args:
-        audit: the outcome (audit.json).
-        history: time and summary of past audits, the oldest first.
+        audit: The content of audit.json.
+        history: The time and summary of past audits, the oldest first.
     """
     script = (_FOLDER / "report_page.js").read_text("utf-8")
     style = (_FOLDER / "report_page.css").read_text("utf-8")
@@ -96,7 +96,7 @@ def render_page(audit: Outcome, history: Sequence[HistoryEntry], title: str) -> 
 
 
 def _list_hosts(audit: Outcome) -> list[_HostSection]:
-    """What each host's section shows."""
+    """Collect the keys and findings for each host's section of the HTML report."""
     keys_by_host: dict[str, list[KeyRow]] = {}
     for key in audit["keys"]:
         keys_by_host.setdefault(key["host"], []).append(key)
@@ -116,11 +116,16 @@ def _list_hosts(audit: Outcome) -> list[_HostSection]:
 
 @cache
 def _load_template() -> jinja2.Template:
+    """Load the report's Jinja template, with automatic HTML escaping."""
 
     class Environment(jinja2.Environment):
-        """Jinja looks for an attribute first. The rows are dictionaries, so that took a third of the page's time."""
+        """A Jinja environment that looks up dictionary items before attributes.
+
+        The rows are dictionaries, and Jinja's default order would take a third of the rendering time.
+        """
 
         def getattr(self, obj: Any, attribute: str) -> Any:
+            """Resolve ``obj.attribute`` in a template, trying a dictionary item first."""
             if isinstance(obj, dict) and attribute in obj:
                 return obj[attribute]
             return super().getattr(obj, attribute)
@@ -137,5 +142,5 @@ def _load_template() -> jinja2.Template:
 
 
 def _mark_safe(text: str) -> object:
-    """Mark our own style or script as safe. Never call this with anything else."""
+    """Exempt the report's own style sheet or script from HTML escaping. Never call this with anything else."""
     return markupsafe.Markup(text)  # noqa: S704  # a file from this directory, never a value from the audit

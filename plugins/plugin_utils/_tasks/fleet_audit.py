@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A fleet audit whose outcome is kept: the heads of the log that past audits saw, the judgement, the files.
+"""Run the module fleet_audit: evaluate the hosts and the vault, respond to archived keys that sign, store the results.
 
-A head that the log lost is asked for in every audit from then on, until the log holds it again or somebody
-acknowledges the loss: a rollback that is reported once and never again would be forgotten.
+An event log head that the log has lost is checked in every later audit, until the log contains it again or the operator
+acknowledges the loss. A rollback that was reported only once would be forgotten.
 """
 
 from __future__ import annotations
@@ -58,17 +58,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import st
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
 
-#: Findings that the result has where everything is in the file: Ansible takes minutes to pass on many.
+#: The most findings in the module's result if all are stored in a file. Ansible takes minutes to pass on many.
 _SHOWN = 100
 
 
 @pause_collector()
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of fleet_audit.
+    """Audit the fleet's keys and the vault, and store the results in ``outcome_dir`` if that option is set.
 
     Raises:
-        FileError: what the last audit kept is broken, or nothing can be written there. All is read before it is judged.
-        KeyopsError: as ``make_result``.
+        FileError: A file from the last audit is damaged, which is detected before any check runs, or the results cannot
+            be written.
+        KeyopsError: See ``make_result``.
     """
     acknowledged = read_known_lost(task.params["known_lost_heads"])
     directory = task.params["outcome_dir"]
@@ -95,10 +96,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def read_known_lost(digests: Iterable[str]) -> frozenset[str]:
-    """The digests of heads whose loss was looked into.
+    """Validate the option ``known_lost_heads``: the digests of logged events whose loss the operator has acknowledged.
 
     Raises:
-        OptionError: one of them is no digest.
+        OptionError: An item is not a SHA-256 digest.
     """
     try:
         return frozenset(check_digest(digest.lower()) for digest in digests)
@@ -111,6 +112,7 @@ def read_known_lost(digests: Iterable[str]) -> frozenset[str]:
 def _keep(
     task: ControllerTask[protocol.Options], directory: str, outcome: protocol.Outcome, expected_heads: list[Head]
 ) -> None:
+    """Write audit.json, the history entry, and the event log heads with which the next audit detects a rollback."""
     heads = None
     if outcome["vault"] is not None:
         current_head = Head(**outcome["vault"]["head"])
@@ -124,7 +126,7 @@ def _keep(
 
 
 def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Result) -> protocol.Result:
-    """An audit of a part of the fleet says so, also in the history."""
+    """Return the result with a note if ``--limit`` restricted the audit to some hosts. The history shows it too."""
     limit = task.params["limit"]
     if not limit:
         return result
@@ -136,17 +138,20 @@ def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Resul
 
 
 def _choose_shown(outcome: protocol.Outcome) -> protocol.Outcome:
+    """Shorten the audit's results for Ansible: omit the keys, and keep only the most severe unaccepted findings."""
     unaccepted = (row for row in outcome["findings"] if row["accepted"] is None)
     return {**outcome, "keys": [], "findings": list(islice(unaccepted, _SHOWN))}
 
 
 def make_result(task: ControllerTask[protocol.Options]) -> protocol.Result:
-    """The result of fleet_audit.
+    """Run the audit and return its complete results, without writing report files.
+
+    With the option ``respond``, this also writes freezes and alarms to the vault for archived keys that sign.
 
     Raises:
-        OptionError: when an option cannot be.
-        PolicyError: with every mistake in the policy.
-        VaultError: when the vault cannot be read.
+        OptionError: An option is invalid.
+        PolicyError: The policy is invalid. The message lists every mistake.
+        VaultError: The vault cannot be read.
     """
     params = task.params
     settings = _read_settings(task)
@@ -202,7 +207,11 @@ def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.Wante
 def respond(
     task: ControllerTask[protocol.Options], evidence_by_key: Mapping[str, Sequence[Evidence]], observed_vault: VaultSeen
 ) -> tuple[list[protocol.ResponseRow], Head | None]:
-    """Freeze and alarm; per key what was done, or would be done in check mode, and the log's head after an alarm."""
+    """Raise alarms for archived keys that sign, and block their recovery with a freeze if the evidence is verified.
+
+    Returns:
+        For each key, what was done, or would be done in check mode; and the new event log head if an alarm was logged.
+    """
     proven_key_ids = []
     for key_id, evidence in evidence_by_key.items():
         if any(piece.proof for piece in evidence):
@@ -227,7 +236,7 @@ def respond(
 def _read_status(
     task: ControllerTask[protocol.Options], observed_vault: VaultSeen | None, hosts: frozenset[str], has_responded: bool
 ) -> tuple[Status | None, list[str]]:
-    """The summary of the playbook ``status``, or a note on why there is none."""
+    """Return the archive's recoverability as the playbook ``status`` reports it, or None and notes on the reason."""
     groups = task.params["recovery_groups"]
     if observed_vault is None or not observed_vault.survey.keys:
         return None, []
@@ -245,6 +254,7 @@ def _read_status(
 
 
 def _look(task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...]) -> VaultSeen:
+    """Read the vault for the audit, check its event log for a rollback, and remember the log's latest event."""
     params = task.params
     try:
         heads = [Head(item["number"], check_digest(item["digest"])) for item in params["expected_heads"]]
@@ -284,7 +294,10 @@ def _look(task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...]) -
 def _find_belonging(
     task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...], observed_vault: VaultSeen
 ) -> dict[str, places.Expected]:
-    """By host, which key belongs where. Its receipts show which keys it archived under a former name."""
+    """Return, by host and key location, the ID of the archived key that should be stored there.
+
+    A host's receipts show which keys it archived under a former host name.
+    """
     audited_names = {host.name for host in hosts}
     recorded_names = {revisions[-1].host for revisions in observed_vault.records.values()}
     former_names = recorded_names - audited_names - set(task.hosts)
@@ -308,7 +321,13 @@ def _find_belonging(
 
 
 def _find_rollback(task: ControllerTask[protocol.Options], acknowledged: Set[str]) -> list[Finding]:
-    """A rollback that neither a receipt nor an earlier audit shows."""
+    """Return a finding if the event log lacks events that this controller has seen before.
+
+    This detects a rollback that neither a receipt nor an earlier audit reveals.
+
+    Args:
+        acknowledged: The digests of events whose loss the operator has acknowledged.
+    """
     try:
         lost = {head.digest for head in known_heads.find_lost(task.vault)}
     except StateError as error:
@@ -323,6 +342,7 @@ def _find_rollback(task: ControllerTask[protocol.Options], acknowledged: Set[str
 
 
 def _read_mapping(value: object, option: str) -> Mapping[str, Any]:
+    """Return an option's value; raise OptionError unless it is a dictionary."""
     if not isinstance(value, Mapping):
         raise OptionError(f"{option}: must be a dictionary keyed by inventory hostname")
     return value

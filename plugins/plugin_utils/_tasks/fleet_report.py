@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The report of an audit whose outcome is kept: the page, SARIF and metrics, made from its files by no template."""
+"""Run the module fleet_report. The report is built from an audit's files, so no Ansible template processes its data."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ _METRICS_MODE = 0o644
 
 @pause_collector()
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of fleet_report.
+    """Write the HTML report, the SARIF log and the Prometheus metrics for the last stored audit.
 
     Raises:
-        FileError: a kept file is broken, or a file cannot be written.
-        OptionError: a path is not absolute, or there is no outcome.
+        FileError: A file of the audit is damaged, or a file cannot be written.
+        OptionError: A path is not absolute, or no audit is stored.
     """
     params = task.params
     audit_dir = audit_files.require_absolute(params["audit_dir"], "audit_dir")
