@@ -73,35 +73,49 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         VaultError: when the server refuses a setting; those before it are made.
     """
     server: Server = task.vault
-    if server.options.mount.strip("/").split("/")[0] in _RESERVED:
-        raise OptionError(
-            f"vault.mount: {server.options.mount[:100]!r} is reserved by the server; specify the secrets engine's path"
-        )
-    settings = [_check(item, server.options.mount) for item in task.params["settings"]]
+    mount = server.options.mount
+    first_segment = mount.strip("/").split("/")[0]
+    if first_segment in _RESERVED:
+        raise OptionError(f"vault.mount: {mount[:100]!r} is reserved by the server; specify the secrets engine's path")
+
+    settings = [_check(item, mount) for item in task.params["settings"]]
     approle = task.params["secret_id_of"]
     if approle and not (_PATH.fullmatch(approle) and _APPROLE.fullmatch(approle)):
         raise OptionError(
             f"secret_id_of: {approle[:100]!r} is not an AppRole; specify a path like auth/approle/role/NAME"
         )
+
     rows: list[protocol.Row] = []
     diff = []
     for setting in settings:
         existing = _read(server, setting)
+        existed = existing is not None
         differing = _list_differing(setting, existing)
-        changed = existing is not None if setting.absent else existing is None or bool(differing)
+        if setting.absent:
+            changed = existed
+        else:
+            changed = not existed or bool(differing)
+
         if changed:
             diff.append(_diff(setting, existing, differing))
             if not task.check_mode:
-                _write(server, setting, existing is not None)
-        rows.append({"path": setting.path, "changed": changed, "existed": existing is not None, "fields": differing})
-    pages = server_readme.settle(server, task.check_mode) if task.params["readme"] else server_readme.Outcome()
-    seconds = _measure_secret_id(server, approle) if approle and not task.check_mode else None
+                _write(server, setting, existed)
+        rows.append({"path": setting.path, "changed": changed, "existed": existed, "fields": differing})
+
+    readme_outcome = server_readme.Outcome()
+    if task.params["readme"]:
+        readme_outcome = server_readme.settle(server, task.check_mode)
+
+    secret_id_seconds = None
+    if approle and not task.check_mode:
+        secret_id_seconds = _measure_secret_id(server, approle)
+
     return {
-        "changed": bool(diff or pages.diff),
-        "results": rows + pages.rows,
-        "diff": diff + pages.diff,
-        "secret_id_seconds": seconds,
-        "warnings": pages.warnings,
+        "changed": bool(diff or readme_outcome.diff),
+        "results": rows + readme_outcome.rows,
+        "diff": diff + readme_outcome.diff,
+        "secret_id_seconds": secret_id_seconds,
+        "warnings": readme_outcome.warnings,
     }
 
 
@@ -111,38 +125,45 @@ def _measure_secret_id(server: Server, approle: str) -> int:
     Raises:
         VaultError: when that is less than the AppRole says; the server cuts it without a word.
     """
-    wanted = int(_read_asked(server, "get", approle)["secret_id_ttl"])
-    made = _read_asked(server, "post", f"{approle}/secret-id", {})
-    _read_asked(
-        server, "post", f"{approle}/secret-id-accessor/destroy", {"secret_id_accessor": made["secret_id_accessor"]}
-    )
-    seconds = int(made["secret_id_ttl"])
-    if seconds and (seconds < wanted or not wanted):
+    role_config = _read_asked(server, "get", approle)
+    configured_seconds = int(role_config["secret_id_ttl"])
+
+    created = _read_asked(server, "post", f"{approle}/secret-id", {})
+    destroy_body = {"secret_id_accessor": created["secret_id_accessor"]}
+    _read_asked(server, "post", f"{approle}/secret-id-accessor/destroy", destroy_body)
+
+    seconds = int(created["secret_id_ttl"])
+    if seconds and (seconds < configured_seconds or not configured_seconds):
         raise VaultError(
             f"secret_id_of: a secret ID of {approle} is valid for {seconds} seconds instead of "
-            f"{wanted or 'indefinitely'}; "
+            f"{configured_seconds or 'indefinitely'}; "
             "raise max_lease_ttl of the auth method (sys/mounts/auth/.../tune)"
         )
     return seconds
 
 
 def _read_asked(server: Server, method: str, path: str, data: Mapping[str, Any] | None = None) -> Mapping[str, Any]:
-    answer = server.request(method, path, data)
-    if answer.status == 403:
+    response = server.request(method, path, data)
+    if response.status == 403:
         raise VaultForbidden(
             f"secret_id_of: this credential may not use {path}; specify an administrator's credential in vault"
         )
-    fields = answer.body.get("data")
-    if answer.status not in (200, 204) or (answer.status == 200 and not isinstance(fields, Mapping)):
-        raise VaultError(f"secret_id_of: the server does not answer {path}: {answer.status} {answer.errors}")
-    return fields if isinstance(fields, Mapping) else {}
+
+    fields = response.body.get("data")
+    if response.status in (200, 204) and isinstance(fields, Mapping):
+        return fields
+    if response.status == 204:
+        return {}
+    raise VaultError(f"secret_id_of: the server does not answer {path}: {response.status} {response.errors}")
 
 
 def _check(item: protocol.SettingItem, mount: str) -> Setting:
     path = item["path"]
-    data = item["data"]
-    secret = frozenset(item["secret"])
-    if not _PATH.fullmatch(path) or not (path.startswith(_ALLOWED) or path == f"{mount}/config"):
+    data = item["data"] or {}
+    secret_fields = frozenset(item["secret"])
+
+    is_allowed = path.startswith(_ALLOWED) or path == f"{mount}/config"
+    if not _PATH.fullmatch(path) or not is_allowed:
         raise OptionError(
             f"settings: {path[:100]!r} is not allowed; a path must be below one of {', '.join(_ALLOWED)}, or be "
             f"{mount}/config (vault.mount)"
@@ -152,6 +173,7 @@ def _check(item: protocol.SettingItem, mount: str) -> Setting:
             f"settings: {path[:100]!r} is not allowed, because it creates, reveals or revokes tokens or credentials. "
             "Use the server's own command line"
         )
+
     absent = item["state"] == "absent"
     if absent and not _REMOVABLE.fullmatch(path):
         raise OptionError(f"settings: {path} cannot be removed, only policies and roles can; do it by hand")
@@ -161,27 +183,33 @@ def _check(item: protocol.SettingItem, mount: str) -> Setting:
         raise OptionError(f"settings: any_will_do is for audit devices, not for {path}")
     if item["at_least"] and not path.endswith("/tune"):
         raise OptionError(f"settings: at_least is for the limits of a mount (.../tune), not for {path}")
-    unknown = sorted(secret - set(data or {}))
-    if unknown:
-        raise OptionError(f"settings: {path}: secret names {', '.join(unknown)}, which data does not have")
-    return Setting(path, data or {}, secret, absent, item["any_will_do"], item["at_least"])
+
+    unknown_fields = sorted(secret_fields - set(data))
+    if unknown_fields:
+        raise OptionError(f"settings: {path}: secret names {', '.join(unknown_fields)}, which data does not have")
+    return Setting(path, data, secret_fields, absent, item["any_will_do"], item["at_least"])
 
 
 def _read(server: Server, setting: Setting) -> Mapping[str, Any] | None:
     """The fields that the server has, or None where it has no such thing."""
-    enabled = _ENABLED.fullmatch(setting.path)
-    answer = server.request("get", enabled.group(1) if enabled else setting.path)
-    # The limits of a mount that is not there, as in a check run: the server calls that a bad request.
-    if answer.status == 404 or (setting.path.endswith("/tune") and "cannot fetch sysview" in answer.errors):
+    mount_match = _ENABLED.fullmatch(setting.path)
+    read_path = mount_match.group(1) if mount_match else setting.path
+    response = server.request("get", read_path)
+    if response.status == 404:
         return None
-    data = answer.body.get("data")
-    if answer.status != 200 or not isinstance(data, Mapping):
-        raise _explain_refusal(setting, answer, "read")
-    if not enabled:
+    # For the limits of a mount that does not exist yet, as in check mode, the server reports a bad request.
+    if setting.path.endswith("/tune") and "cannot fetch sysview" in response.errors:
+        return None
+
+    data = response.body.get("data")
+    if response.status != 200 or not isinstance(data, Mapping):
+        raise _explain_refusal(setting, response, "read")
+    if not mount_match:
         return data
+
     if setting.any_will_do and data:
         return setting.data
-    mount = data.get(enabled.group(2) + "/")
+    mount = data.get(mount_match.group(2) + "/")
     return mount if isinstance(mount, Mapping) else None
 
 
@@ -191,12 +219,15 @@ def _list_differing(setting: Setting, existing: Mapping[str, Any] | None) -> lis
         return []
     if existing is None:
         return sorted(setting.data)
-    is_as_wanted = lasts if setting.at_least else is_same_value
-    return sorted(
-        name
-        for name, value in setting.data.items()
-        if not (name in setting.secret and name not in existing) and not is_as_wanted(value, existing.get(name))
-    )
+
+    is_satisfied = lasts if setting.at_least else is_same_value
+    differing = []
+    for name, desired in setting.data.items():
+        if name in setting.secret and name not in existing:
+            continue  # A secret that the server does not return cannot be compared.
+        if not is_satisfied(desired, existing.get(name)):
+            differing.append(name)
+    return sorted(differing)
 
 
 def _write(server: Server, setting: Setting, existed: bool) -> None:
@@ -205,25 +236,30 @@ def _write(server: Server, setting: Setting, existed: bool) -> None:
             f"settings: {setting.path} exists with different fields, which the server cannot change; adapt the "
             "setting, or choose another path"
         )
-    answer = (
-        server.request("delete", setting.path)
-        if setting.absent
-        else server.submit("post", setting.path, dict(setting.data))
-    )
-    if answer.status not in (200, 204):
-        raise _explain_refusal(setting, answer, "remove" if setting.absent else "write")
+
+    if setting.absent:
+        action = "remove"
+        response = server.request("delete", setting.path)
+    else:
+        action = "write"
+        response = server.submit("post", setting.path, dict(setting.data))
+    if response.status not in (200, 204):
+        raise _explain_refusal(setting, response, action)
 
 
-def _explain_refusal(setting: Setting, answer: Answer, what: str) -> VaultError:
-    if answer.status == 403:
+def _explain_refusal(setting: Setting, response: Answer, action: str) -> VaultError:
+    if response.status == 403:
         return VaultForbidden(
-            f"settings: this credential may not {what} {setting.path}; specify an administrator's credential in "
+            f"settings: this credential may not {action} {setting.path}; specify an administrator's credential in "
             "vault, and check the namespace: policy paths for a namespace must start with its name "
             "(docs/how-to/production.md)"
         )
-    errors = _SECRET if any(str(setting.data[name]) in answer.errors for name in setting.secret) else answer.errors
-    kind = DeclarativeOnly if "declarative" in errors else VaultError
-    return kind(f"settings: the server does not {what} {setting.path}: {answer.status} {errors}")
+
+    errors = response.errors
+    if any(str(setting.data[name]) in errors for name in setting.secret):
+        errors = _SECRET
+    error_class = DeclarativeOnly if "declarative" in errors else VaultError
+    return error_class(f"settings: the server does not {action} {setting.path}: {response.status} {errors}")
 
 
 def _diff(setting: Setting, existing: Mapping[str, Any] | None, differing: list[str]) -> Diff:
@@ -231,9 +267,15 @@ def _diff(setting: Setting, existing: Mapping[str, Any] | None, differing: list[
     if setting.absent:
         policy = (existing or {}).get("policy")
         return Diff(before_header=path, after_header=path, before=f"{policy or 'present'}\n", after="")
-    before = None if existing is None else {name: existing.get(name) for name in setting.data}
-    # What stays is shown as the server writes it on both sides: 3600 and 1h would look like a change.
-    after = {**(before or {}), **{name: setting.data[name] for name in differing}}
+
+    before = None
+    if existing is not None:
+        before = {name: existing.get(name) for name in setting.data}
+
+    # An unchanged field has the server's notation on both sides, because 3600 and 1h would appear to be a change.
+    after = dict(before or {})
+    for name in differing:
+        after[name] = setting.data[name]
     return Diff(before_header=path, after_header=path, before=_show(setting, before), after=_show(setting, after))
 
 
@@ -243,4 +285,9 @@ def _show(setting: Setting, data: Mapping[str, Any] | None) -> object:
         return ""
     if set(data) == {"policy"}:
         return str(data["policy"] or "")
-    return {name: _SECRET if name in setting.secret else value for name, value in data.items()}
+
+    masked = dict(data)
+    for name in data:
+        if name in setting.secret:
+            masked[name] = _SECRET
+    return masked

@@ -11,28 +11,34 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 
-def is_past(time_of_deletion: object) -> bool:
+def is_past(deletion_time: object) -> bool:
     """Whether a version is deleted by now; one with a time in the future can be read until then."""
-    return bool(time_of_deletion) and _write_utc(time_of_deletion) <= datetime.now(timezone.utc)
+    return bool(deletion_time) and _write_utc(deletion_time) <= datetime.now(timezone.utc)
 
 
-def list_remarks(life: Mapping[str, Any], approle: str) -> list[str]:
+def list_remarks(secret_id_info: Mapping[str, Any], approle: str) -> list[str]:
     """What to tell the holder of a secret ID: something when less than a quarter of its time is left.
 
     Args:
         life: what the server says of it; empty where it may not be asked.
         approle: its path, such as ``auth/approle/role/NAME``.
     """
-    seconds = life.get("secret_id_ttl")
-    end = life.get("expiration_time")
-    if not seconds or not end or _write_utc(end) - datetime.now(timezone.utc) > timedelta(seconds=seconds / 4):
+    ttl_seconds = secret_id_info.get("secret_id_ttl")
+    expiration_time = secret_id_info.get("expiration_time")
+    if not ttl_seconds or not expiration_time:
         return []
+
+    remaining = _write_utc(expiration_time) - datetime.now(timezone.utc)
+    if remaining > timedelta(seconds=ttl_seconds / 4):
+        return []
+
     return [
-        f"vault.secret_id: it expires at {str(end)[:19]}Z. Ask an administrator of the vault server for a new one: "
+        f"vault.secret_id: it expires at {str(expiration_time)[:19]}Z. "
+        "Ask an administrator of the vault server for a new one: "
         f"bao write -f -wrap-ttl=1h {approle}/secret-id"
     ]
 
 
-def _write_utc(time_of_server: object) -> datetime:
+def _write_utc(timestamp: object) -> datetime:
     """A time as the server writes it, to the second."""
-    return datetime.strptime(str(time_of_server)[:19], "%Y-%m-%dT%H:%M:%S").replace(tzinfo=timezone.utc)
+    return datetime.strptime(str(timestamp)[:19], "%Y-%m-%dT%H:%M:%S").replace(tzinfo=timezone.utc)

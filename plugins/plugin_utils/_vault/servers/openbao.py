@@ -94,46 +94,49 @@ class OpenBaoVault(Vault):
         options = self._server.options
         if options.auth_method != "approle":
             return []
-        login = _read_data(self._server.request("get", "auth/token/lookup-self")).get("meta") or {}
-        approle = f"auth/{options.auth_mount}/role/{login.get('role_name')}"
-        asked = {"secret_id": options.login["secret_id"]}
-        return ends.list_remarks(
-            _read_data(self._server.request("post", f"{approle}/secret-id/lookup", asked)), approle
-        )
+
+        token_info = _read_data(self._server.request("get", "auth/token/lookup-self"))
+        token_metadata = token_info.get("meta") or {}
+        approle = f"auth/{options.auth_mount}/role/{token_metadata.get('role_name')}"
+
+        body = {"secret_id": options.login["secret_id"]}
+        response = self._server.request("post", f"{approle}/secret-id/lookup", body)
+        return ends.list_remarks(_read_data(response), approle)
 
     def _know_engine(self) -> None:
         """Find out, once for all hosts, that the engine is of the right kind: what is no vault must not look empty.
 
         The server answers this to everybody who may do anything with the engine, without a policy of its own.
         """
-        known = f"{self._server.options.digest} {self._mount} {'writable' if self._writable else ''}"
-        if self._is_known or token_cache.recall(known):
+        mode = "writable" if self._writable else ""
+        cache_key = f"{self._server.options.digest} {self._mount} {mode}"
+        if self._is_known or token_cache.recall(cache_key):
             self._is_known = True
             return
-        answer = self._server.request("get", f"sys/internal/ui/mounts/{self._mount}")
-        engine = _read_data(answer)
-        options = engine.get("options")
-        version = options.get("version") if isinstance(options, Mapping) else None
-        if answer.status == 403:
+
+        response = self._server.request("get", f"sys/internal/ui/mounts/{self._mount}")
+        if response.status == 403:
             raise VaultForbidden(
                 f"vault.mount: this credential has no access to an engine at {self._mount!r}, or there is none; use "
                 "the credential of this duty, and check the mount and the namespace (role vault)"
             )
-        if answer.status != 200 or (engine.get("type"), version) != ("kv", "2"):
-            raise self._explain_refusal(Answer(404, answer.body), "use", "")
+        if response.status != 200 or not _is_kv_version_2(_read_data(response)):
+            raise self._explain_refusal(Answer(404, response.body), "use", "")
         if self._writable:
             self._refuse_a_deleting_engine()
+
         self._is_known = True
-        token_cache.keep(known, True)
+        token_cache.keep(cache_key, True)
 
     def _refuse_a_deleting_engine(self) -> None:
         """Raise ArchiveExpires when the engine gives every object an end.
 
         A credential that may not ask (403: its policy is of an earlier release) finds out with its first object.
         """
-        after = str(_read_data(self._server.request("get", f"{self._mount}/config")).get("delete_version_after", "0s"))
-        if re.search("[1-9]", after):
-            raise self._explain_expiry(f"{after} after it is written")
+        config = _read_data(self._server.request("get", f"{self._mount}/config"))
+        lifetime = str(config.get("delete_version_after", "0s"))
+        if re.search("[1-9]", lifetime):
+            raise self._explain_expiry(f"{lifetime} after it is written")
 
     def _explain_expiry(self, when: str) -> ArchiveExpires:
         return ArchiveExpires(
@@ -143,134 +146,159 @@ class OpenBaoVault(Vault):
         )
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
-        def create_object(path: str) -> str | None:
-            return path if self._create_new(path, objects[path], writer) else None
-
         self.require_writable()
         self._listing.invalidate(objects)
-        writer = secrets.token_hex(16)
-        return frozenset(path for path in self._server.each(create_object, objects) if path)
+        writer_id = secrets.token_hex(16)
 
-    def _create_new(self, path: str, content: bytes, writer: str) -> bool:
-        data = {"content": base64.b64encode(content).decode(), "writer": writer}
-        answer = self._server.request("post", f"{self._mount}/data/{path}", {"options": {"cas": 0}, "data": data})
-        if answer.status == 200 and "version" in _read_data(answer):
-            if _read_data(answer).get("deletion_time"):
-                raise self._explain_expiry(f"{path[:60]} on {_read_data(answer)['deletion_time']}")
+        def create_object(path: str) -> str | None:
+            created = self._create_new(path, objects[path], writer_id)
+            return path if created else None
+
+        outcomes = self._server.each(create_object, objects)
+        return frozenset(path for path in outcomes if path)
+
+    def _create_new(self, path: str, content: bytes, writer_id: str) -> bool:
+        secret = {"content": base64.b64encode(content).decode(), "writer": writer_id}
+        response = self._server.request("post", f"{self._mount}/data/{path}", {"options": {"cas": 0}, "data": secret})
+
+        metadata = _read_data(response)
+        if response.status == 200 and "version" in metadata:
+            if metadata.get("deletion_time"):
+                raise self._explain_expiry(f"{path[:60]} on {metadata['deletion_time']}")
             return True
-        if answer.status == 403 or (answer.status == 400 and "check-and-set" in answer.errors):
-            return self._was_written_by(writer, path, answer)
-        raise self._explain_refusal(answer, "create", path)
+        if response.status == 403 or (response.status == 400 and "check-and-set" in response.errors):
+            return self._was_written_by(writer_id, path, response)
+        raise self._explain_refusal(response, "create", path)
 
-    def _was_written_by(self, writer: str, path: str, refused: Answer) -> bool:
+    def _was_written_by(self, writer_id: str, path: str, refusal: Answer) -> bool:
         """Whether the object that exists already is this writer's.
 
         Raises:
             VaultForbidden: when there is none.
         """
+        # A leader that has just been replaced, and does not know it yet, may serve stale reads.
         for pause in _STALE_PAUSES:
             time.sleep(pause)
-            answer = self._server.request("get", f"{self._mount}/data/{path}")
-            if answer.status == 200:
-                stored = _read_data(answer).get("data")
-                return isinstance(stored, Mapping) and stored.get("writer") == writer
+            response = self._server.request("get", f"{self._mount}/data/{path}")
+            if response.status == 200:
+                secret = _read_data(response).get("data")
+                return isinstance(secret, Mapping) and secret.get("writer") == writer_id
             if self._read_metadata(path).status == 200:
-                return False  # destroyed, or this credential may not read it
-            # A leader that has just been replaced and does not know it yet may answer from its past.
-        raise self._explain_refusal(refused, "create", path)
+                return False  # The object is destroyed, or this credential may not read it.
+        raise self._explain_refusal(refusal, "create", path)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
-        def look_up(path: str) -> str | None:
-            answer = self._read_metadata(path)
-            if _means_absent(answer):
+
+        def confirm_path(path: str) -> str | None:
+            """Return the path if its object exists, or else None."""
+            response = self._read_metadata(path)
+            if _means_absent(response):
                 return None
-            versions = _read_data(answer).get("versions")
-            if answer.status != 200 or not isinstance(versions, Mapping):
-                raise self._explain_refusal(answer, "look up", path)
-            version = versions.get("1") or {"destroyed": True}
-            return None if version.get("destroyed") or ends.is_past(version.get("deletion_time")) else path
+
+            versions = _read_data(response).get("versions")
+            if response.status != 200 or not isinstance(versions, Mapping):
+                raise self._explain_refusal(response, "look up", path)
+
+            version = versions.get("1")
+            if not version or version.get("destroyed") or ends.is_past(version.get("deletion_time")):
+                return None
+            return path
 
         self._know_engine()
-        return frozenset(path for path in self._server.each(look_up, paths) if path)
+        outcomes = self._server.each(confirm_path, paths)
+        return frozenset(path for path in outcomes if path)
 
     def _read_metadata(self, path: str) -> Answer:
         return self._server.request("get", f"{self._mount}/metadata/{path}")
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
-        def read(path: str) -> tuple[str, bytes | None]:
-            answer = self._server.request("get", f"{self._mount}/data/{path}")
-            if _means_absent(answer):
+
+        def read_object(path: str) -> tuple[str, bytes | None]:
+            """Return the path and the object's content, which is None if the object does not exist."""
+            response = self._server.request("get", f"{self._mount}/data/{path}")
+            if _means_absent(response):
                 return path, None
-            data = _read_data(answer).get("data")
-            if answer.status != 200 or not isinstance(data, Mapping):
-                raise self._explain_refusal(answer, "read", path)
-            return path, _read_content(data)
+
+            secret = _read_data(response).get("data")
+            if response.status != 200 or not isinstance(secret, Mapping):
+                raise self._explain_refusal(response, "read", path)
+            return path, _read_content(secret)
 
         self._know_engine()
-        return {path: content for path, content in self._server.each(read, paths) if content is not None}
+        outcomes = self._server.each(read_object, paths)
+        return {path: content for path, content in outcomes if content is not None}
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
         self._know_engine()
         return self._listing.read_page(prefix, after, limit)
 
-    def _fetch_names(self, folder: str, query: Mapping[str, object]) -> Paths:
-        answer = self._server.request("list", f"{self._mount}/metadata/{folder}", query=query)
-        if _means_absent(answer):
+    def _fetch_names(self, prefix: str, query: Mapping[str, object]) -> Paths:
+        response = self._server.request("list", f"{self._mount}/metadata/{prefix}", query=query)
+        if _means_absent(response):
             return []
-        keys = _read_data(answer).get("keys")
-        if answer.status != 200 or not isinstance(keys, list):
-            raise self._explain_refusal(answer, "list", folder)
-        return [str(key) for key in keys]
+
+        names = _read_data(response).get("keys")
+        if response.status != 200 or not isinstance(names, list):
+            raise self._explain_refusal(response, "list", prefix)
+        return [str(name) for name in names]
 
     def _destroy(self, paths: Paths) -> None:
+
         def destroy(path: str) -> None:
-            answer = self._server.request("put", f"{self._mount}/destroy/{path}", {"versions": [1]})
-            if answer.status not in (200, 204):
-                raise self._explain_refusal(answer, "destroy", path)
+            response = self._server.request("put", f"{self._mount}/destroy/{path}", {"versions": [1]})
+            if response.status not in (200, 204):
+                raise self._explain_refusal(response, "destroy", path)
 
         self._refuse_unless_writable("destroyed")
-        self._server.each(destroy, sorted(self._exists(paths)))
+        existing_paths = sorted(self._exists(paths))
+        self._server.each(destroy, existing_paths)
 
-    def _refuse_unless_writable(self, what: str) -> None:
+    def _refuse_unless_writable(self, action: str) -> None:
         if not self._writable:
-            raise VaultReadOnly(f"nothing is {what} in check mode")
+            raise VaultReadOnly(f"nothing is {action} in check mode")
 
-    def _explain_refusal(self, answer: Answer, what: str, path: str) -> VaultError:
-        shown = f"{self._mount}/{path[:60]}"
-        if answer.status == 403:
+    def _explain_refusal(self, response: Answer, action: str, path: str) -> VaultError:
+        display_path = f"{self._mount}/{path[:60]}"
+        if response.status == 403:
             return VaultForbidden(
-                f"the vault's policy does not let this credential {what} {shown}; use the one of this duty, and "
-                "check the mount, the namespace and the policies (role vault)"
+                f"the vault's policy does not let this credential {action} {display_path}; use the one of this duty, "
+                "and check the mount, the namespace and the policies (role vault)"
             )
-        if answer.status in (200, 204, 404, 405):
+        if response.status in (200, 204, 404, 405):
             return NotAVault(
                 f"vault.mount: there is no key-value engine of version 2 at {self._mount!r} "
-                f"({answer.errors or answer.status}); the role vault creates one. A standby that was disconnected "
+                f"({response.errors or response.status}); the role vault creates one. A standby that was disconnected "
                 "from its leader may need a restart to see it"
             )
-        return VaultError(f"the vault cannot {what} {shown}: {answer.status} {answer.errors}")
+        return VaultError(f"the vault cannot {action} {display_path}: {response.status} {response.errors}")
 
 
-def _read_data(answer: Answer) -> Mapping[str, Any]:
+def _is_kv_version_2(engine: Mapping[str, Any]) -> bool:
+    """Return whether the server's description of a mount is that of a KV version 2 secrets engine."""
+    options = engine.get("options")
+    return engine.get("type") == "kv" and isinstance(options, Mapping) and options.get("version") == "2"
+
+
+def _read_data(response: Answer) -> Mapping[str, Any]:
     """The member ``data`` of the answer; empty where the answer is not of that shape."""
-    data = answer.body.get("data")
+    data = response.body.get("data")
     return data if isinstance(data, Mapping) else {}
 
 
-def _means_absent(answer: Answer) -> bool:
+def _means_absent(response: Answer) -> bool:
     """The server's own word that nothing is there: an empty list of errors, or what is left of a destroyed object.
 
     The 404 of another program, such as a proxy, says nothing about the vault.
     """
-    return answer.status == 404 and (answer.body.get("errors") == [] or "data" in answer.body)
+    return response.status == 404 and (response.body.get("errors") == [] or "data" in response.body)
 
 
-def _read_content(data: Mapping[str, Any]) -> bytes:
+def _read_content(secret: Mapping[str, Any]) -> bytes:
     """What was created; of what another program has put there, its JSON, so that it stops no reader."""
-    content = data.get("content")
+    content = secret.get("content")
     try:
         if isinstance(content, str):
             return base64.b64decode(content, validate=True)
     except (ValueError, binascii.Error):
-        pass  # no base64: not ours
-    return json.dumps(data, sort_keys=True).encode()
+        pass  # It is not Base64, so this collection has not written it.
+    return json.dumps(secret, sort_keys=True).encode()

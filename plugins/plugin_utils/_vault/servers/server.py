@@ -88,32 +88,39 @@ class Server:
 
     def warnings(self) -> list[str]:
         """As ``Vault.warnings``."""
-        return [self._product.warning] if self._product and self._product.warning else []
+        if self._product and self._product.warning:
+            return [self._product.warning]
+        return []
 
     def identify(self) -> Product:
         """The server's product, which is requested once for all hosts."""
-        known = f"{self.options.digest} product"
-        if not self._product and (kept := token_cache.recall(known)):
-            self._product = Product(**kept)
+        cache_key = f"{self.options.digest} product"
+        if not self._product:
+            cached_fields = token_cache.recall(cache_key)
+            if cached_fields:
+                self._product = Product(**cached_fields)
+
         if not self._product:
             health = self._retry(_read_health)
             self._product = identify(health.body) if health.status == 200 else None
             if not self._product:
-                raise (VaultForbidden if health.status == 403 else NotAVault)(
+                error_class = VaultForbidden if health.status == 403 else NotAVault
+                raise error_class(
                     f"vault.url: {self.options.url} answers {health.status} {health.errors!r} at sys/health; check the "
                     "address, and that any proxy passes this path"
                 )
-            token_cache.keep(known, asdict(self._product))
+            token_cache.keep(cache_key, asdict(self._product))
         return self._product
 
-    def each(self, work: Callable[[_Item], _Result], items: Iterable[_Item]) -> list[_Result]:
+    def each(self, function: Callable[[_Item], _Result], items: Iterable[_Item]) -> list[_Result]:
         """``work`` done for every item, over all connections at once; results in the order of the items."""
-        listed = list(items)
-        if len(listed) < 2:
-            return [work(item) for item in listed]
+        item_list = list(items)
+        if len(item_list) < 2:
+            return [function(item) for item in item_list]
+
         if self._pool is None:
             self._pool = ThreadPoolExecutor(self.options.connections, thread_name_prefix="vault")
-        return list(self._pool.map(work, listed))
+        return list(self._pool.map(function, item_list))
 
     def request(self, method: str, path: str, data: object = None, query: Mapping[str, object] | None = None) -> Answer:
         """One request as the user, with everything that is tried again.
@@ -135,56 +142,81 @@ class Server:
         """
         for pause in (0.0, 0.3, 1.0):
             time.sleep(pause)
-            answer = self._send_as_user(method, path, json=data, transient=_PASSING - {500})
-            if answer.status != 500:
+            response = self._send_as_user(method, path, json=data, transient=_PASSING - {500})
+            if response.status != 500:
                 break
-            self._send("get", "auth/token/lookup-self", self._token)  # waits for an active node
-        return answer
+            self._send("get", "auth/token/lookup-self", self._token)  # This waits for an active node.
+        return response
 
-    def _send_as_user(self, method: str, path: str, **request: Any) -> Answer:
-        token = self._token or self._log_in("")
-        answer = self._send(method, path, token, **request)
-        if answer.status == 403 and not _is_policy_refusal(answer) and self._is_spent(token):
-            if self.options.auth_method == "token":
-                raise VaultForbidden(
-                    "vault.token: the server does not know this token: it has expired, was revoked, or belongs to "
-                    "another server or namespace; log in again, or set vault.auth_method to log in automatically"
-                )
-            answer = self._send(method, path, self._log_in(token), **request)
-        return answer
+    def _send_as_user(self, method: str, path: str, **request_args: Any) -> Answer:
+        token = self._token
+        if not token:
+            token = self._log_in("")
 
-    def _log_in(self, refused: str) -> str:
+        response = self._send(method, path, token, **request_args)
+        if response.status != 403 or _is_policy_refusal(response):
+            return response
+        if not self._is_spent(token):
+            return response
+
+        if self.options.auth_method == "token":
+            raise VaultForbidden(
+                "vault.token: the server does not know this token: it has expired, was revoked, or belongs to "
+                "another server or namespace; log in again, or set vault.auth_method to log in automatically"
+            )
+        new_token = self._log_in(token)
+        return self._send(method, path, new_token, **request_args)
+
+    def _log_in(self, rejected_token: str) -> str:
         with self._logging_in:
-            if self._token and self._token != refused:
+            if self._token and self._token != rejected_token:
                 return self._token
+
             options = self.options
             if options.auth_method == "token":
                 self._token = options.login["token"]
             else:
-                self._token = token_cache.take_shared_token(options.digest, self._make_token, refused)
+                self._token = token_cache.take_shared_token(options.digest, self._make_token, rejected_token)
             return self._token
 
     def _make_token(self) -> tuple[str, float]:
         options = self.options
-        answer = self._send("post", f"auth/{options.auth_mount}/login", "", json=dict(options.login))
-        auth = answer.body.get("auth")
-        if answer.status != 200 or not isinstance(auth, Mapping) or not auth.get("client_token"):
+        response = self._send("post", f"auth/{options.auth_mount}/login", "", json=dict(options.login))
+
+        auth = response.body.get("auth")
+        if response.status != 200 or not isinstance(auth, Mapping) or not auth.get("client_token"):
+            hint = _ENDED if options.auth_method == "approle" else ""
             raise VaultForbidden(
                 f"vault.auth_method: the server refuses the {options.auth_method} login at auth/{options.auth_mount} "
-                f"({answer.errors or answer.status}); check the credential, vault.auth_mount and vault.namespace"
-                f"{_ENDED if options.auth_method == 'approle' else ''}"
+                f"({response.errors or response.status}); check the credential, vault.auth_mount and vault.namespace"
+                f"{hint}"
             )
-        return str(auth["client_token"]), float(auth.get("lease_duration") or 1e9)
+
+        lifetime = float(auth.get("lease_duration") or 1e9)  # A token without a lease does not expire.
+        return str(auth["client_token"]), lifetime
 
     def _is_spent(self, token: str) -> bool:
-        return self._send("get", "auth/token/lookup-self", token).status == 403
+        response = self._send("get", "auth/token/lookup-self", token)
+        return response.status == 403
 
-    def _send(self, method: str, path: str, token: str, transient: frozenset[int] = _PASSING, **request: Any) -> Answer:
+    def _send(
+        self, method: str, path: str, token: str, transient: frozenset[int] = _PASSING, **request_args: Any
+    ) -> Answer:
         product = self.identify()
-        own = {"X-Vault-Token": token, "X-Vault-Namespace": self.options.namespace}
-        request["headers"] = {**product.headers, **{name: value for name, value in own.items() if value}}
-        send = Connection.send_to_active if product.needs_active_node else Connection.send
-        return self._retry(lambda connection, end: send(connection, method, path, end, **request), transient)
+        headers = dict(product.headers)
+        if token:
+            headers["X-Vault-Token"] = token
+        if self.options.namespace:
+            headers["X-Vault-Namespace"] = self.options.namespace
+        request_args["headers"] = headers
+
+        def attempt(connection: Connection, deadline: float) -> Answer:
+            """Send the HTTP request once."""
+            if product.needs_active_node:
+                return connection.send_to_active(method, path, deadline, **request_args)
+            return connection.send(method, path, deadline, **request_args)
+
+        return self._retry(attempt, transient)
 
     @contextmanager
     def _borrow_connection(self) -> Iterator[Connection]:
@@ -199,36 +231,43 @@ class Server:
             self._idle.append(connection)
 
     def _retry(self, attempt: Callable[[Connection, float], Answer], transient: frozenset[int] = _PASSING) -> Answer:
-        end = time.monotonic() + self.options.timeout
+        deadline = time.monotonic() + self.options.timeout
         pause = _FIRST_PAUSE
         while True:
-            failure: Exception | None = None
+            network_error: Exception | None = None
             with self._borrow_connection() as connection:
                 try:
                     with named_errors(self.options):
-                        answer = attempt(connection, end)
+                        response = attempt(connection, deadline)
                 except (requests.ConnectionError, requests.Timeout, requests.exceptions.ChunkedEncodingError) as error:
-                    failure = error
-                    answer = Answer(0, {})
-                if answer.status and answer.status not in transient and not answer.errors.startswith(_UPGRADING):
-                    return answer
+                    network_error = error
+                    response = Answer(0, {})
+                if not _should_retry(response, transient):
+                    return response
                 connection.close()
-            if "no space left on device" in answer.errors:
+
+            if "no space left on device" in response.errors:
                 raise VaultFull("the vault server's disk is full; free some space there and run again, nothing is lost")
-            if time.monotonic() + pause > end:
-                raise explain_unavailable(self.options, answer.status, answer.errors, failure)
+            if time.monotonic() + pause > deadline:
+                raise explain_unavailable(self.options, response.status, response.errors, network_error)
+
             # Jitter, so that those who failed together do not come back together.
             time.sleep(pause * random.uniform(0.5, 1))  # noqa: S311
             pause = min(pause * 2, _LONGEST_PAUSE)
 
 
-def _read_health(connection: Connection, end: float) -> Answer:
-    health = connection.read_health(end)
+def _should_retry(response: Answer, transient: frozenset[int]) -> bool:
+    """Return whether the response shows a network error (status 0), a transient status or an engine not yet ready."""
+    return not response.status or response.status in transient or response.errors.startswith(_UPGRADING)
+
+
+def _read_health(connection: Connection, deadline: float) -> Answer:
+    health = connection.read_health(deadline)
     if health.status == 200 and not identify(health.body):
         return unavailable("it has not joined its cluster yet")
     return health
 
 
-def _is_policy_refusal(answer: Answer) -> bool:
+def _is_policy_refusal(response: Answer) -> bool:
     """What an unknown token is told has no number of errors, or one of two; the policies tell exactly this one."""
-    return answer.errors == "1 error occurred: * permission denied"
+    return response.errors == "1 error occurred: * permission denied"

@@ -28,10 +28,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
     is_loopback,
 )
 
-with suppress(ImportError):  # server.py reports that hvac is missing
+with suppress(ImportError):  # server.py reports that hvac is missing.
     import requests
     from hvac.adapters import RawAdapter
 
+#: The timeouts for connecting and for reading, in seconds.
 _CONNECT = 5.0
 _READ = 30.0
 #: Bytes. An unpaginated listing takes 68 for each key; an object has at most a million.
@@ -53,7 +54,10 @@ class Answer:
     @property
     def errors(self) -> str:
         """What the server complains about, on one line and not too long."""
-        return " ".join("; ".join(map(str, self.body.get("errors") or [])).split())[:300]
+        messages = self.body.get("errors") or []
+        text = "; ".join(str(message) for message in messages)
+        one_line = " ".join(text.split())
+        return one_line[:300]
 
 
 def unavailable(reason: str) -> Answer:
@@ -74,71 +78,90 @@ class Connection:
         self._session.close()
         self._active_url = ""
 
-    def read_health(self, end: float) -> Answer:
+    def read_health(self, deadline: float) -> Answer:
         """``sys/health``, which needs neither a token nor a namespace."""
         query = {"standbyok": "true", "perfstandbyok": "true"}
-        answer = self._exchange(self._options.url, "get", "sys/health", end, params=query)
-        if answer.body.get("sealed"):
+        response = self._exchange(self._options.url, "get", "sys/health", deadline, params=query)
+        if response.body.get("sealed"):
             return unavailable("Vault is sealed")
-        return unavailable("Vault is not initialized") if answer.status == 501 else answer
+        if response.status == 501:
+            return unavailable("Vault is not initialized")
+        return response
 
-    def send(self, method: str, path: str, end: float, **request: Any) -> Answer:
+    def send(self, method: str, path: str, deadline: float, **request_args: Any) -> Answer:
         """One HTTP request to ``vault.url``; ``request`` has ``headers``, ``json`` and ``params``."""
-        return self._exchange(self._options.url, method, path, end, **request)
+        return self._exchange(self._options.url, method, path, deadline, **request_args)
 
-    def send_to_active(self, method: str, path: str, end: float, **request: Any) -> Answer:
+    def send_to_active(self, method: str, path: str, deadline: float, **request_args: Any) -> Answer:
         """One HTTP request to the active node."""
         if not self._active_url:
-            found = self._find_active(end)
+            discovery_response = self._find_active(deadline)
             if not self._active_url:
-                return found
-        answer = self._exchange(self._active_url, method, path, end, **request)
-        may_be_stale = method == "list" or (method == "get" and answer.status in (403, 404))
-        if may_be_stale and not _is_active(self._exchange(self._active_url, "get", "sys/leader", end)):
-            return unavailable("the node is no longer active")
-        return answer
+                return discovery_response
 
-    def _find_active(self, end: float) -> Answer:
+        response = self._exchange(self._active_url, method, path, deadline, **request_args)
+
+        may_be_stale = method == "list" or (method == "get" and response.status in (403, 404))
+        if may_be_stale:
+            leader = self._exchange(self._active_url, "get", "sys/leader", deadline)
+            if not _is_active(leader):
+                return unavailable("the node is no longer active")
+        return response
+
+    def _find_active(self, deadline: float) -> Answer:
         """Set the active node's URL, or return why it is unknown."""
         url = self._options.url
-        leader = self._exchange(url, "get", "sys/leader", end)
+        leader = self._exchange(url, "get", "sys/leader", deadline)
         address = str(leader.body.get("leader_address") or "").rstrip("/")
-        unreachable = f"{self._options.digest} cannot reach {address}"
+        unreachable_cache_key = f"{self._options.digest} cannot reach {address}"
+
         # The node's own address is preferred: an HTTP load balancer may choose another node for each request.
-        if _is_active(leader) and (address == url or token_cache.recall(unreachable)):
+        if _is_active(leader) and (address == url or token_cache.recall(unreachable_cache_key)):
             self._active_url = url
-        elif self._reaches_active(address, end):
+        elif self._reaches_active(address, deadline):
             self._active_url = address
         elif _is_active(leader):
-            token_cache.keep(unreachable, True)
+            token_cache.keep(unreachable_cache_key, True)
             self._active_url = url
+        elif leader.errors:
+            return unavailable(leader.errors)
         else:
             return unavailable(
-                leader.errors
-                or f"a standby may serve stale reads, and the active node ({address[:100] or 'none'}) is not reachable "
+                f"a standby may serve stale reads, and the active node ({address[:100] or 'none'}) is not reachable "
                 "with verified TLS; set vault.url to the active node, or to a load balancer that selects it"
             )
         return leader
 
-    def _reaches_active(self, address: str, end: float) -> bool:
+    def _reaches_active(self, address: str, deadline: float) -> bool:
         try:
-            named = urlsplit(address)
-            own = urlsplit(self._options.url)
-            if is_loopback(named.hostname or ""):  # a remote server's loopback address is not this machine
-                allowed = is_loopback(own.hostname or "") and named.scheme in ("https", own.scheme)
+            leader_url = urlsplit(address)
+            configured_url = urlsplit(self._options.url)
+            if is_loopback(leader_url.hostname or ""):
+                # The loopback address of a remote server does not refer to this machine.
+                server_is_local = is_loopback(configured_url.hostname or "")
+                allowed = server_is_local and leader_url.scheme in ("https", configured_url.scheme)
             else:
-                allowed = named.scheme == "https"
-            return allowed and _is_active(self._exchange(address, "get", "sys/leader", end))
-        except (ValueError, requests.RequestException):
-            return False  # the caller falls back to vault.url, or reports the address
+                allowed = leader_url.scheme == "https"
+            if not allowed:
+                return False
 
-    def _exchange(self, url: str, method: str, path: str, end: float, **request: Any) -> Answer:
-        # At least a second: what a slow server has already done is found out by asking once more.
-        waits = (_CONNECT, min(_READ, max(1.0, end - time.monotonic())))
+            leader = self._exchange(address, "get", "sys/leader", deadline)
+            return _is_active(leader)
+        except (ValueError, requests.RequestException):
+            return False  # The caller falls back to vault.url, or reports the address.
+
+    def _exchange(self, url: str, method: str, path: str, deadline: float, **request_args: Any) -> Answer:
+        # Wait at least a second, so that one more attempt can find out what a slow server has already done.
+        remaining = max(1.0, deadline - time.monotonic())
+        timeouts = (_CONNECT, min(_READ, remaining))
+
         # hvac replaces a session's verify=False with its own default.
         adapter = RawAdapter(url, session=self._session, verify=self._session.verify, allow_redirects=False)
-        response = adapter.request(method, f"/v1/{path}", raise_exception=False, timeout=waits, stream=True, **request)
-        body = _read_body(response, end)
+        response = adapter.request(
+            method, f"/v1/{path}", raise_exception=False, timeout=timeouts, stream=True, **request_args
+        )
+
+        body = _read_body(response, deadline)
         if response.is_redirect:
             return unavailable(f"it redirects to another address ({response.status_code})")
         return Answer(response.status_code, body)
@@ -152,17 +175,19 @@ def _open_session(options: ServerOptions) -> Any:
     session = requests.Session()
     session.verify = options.verify
     session.cert = options.certificate
+
     is_remote = not is_loopback(urlsplit(options.url).hostname or "")
     # Without proxy variables, urllib on macOS queries the system configuration, which crashes a forked process.
     session.trust_env = is_remote and bool(getproxies_environment())
-    if is_remote:  # what trust_env provides besides proxies
+    if is_remote:
+        # Apply the settings that trust_env provides in addition to proxies.
         session.auth = requests.utils.get_netrc_auth(options.url)
         if options.verify is True:
             session.verify = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE") or True
     return session
 
 
-def _read_body(response: Any, end: float) -> Mapping[str, Any]:
+def _read_body(response: Any, deadline: float) -> Mapping[str, Any]:
     """The JSON object of an answer; empty where it is none.
 
     Raises:
@@ -170,10 +195,11 @@ def _read_body(response: Any, end: float) -> Mapping[str, Any]:
     """
     content = bytearray()
     with response:
-        for part in response.iter_content(1 << 16):
-            content += part
-            if len(content) > _ANSWER_LIMIT or time.monotonic() > end:
+        for chunk in response.iter_content(1 << 16):
+            content += chunk
+            if len(content) > _ANSWER_LIMIT or time.monotonic() > deadline:
                 raise requests.Timeout("the response does not end")
+
     try:
         body = json.loads(bytes(content))
     except ValueError:

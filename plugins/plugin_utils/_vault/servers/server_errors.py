@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultSealed, VaultUnavailable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import ServerOptions
 
-with suppress(ImportError):  # server.py says that hvac, which needs it, is missing
+with suppress(ImportError):  # server.py reports that hvac, which depends on requests, is missing.
     import requests
 
 
@@ -53,23 +53,23 @@ def named_errors(options: ServerOptions) -> Iterator[None]:
 
 def _find_reason(error: Exception) -> str:
     text = str(error)
-    return (
-        text[text.find("[SSL") :].split("(_ssl.c", maxsplit=1)[0].strip()
-        if "[SSL" in text
-        else "certificate or protocol error"
-    )
+    if "[SSL" not in text:
+        return "certificate or protocol error"
+
+    openssl_message = text[text.find("[SSL") :]
+    return openssl_message.split("(_ssl.c", maxsplit=1)[0].strip()
 
 
 def explain_unavailable(
-    options: ServerOptions, status: int, errors: str, failure: Exception | None
+    options: ServerOptions, status: int, errors: str, network_error: Exception | None
 ) -> VaultUnavailable:
     tried = f"tried for {options.timeout} s"
     if "sealed" in errors.lower():
         return VaultSealed(f"the vault at {options.url} is sealed ({tried}); unseal it and run again")
-    if failure is not None:
-        why = type(failure).__name__
+    if network_error is not None:
+        error_name = type(network_error).__name__
         return VaultUnavailable(
-            f"vault.url: {options.url} cannot be reached ({why}, {tried}); check address and network"
+            f"vault.url: {options.url} cannot be reached ({error_name}, {tried}); check address and network"
         )
     return VaultUnavailable(
         f"the vault at {options.url} answers {status} {errors!r} ({tried}); check the cluster's state "

@@ -14,6 +14,7 @@ import bisect
 import itertools
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
@@ -22,8 +23,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 _NAME = re.compile(r"[0-9a-z]{1,64}")
 #: Slashes in the longest path (contract.py).
 _DEPTH = 4
-#: Names in one answer, and prefixes that are listed concurrently.
-_PAGE, _AHEAD = 1000, 64
+#: The number of names that one LIST request asks for.
+_PAGE = 1000
+#: The number of prefixes that are listed concurrently, ahead of the traversal.
+_AHEAD = 64
 
 
 class Listing:
@@ -37,60 +40,90 @@ class Listing:
 
     def read_page(self, prefix: str, after: str, limit: int | None) -> Paths:
         """As ``Vault._list``."""
-        page, rest = self._unfinished.pop(prefix, ([], iter(())))
-        if limit and page and page[0] <= after:
-            page = [path for path in page if path > after]
-            page += itertools.islice((path for path in rest if path > after), max(0, limit - len(page)))
-        else:
-            page = []
+        previous_page, traversal = self._unfinished.pop(prefix, ([], iter(())))
+
+        page: Paths = []
+        if limit and previous_page and previous_page[0] <= after:
+            page = [path for path in previous_page if path > after]
+            later_paths = (path for path in traversal if path > after)
+            missing_count = max(0, limit - len(page))
+            page.extend(itertools.islice(later_paths, missing_count))
+
+        # Only a full page may come from an earlier traversal.
         if len(page) != limit:
-            rest = self._walk(prefix, after, self._list_first_names(prefix, after))
-            page = list(itertools.islice(rest, limit))
+            first_names = self._list_first_names(prefix, after)
+            traversal = self._walk(prefix, after, first_names)
+            page = list(itertools.islice(traversal, limit))
+
         if len(page) == limit and not self._server.identify().paginates:
-            self._unfinished[prefix] = (page, rest)
+            self._unfinished[prefix] = (page, traversal)
         return page
 
-    def invalidate(self, created: Iterable[str]) -> None:
+    def invalidate(self, created_paths: Iterable[str]) -> None:
         """Drop the traversals that would miss these new paths."""
-        for prefix in {prefix for path in created for prefix in self._unfinished if path.startswith(prefix)}:
+        stale_prefixes = set()
+        for path in created_paths:
+            for prefix in self._unfinished:
+                if path.startswith(prefix):
+                    stale_prefixes.add(prefix)
+
+        for prefix in stale_prefixes:
             del self._unfinished[prefix]
 
-    def _walk(self, folder: str, after: str, names: Paths) -> Iterator[str]:
+    def _walk(self, prefix: str, after: str, names: Paths) -> Iterator[str]:
         """The paths below ``folder`` that are greater than ``after``, in their order, no more than are taken.
 
         Args:
             names: the first page of the folder's names.
         """
+        list_first_names = partial(self._list_first_names, after=after)
+
         # A folder's name has a slash at its end, which sorts before everything that a name holds: the order of the
         # names is the order of all paths below them.
         while names:
             for start in range(0, len(names), _AHEAD):
-                paths = [folder + name for name in names[start : start + _AHEAD]]
-                folders = [path for path in paths if _is_folder(path)]
-                below = dict(zip(folders, self._server.each(lambda path: self._list_first_names(path, after), folders)))
+                paths = [prefix + name for name in names[start : start + _AHEAD]]
+                child_prefixes = [path for path in paths if _is_folder(path)]
+                first_pages = self._server.each(list_first_names, child_prefixes)
+                names_by_prefix = dict(zip(child_prefixes, first_pages))
+
                 for path in paths:
-                    if path in below:
-                        yield from self._walk(path, after, below[path])
+                    if path in names_by_prefix:
+                        yield from self._walk(path, after, names_by_prefix[path])
                     elif path > after:
                         yield path
+
             if len(names) < _PAGE or not self._server.identify().paginates:
                 return
-            names = self._names(folder, names[-1])
+            names = self._names(prefix, names[-1])
 
-    def _list_first_names(self, folder: str, after: str) -> Paths:
+    def _list_first_names(self, prefix: str, after: str) -> Paths:
         """The first names directly below a folder with which paths greater than ``after`` may begin."""
-        if after > folder and not after.startswith(folder):
-            return []  # everything in it sorts before
-        # What lies in the folder of the last path sorts right behind that folder's bare name.
-        return self._names(folder, after[len(folder) :].split("/", 1)[0] if after.startswith(folder) else "")
+        if after.startswith(prefix):
+            # The child prefix that contains ``after`` sorts directly after its own name without the slash.
+            child_name = after[len(prefix) :].split("/", 1)[0]
+            return self._names(prefix, child_name)
+        if after > prefix:
+            return []  # Every path below the prefix sorts before ``after``.
+        return self._names(prefix, "")
 
-    def _names(self, folder: str, start: str) -> Paths:
+    def _names(self, prefix: str, after_name: str) -> Paths:
         """The next names directly below a prefix after ``start``; those of prefixes end with a slash."""
-        query = {"limit": _PAGE, **({"after": start} if start else {})}
+        query: dict[str, object] = {}
         # HashiCorp Vault ignores the query, and then answers 200 instead of 404 for an empty prefix.
-        names = sorted(self._fetch(folder, query if self._server.identify().paginates else {}))
-        return names[bisect.bisect_right(names, start) :]
+        if self._server.identify().paginates:
+            query["limit"] = _PAGE
+            if after_name:
+                query["after"] = after_name
+
+        names = sorted(self._fetch(prefix, query))
+        start = bisect.bisect_right(names, after_name)
+        return names[start:]
 
 
 def _is_folder(path: str) -> bool:
-    return path.endswith("/") and path.count("/") <= _DEPTH and bool(_NAME.fullmatch(path.split("/")[-2]))
+    if not path.endswith("/") or path.count("/") > _DEPTH:
+        return False
+
+    last_segment = path.split("/")[-2]
+    return bool(_NAME.fullmatch(last_segment))

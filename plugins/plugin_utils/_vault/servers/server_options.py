@@ -26,19 +26,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 
 #: From option to the environment variables that stand in for it.
 _ENVIRONMENT = {
-    name: (f"BAO_{variable}", f"VAULT_{variable}")
-    for name, variable in {
-        "url": "ADDR",
-        "namespace": "NAMESPACE",
-        "ca_cert": "CACERT",
-        "client_cert": "CLIENT_CERT",
-        "client_key": "CLIENT_KEY",
-        "token": "TOKEN",
-        "role_id": "ROLE_ID",
-        "secret_id": "SECRET_ID",
-    }.items()
+    "url": ("BAO_ADDR", "VAULT_ADDR"),
+    "namespace": ("BAO_NAMESPACE", "VAULT_NAMESPACE"),
+    "ca_cert": ("BAO_CACERT", "VAULT_CACERT"),
+    "client_cert": ("BAO_CLIENT_CERT", "VAULT_CLIENT_CERT"),
+    "client_key": ("BAO_CLIENT_KEY", "VAULT_CLIENT_KEY"),
+    "token": ("BAO_TOKEN", "VAULT_TOKEN"),
+    "role_id": ("BAO_ROLE_ID", "VAULT_ROLE_ID"),
+    "secret_id": ("BAO_SECRET_ID", "VAULT_SECRET_ID"),
 }
-_NEEDED = {"token": ("token",), "approle": ("role_id", "secret_id"), "cert": ("client_cert",), "jwt": ("jwt", "role")}
+#: By auth method, the options that it requires.
+_NEEDED = {
+    "token": ("token",),
+    "approle": ("role_id", "secret_id"),
+    "cert": ("client_cert",),
+    "jwt": ("jwt", "role"),
+}
 _SEGMENTS = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9_.-]*(?:/[A-Za-z0-9_-][A-Za-z0-9_.-]*)*")
 
 
@@ -71,7 +74,8 @@ class ServerOptions:
     @property
     def digest(self) -> str:
         """Stands for server and credential, and tells nothing of them: two plays' vaults never share what they know."""
-        text = json.dumps([self.url, self.namespace, self.auth_mount, dict(self.login)]) + json.dumps(self.certificate)
+        login_json = json.dumps([self.url, self.namespace, self.auth_mount, dict(self.login)])
+        text = login_json + json.dumps(self.certificate)
         return hashlib.sha256(text.encode()).hexdigest()
 
 
@@ -83,33 +87,49 @@ def read_server_options(options: Mapping[str, object], environ: Mapping[str, str
     """
     if options.get("path"):
         raise OptionError("vault.path: it is the file of the SQLite vault; remove it, or set vault.backend to sqlite")
-    options = {**_from_environment(environ), **{name: value for name, value in options.items() if value is not None}}
-    method = str(options["auth_method"])
-    if method == "token" and not options.get("token"):
-        options["token"] = _find_token_file()
-    missing = [name for name in ("url", *_NEEDED[method]) if not options.get(name)]
+
+    merged = _from_environment(environ)
+    for name, value in options.items():
+        if value is not None:
+            merged[name] = value
+
+    method = str(merged["auth_method"])
+    if method == "token" and not merged.get("token"):
+        merged["token"] = _find_token_file()
+
+    required = ("url", *_NEEDED[method])
+    missing = [name for name in required if not merged.get(name)]
     if missing:
         raise OptionError("; ".join(_explain_missing(name, method) for name in missing))
+
+    url = _read_url(str(merged["url"]))
+    mount = _read_segments(str(merged["mount"]), "mount")
+    namespace = ""
+    if merged.get("namespace"):
+        namespace = _read_segments(str(merged["namespace"]), "namespace")
+
     return ServerOptions(
-        url=_read_url(str(options["url"])),
-        mount=_read_segments(str(options["mount"]), "mount"),
-        namespace=_read_segments(str(options["namespace"]), "namespace") if options.get("namespace") else "",
-        verify=_verify(options),
-        certificate=_read_certificate(options),
+        url=url,
+        mount=mount,
+        namespace=namespace,
+        verify=_verify(merged),
+        certificate=_read_certificate(merged),
         auth_method=method,
-        auth_mount=_read_segments(str(options.get("auth_mount") or method), "auth_mount"),
-        login=_read_login(method, options),
-        connections=_read_positive(options, "connections", 128),
-        timeout=_read_positive(options, "timeout", 3600),
+        auth_mount=_read_segments(str(merged.get("auth_mount") or method), "auth_mount"),
+        login=_read_login(method, merged),
+        connections=_read_positive(merged, "connections", 128),
+        timeout=_read_positive(merged, "timeout", 3600),
     )
 
 
 def _from_environment(environ: Mapping[str, str]) -> dict[str, object]:
-    values = {
-        name: next((environ[variable] for variable in variables if environ.get(variable)), "")
-        for name, variables in _ENVIRONMENT.items()
-    }
-    return {name: value for name, value in values.items() if value}
+    options: dict[str, object] = {}
+    for name, variables in _ENVIRONMENT.items():
+        for variable in variables:
+            if environ.get(variable):
+                options[name] = environ[variable]
+                break
+    return options
 
 
 def _find_token_file() -> str:
@@ -121,11 +141,14 @@ def _find_token_file() -> str:
         return ""
 
 
-def _explain_missing(name: str, method: str) -> str:
-    variables = _ENVIRONMENT.get(name)
-    otherwise = f", or {' or '.join(variables)} in the environment" if variables else ""
-    why = "" if name == "url" else f" for auth_method {method}"
-    return f"vault.{name}: is missing{why}; set it{otherwise}"
+def _explain_missing(option: str, auth_method: str) -> str:
+    alternative = ""
+    variables = _ENVIRONMENT.get(option)
+    if variables:
+        alternative = f", or {' or '.join(variables)} in the environment"
+
+    reason = "" if option == "url" else f" for auth_method {auth_method}"
+    return f"vault.{option}: is missing{reason}; set it{alternative}"
 
 
 def _read_url(text: str) -> str:
@@ -148,22 +171,26 @@ def is_loopback(host: str) -> bool:
 
 
 def _read_segments(text: str, option: str) -> str:
-    if not _SEGMENTS.fullmatch(text.strip("/")):
+    path = text.strip("/")
+    if not _SEGMENTS.fullmatch(path):
         raise OptionError(
             f"vault.{option}: it must consist of letters, digits, '_', '.' and '-', with '/' between segments"
         )
-    return text.strip("/")
+    return path
 
 
 def _verify(options: Mapping[str, object]) -> bool | str:
     if not options["validate_certs"]:
         return False
-    path = options.get("ca_cert")
-    if path and not os.path.exists(str(path)):
+    if not options.get("ca_cert"):
+        return True
+
+    path = str(options["ca_cert"])
+    if not os.path.exists(path):
         raise OptionError("vault.ca_cert: there is no such file or directory")
-    if path and os.path.isfile(str(path)):
-        _check_bundle(str(path))
-    return str(path) if path else True
+    if os.path.isfile(path):
+        _check_bundle(path)
+    return path
 
 
 def _check_bundle(path: str) -> None:
@@ -180,27 +207,32 @@ def _check_bundle(path: str) -> None:
             "endings, or indented); save it as UTF-8 with LF line endings and no indentation"
         ) from error
     except OSError:
-        return  # who may not read it is told where the server is called
+        return  # An unreadable file is reported when the server is contacted.
 
 
 def _read_certificate(options: Mapping[str, object]) -> tuple[str, str] | None:
-    certificate = options.get("client_cert")
-    if not certificate:
+    certificate_path = options.get("client_cert")
+    if not certificate_path:
         return None
+
     for option in ("client_cert", "client_key"):
         if options.get(option) and not os.path.exists(str(options[option])):
             raise OptionError(f"vault.{option}: there is no such file")
-    return str(certificate), str(options.get("client_key") or certificate)
+
+    key_path = options.get("client_key") or certificate_path
+    return str(certificate_path), str(key_path)
 
 
-def _read_login(method: str, options: Mapping[str, object]) -> dict[str, str]:
-    if method == "cert":
-        return {"name": str(options["role"])} if options.get("role") else {}
-    return {name: str(options[name]) for name in _NEEDED[method]}
+def _read_login(auth_method: str, options: Mapping[str, object]) -> dict[str, str]:
+    if auth_method != "cert":
+        return {name: str(options[name]) for name in _NEEDED[auth_method]}
+    if options.get("role"):
+        return {"name": str(options["role"])}
+    return {}
 
 
-def _read_positive(options: Mapping[str, object], option: str, most: int) -> int:
+def _read_positive(options: Mapping[str, object], option: str, maximum: int) -> int:
     value = int(str(options[option]))
-    if not 1 <= value <= most:
-        raise OptionError(f"vault.{option}: it must be between 1 and {most}")
+    if not 1 <= value <= maximum:
+        raise OptionError(f"vault.{option}: it must be between 1 and {maximum}")
     return value

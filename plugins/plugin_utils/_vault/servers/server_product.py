@@ -43,12 +43,12 @@ class Product:
 
 def identify(health: Mapping[str, Any]) -> Product | None:
     """The product of a healthy server; None while it lacks the cluster ID without which it ignores the headers."""
-    text = str(health.get("version"))
-    match = re.match(r"([0-9]{1,4})\.([0-9]{1,4})\.", text)
-    version = (int(match[1]), int(match[2])) if match else None
+    version = _parse_version(str(health.get("version")))
+
     # OpenBao starts at 2.0 and does not report ``enterprise``. A Vault that omits it may be either edition.
     if "enterprise" in health or (version and version < (2, 0)):
-        return Product(needs_active_node=health.get("enterprise") is not False, paginates=False)
+        may_be_enterprise = health.get("enterprise") is not False
+        return Product(needs_active_node=may_be_enterprise, paginates=False)
     if version and version < (2, 5):
         return Product(warning=f"vault.url: OpenBao {version[0]}.{version[1]} is untested; upgrade to 2.7 or later")
     if version and version < (2, 7):
@@ -57,7 +57,17 @@ def identify(health: Mapping[str, Any]) -> Product | None:
             warning=f"vault.url: standbys of OpenBao {version[0]}.{version[1]} may serve stale reads, so only the "
             "active node is used; upgrade to 2.7 or later to use any node",
         )
+
     if not health.get("cluster_id"):
         return None
-    index = base64.b64encode(json.dumps({"cluster": health["cluster_id"], "value": _NEWEST}).encode()).decode()
+    future_state = json.dumps({"cluster": health["cluster_id"], "value": _NEWEST})
+    index = base64.b64encode(future_state.encode()).decode()
     return Product(headers={"X-Vault-Inconsistent": "forward-active-node", "X-Vault-Index": index})
+
+
+def _parse_version(text: str) -> tuple[int, int] | None:
+    """Return the major and minor number of a version such as ``2.7.1``, or None if the text has another form."""
+    match = re.match(r"([0-9]{1,4})\.([0-9]{1,4})\.", text)
+    if not match:
+        return None
+    return int(match[1]), int(match[2])

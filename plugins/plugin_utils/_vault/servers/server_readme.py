@@ -39,35 +39,43 @@ def settle(server: Server, check_mode: bool) -> Outcome:
         VaultError: when the server refuses for another reason than the credential.
     """
     path = f"{server.options.mount}/data/README"
-    answer = server.request("get", path)
-    if answer.status == 403:
+    response = server.request("get", path)
+    if response.status == 403:
         return _make_forbidden(path)
-    if answer.status not in (200, 404):
-        raise _make_refusal(path, answer)
-    fields, version = _parse_secret(answer)
-    differing = sorted(name for name, text in readme.write_pages().items() if fields.get(name) != text)
-    row: Row = {"path": path, "changed": readme.is_due(fields), "existed": bool(fields), "fields": differing}
-    if not row["changed"]:
-        return Outcome([{**row, "fields": []}])
+    if response.status not in (200, 404):
+        raise _make_refusal(path, response)
+
+    existing_pages, version = _parse_secret(response)
+    desired_pages = readme.write_pages()
+    differing = sorted(name for name, text in desired_pages.items() if existing_pages.get(name) != text)
+    changed = readme.is_due(existing_pages)
+    row = Row(path=path, changed=changed, existed=bool(existing_pages), fields=[])
+    if not changed:
+        return Outcome([row])
+    row["fields"] = differing
+
     if not check_mode:
-        written = server.request("post", path, {"options": {"cas": version}, "data": readme.write_pages()})
-        if written.status == 403:
+        response = server.request("post", path, {"options": {"cas": version}, "data": desired_pages})
+        if response.status == 403:
             return _make_forbidden(path)
-        if written.status != 200:
-            raise _make_refusal(path, written)
-    before = _read_digests(fields)
-    after = _read_digests(readme.write_pages())
+        if response.status != 200:
+            raise _make_refusal(path, response)
+
+    before = _read_digests(existing_pages)
+    after = _read_digests(desired_pages)
     return Outcome([row], [Diff(before_header=path, after_header=path, before=before, after=after)])
 
 
-def _parse_secret(answer: Answer) -> tuple[Mapping[str, Any], int]:
+def _parse_secret(response: Answer) -> tuple[Mapping[str, Any], int]:
     """The present fields, and the version to replace: 0 for none."""
-    data = answer.body.get("data") or {}
-    return data.get("data") or {}, (data.get("metadata") or {}).get("version", 0)
+    secret = response.body.get("data") or {}
+    fields = secret.get("data") or {}
+    metadata = secret.get("metadata") or {}
+    return fields, metadata.get("version", 0)
 
 
-def _read_digests(texts: Mapping[str, Any]) -> dict[str, str]:
-    return {name: f"sha256 {canonical.hash_bytes(str(text).encode())}" for name, text in texts.items()}
+def _read_digests(pages: Mapping[str, Any]) -> dict[str, str]:
+    return {name: f"sha256 {canonical.hash_bytes(str(text).encode())}" for name, text in pages.items()}
 
 
 def _make_forbidden(path: str) -> Outcome:
@@ -79,5 +87,5 @@ def _make_forbidden(path: str) -> Outcome:
     )
 
 
-def _make_refusal(path: str, answer: Answer) -> VaultError:
-    return VaultError(f"readme: the server refuses {path}: {answer.status} {answer.errors}; run the task again")
+def _make_refusal(path: str, response: Answer) -> VaultError:
+    return VaultError(f"readme: the server refuses {path}: {response.status} {response.errors}; run the task again")

@@ -18,32 +18,33 @@ _DURATION = re.compile(r"(?:[0-9]+[smhd])+")
 _TRUTH = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False, "": False, "none": False}
 
 
-def is_same_value(wanted: object, present: object) -> bool:
+def is_same_value(desired: object, existing: object) -> bool:
     """Whether the server's value is the wanted one. Of a dictionary, only the wanted members count."""
-    if isinstance(wanted, Mapping):
-        members = present if isinstance(present, Mapping) else {}
-        return all(is_same_value(value, members.get(name)) for name, value in wanted.items())
-    if isinstance(wanted, (list, tuple)) or isinstance(present, (list, tuple)):
-        return _read_members(wanted) == _read_members(present)
-    if isinstance(wanted, bool) or isinstance(present, bool):
-        return _TRUTH.get(str(wanted).lower()) is _TRUTH.get(str(present).lower())
-    if isinstance(wanted, (int, float)) or isinstance(present, (int, float)):
-        return _read_seconds(wanted) == _read_seconds(present)
-    return _read_text(wanted) == _read_text(present)
+    if isinstance(desired, Mapping):
+        existing_members = existing if isinstance(existing, Mapping) else {}
+        return all(is_same_value(value, existing_members.get(name)) for name, value in desired.items())
+    if isinstance(desired, (list, tuple)) or isinstance(existing, (list, tuple)):
+        return _read_members(desired) == _read_members(existing)
+    if isinstance(desired, bool) or isinstance(existing, bool):
+        return _TRUTH.get(str(desired).lower()) is _TRUTH.get(str(existing).lower())
+    if isinstance(desired, (int, float)) or isinstance(existing, (int, float)):
+        return _read_seconds(desired) == _read_seconds(existing)
+    return _read_text(desired) == _read_text(existing)
 
 
-def lasts(wanted: object, present: object) -> bool:
+def lasts(desired: object, existing: object) -> bool:
     """Whether the server's duration is the wanted one or longer."""
-    least = _read_seconds(wanted)
-    seconds = _read_seconds(present)
-    return isinstance(least, float) and isinstance(seconds, float) and seconds >= least
+    minimum = _read_seconds(desired)
+    seconds = _read_seconds(existing)
+    return isinstance(minimum, float) and isinstance(seconds, float) and seconds >= minimum
 
 
 def _read_members(value: object) -> list[str]:
     if value is None or value == "":
         return []
-    listed = value if isinstance(value, (list, tuple)) else str(value).split(",")
-    return sorted(_read_network(str(item).strip()) for item in listed)
+
+    items = value if isinstance(value, (list, tuple)) else str(value).split(",")
+    return sorted(_read_network(str(item).strip()) for item in items)
 
 
 def _read_network(text: str) -> str:
@@ -53,11 +54,15 @@ def _read_network(text: str) -> str:
         return text
 
 
-def _read_seconds(value: object) -> object:
+def _read_seconds(value: object) -> float | str:
     """A number, or a duration like ``1h30m`` as one; anything else as it is."""
     text = _read_text(value)
     if _DURATION.fullmatch(text):
-        return float(sum(int(number) * _UNITS[unit] for number, unit in re.findall("([0-9]+)([smhd])", text)))
+        seconds = 0
+        for number, unit in re.findall("([0-9]+)([smhd])", text):
+            seconds += int(number) * _UNITS[unit]
+        return float(seconds)
+
     try:
         return float(text or 0)
     except ValueError:

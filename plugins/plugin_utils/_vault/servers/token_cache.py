@@ -29,6 +29,7 @@ _MARGIN = 30.0
 _LIMIT = 1 << 20
 
 _thread = threading.RLock()
+#: One entry for each nested use of ``_locked`` in this process.
 _holders: list[int] = []
 
 
@@ -42,7 +43,7 @@ def _reserve() -> int | None:
 _memory = _reserve()
 
 
-def take_shared_token(name: str, log_in: Callable[[], tuple[str, float]], refused: str = "") -> str:
+def take_shared_token(cache_key: str, log_in: Callable[[], tuple[str, float]], refused: str = "") -> str:
     """The token that is kept under ``name``, or a new one from ``log_in``, which one worker does while others wait.
 
     Args:
@@ -54,67 +55,80 @@ def take_shared_token(name: str, log_in: Callable[[], tuple[str, float]], refuse
         KeyopsError: what ``log_in`` raised, also for those who have waited for it meanwhile.
     """
     if _memory is None:
-        return log_in()[0]
-    asked = time.monotonic()
+        token, _lifetime = log_in()
+        return token
+
+    # All processes of the machine share the monotonic clock.
+    waiting_since = time.monotonic()
     with _locked(_memory):
-        # The monotonic clock is one for all processes of the machine.
-        kept = _read(_memory)
+        entries = _read(_memory)
         now = time.monotonic()
-        token, until = kept.get(name, ("", 0.0))
-        if token and token != refused and now < until - _MARGIN:
+        token, expires_at = entries.get(cache_key, ("", 0.0))
+        if token and token != refused and now < expires_at - _MARGIN:
             return str(token)
-        failed = kept.get(f"{name} failed")
-        if failed and failed[0] > asked:
-            raise getattr(_errors, failed[1])(failed[2])
+
+        failure_key = f"{cache_key} failed"
+        failure = entries.get(failure_key)
+        if failure:
+            failed_at, class_name, message = failure
+            if failed_at > waiting_since:
+                error_class = getattr(_errors, class_name)
+                raise error_class(message)
+
         try:
-            token, seconds = log_in()
+            token, lifetime = log_in()
         except _errors.KeyopsError as error:
-            keep(f"{name} failed", (time.monotonic(), type(error).__name__, str(error)))
+            keep(failure_key, (time.monotonic(), type(error).__name__, str(error)))
             raise
-        keep(name, (token, time.monotonic() + seconds))
+        keep(cache_key, (token, time.monotonic() + lifetime))
         return token
 
 
-def recall(name: str) -> Any:
+def recall(cache_key: str) -> Any:
     """What another worker has kept under ``name``; None if nothing."""
     if _memory is None:
         return None
     with _locked(_memory):
-        return _read(_memory).get(name)
+        return _read(_memory).get(cache_key)
 
 
-def keep(name: str, value: Any) -> None:
+def keep(cache_key: str, value: Any) -> None:
     """Keep a value of JSON for the other workers. It must stay true while the play runs."""
-    if _memory is not None:
-        with _locked(_memory):
-            _write(_memory, {**_read(_memory), name: value})
+    if _memory is None:
+        return
+    with _locked(_memory):
+        entries = _read(_memory)
+        entries[cache_key] = value
+        _write(_memory, entries)
 
 
 @contextlib.contextmanager
-def _locked(memory: int) -> Iterator[None]:
+def _locked(descriptor: int) -> Iterator[None]:
     """For this thread alone. Whoever logs in with it may ask for what others have kept."""
     # POSIX locks belong to the process, not to the open file that a fork shares: the first one of a process takes it.
     with _thread:
-        _holders.append(memory)
+        _holders.append(descriptor)
         try:
             if len(_holders) == 1:
-                fcntl.lockf(memory, fcntl.LOCK_EX)
+                fcntl.lockf(descriptor, fcntl.LOCK_EX)
             yield
         finally:
             _holders.pop()
             if not _holders:
-                fcntl.lockf(memory, fcntl.LOCK_UN)
+                fcntl.lockf(descriptor, fcntl.LOCK_UN)
 
 
-def _read(memory: int) -> dict[str, Any]:
-    content = os.pread(memory, _LIMIT, 0)
+def _read(descriptor: int) -> dict[str, Any]:
+    content = os.pread(descriptor, _LIMIT, 0)
+    if not content:
+        return {}
     try:
-        return dict(json.loads(content)) if content else {}
-    except ValueError:  # its writer was killed
+        return dict(json.loads(content))
+    except ValueError:  # A worker was killed while it was writing.
         return {}
 
 
-def _write(memory: int, kept: dict[str, Any]) -> None:
-    content = json.dumps(kept).encode()
-    os.ftruncate(memory, 0)
-    os.pwrite(memory, content, 0)
+def _write(descriptor: int, entries: dict[str, Any]) -> None:
+    content = json.dumps(entries).encode()
+    os.ftruncate(descriptor, 0)
+    os.pwrite(descriptor, content, 0)
