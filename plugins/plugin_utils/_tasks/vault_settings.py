@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Configuring a vault server: each setting is read, compared field by field, and written only when it differs.
+"""Configure a vault server: read each setting, compare it field by field, and write it only if it differs.
 
-- Every path is checked before anything is read. Objects of the archive, tokens, logins, secret IDs and the server's own
-  operation (seal, storage, keys) cannot be reached, whatever the credential may do and whatever vault.mount says.
-- One exception: how long a secret ID is good is what one has. It is made, nobody gets it, and it is ended at once.
-- Only policies and roles are removed: removing a mount removes an archive.
-- What the user calls secret is in no diff, no result and no message.
+- Every path is validated before anything is read. The archive's objects, tokens, logins, secret IDs and the server's
+  own operation (seal, storage, keys) cannot be reached, regardless of the credential's permissions and of vault.mount.
+- There is one exception: the effective lifetime of a secret ID can only be learned by creating one. That secret ID is
+  never returned, and is destroyed at once.
+- Only policies and roles can be removed, because removing a mount would remove an archive.
+- A field that the user marks as secret appears in no diff, result or message.
 """
 
 from __future__ import annotations
@@ -37,15 +38,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 
 _PATH = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9_.@-]*(?:/[A-Za-z0-9_-][A-Za-z0-9_.@-]*)+")
 _ALLOWED = ("sys/policies/acl/", "sys/mounts/", "sys/auth/", "sys/audit/", "auth/")
-#: The server's own first segments: below them, ``config`` belongs to no key-value engine.
+#: The server's built-in mounts. Below them, ``config`` is not the configuration of a key-value engine.
 _RESERVED = ("sys", "auth", "identity", "cubbyhole")
-#: What makes, shows or ends credentials instead of configuring something; a name may stand behind it (login/NAME).
+#: Paths that create, reveal or revoke credentials instead of configuring something. A name may follow (login/NAME).
 _OPERATION = re.compile(
     r"auth/token(?!/roles/).*"
     r"|auth/.+/(?:login|role-id|(?:custom-)?secret-id[^/]*|(?:lookup|renew|revoke|create|accessor)[^/]*)(?:/[^/]+)?"
 )
 _REMOVABLE = re.compile(r"sys/policies/acl/.+|auth/(?:.+/)?role/[^/]+")
-#: What the server shows in a list only, and does not change once it exists.
+#: Paths that enable a secrets engine, auth method or audit device. The server shows these only in a list (group 1), by
+#: name (group 2), and does not change them once they exist.
 _ENABLED = re.compile(r"(sys/(?:mounts|auth|audit))/(.+)(?<!/tune)")
 _SECRET = "(secret)"  # noqa: S105
 _APPROLE = re.compile(r"auth/(?:[^/]+/)+role/[^/]+")
@@ -53,7 +55,16 @@ _APPROLE = re.compile(r"auth/(?:[^/]+/)+role/[^/]+")
 
 @dataclass(frozen=True)
 class Setting:
-    """One item of the option ``settings``, checked."""
+    """One validated item of the option ``settings``.
+
+    Attributes:
+        path: The API path below ``/v1/``.
+        data: The desired fields.
+        secret: The names of the fields whose values must not be shown.
+        absent: Whether the policy or role is to be removed.
+        any_will_do: Whether any existing audit device satisfies the setting, regardless of its name and options.
+        at_least: Whether the fields are minimum durations.
+    """
 
     path: str
     data: Mapping[str, Any] = field(repr=False)
@@ -64,13 +75,13 @@ class Setting:
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of vault_settings.
+    """Apply settings to a vault server, and optionally write its README and check an AppRole's secret ID lifetime.
 
     Raises:
-        OptionError: for a path or mount that is out of reach, or a setting that cannot be; nothing was read or written.
-        VaultForbidden: when the credential is no administrator's.
-        DeclarativeOnly: when the server takes audit devices from its configuration only.
-        VaultError: when the server refuses a setting; those before it are made.
+        OptionError: A path or the mount is not allowed, or a setting is invalid. Nothing was read or written.
+        VaultForbidden: The credential is not an administrator's.
+        DeclarativeOnly: The server accepts audit devices only from its configuration file.
+        VaultError: The server refuses a setting. The settings before it have been applied.
     """
     server: Server = task.vault
     mount = server.options.mount
@@ -120,10 +131,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _measure_secret_id(server: Server, approle: str) -> int:
-    """How long a secret ID of this AppRole is good, 0 for ever; found out with one that is ended at once.
+    """Create and destroy a secret ID of an AppRole, and return its lifetime in seconds (0 for unlimited).
 
     Raises:
-        VaultError: when that is less than the AppRole says; the server cuts it without a word.
+        VaultError: The lifetime is shorter than the AppRole specifies. The server shortens it silently.
     """
     role_config = _read_asked(server, "get", approle)
     configured_seconds = int(role_config["secret_id_ttl"])
@@ -143,6 +154,7 @@ def _measure_secret_id(server: Server, approle: str) -> int:
 
 
 def _read_asked(server: Server, method: str, path: str, data: Mapping[str, Any] | None = None) -> Mapping[str, Any]:
+    """Send an HTTP request to an AppRole endpoint and return the response's ``data``. Raise VaultError on failure."""
     response = server.request(method, path, data)
     if response.status == 403:
         raise VaultForbidden(
@@ -158,6 +170,7 @@ def _read_asked(server: Server, method: str, path: str, data: Mapping[str, Any] 
 
 
 def _check(item: protocol.SettingItem, mount: str) -> Setting:
+    """Validate an item of the option ``settings``. Raise OptionError for a forbidden path or conflicting options."""
     path = item["path"]
     data = item["data"] or {}
     secret_fields = frozenset(item["secret"])
@@ -191,7 +204,7 @@ def _check(item: protocol.SettingItem, mount: str) -> Setting:
 
 
 def _read(server: Server, setting: Setting) -> Mapping[str, Any] | None:
-    """The fields that the server has, or None where it has no such thing."""
+    """Return the current fields of a setting on the vault server, or None if the setting does not exist."""
     mount_match = _ENABLED.fullmatch(setting.path)
     read_path = mount_match.group(1) if mount_match else setting.path
     response = server.request("get", read_path)
@@ -214,7 +227,7 @@ def _read(server: Server, setting: Setting) -> Mapping[str, Any] | None:
 
 
 def _list_differing(setting: Setting, existing: Mapping[str, Any] | None) -> list[str]:
-    """Names of the fields that are not as wanted; all of them for what is not there."""
+    """Return the sorted names of the fields that differ on the server; all names if the setting does not exist."""
     if setting.absent:
         return []
     if existing is None:
@@ -231,6 +244,7 @@ def _list_differing(setting: Setting, existing: Mapping[str, Any] | None) -> lis
 
 
 def _write(server: Server, setting: Setting, existed: bool) -> None:
+    """Create, update or remove a setting on the vault server."""
     if existed and _ENABLED.fullmatch(setting.path):
         raise VaultError(
             f"settings: {setting.path} exists with different fields, which the server cannot change; adapt the "
@@ -248,6 +262,7 @@ def _write(server: Server, setting: Setting, existed: bool) -> None:
 
 
 def _explain_refusal(setting: Setting, response: Answer, action: str) -> VaultError:
+    """Return the error for a setting that the server refuses. A server message with a secret value is masked."""
     if response.status == 403:
         return VaultForbidden(
             f"settings: this credential may not {action} {setting.path}; specify an administrator's credential in "
@@ -263,6 +278,7 @@ def _explain_refusal(setting: Setting, response: Answer, action: str) -> VaultEr
 
 
 def _diff(setting: Setting, existing: Mapping[str, Any] | None, differing: list[str]) -> Diff:
+    """Return the Ansible diff for a setting that changes."""
     path = setting.path
     if setting.absent:
         policy = (existing or {}).get("policy")
@@ -280,7 +296,7 @@ def _diff(setting: Setting, existing: Mapping[str, Any] | None, differing: list[
 
 
 def _show(setting: Setting, data: Mapping[str, Any] | None) -> object:
-    """A policy as its text, anything else as its fields."""
+    """Return one side of a diff: the text of a policy, or else the fields with secret values masked."""
     if data is None:
         return ""
     if set(data) == {"policy"}:

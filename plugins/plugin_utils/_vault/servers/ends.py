@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""When a vault server lets something end: an object, a secret ID."""
+"""Evaluate the expiry times that a vault server reports for objects and AppRole secret IDs."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ from typing import Any
 
 
 def is_past(deletion_time: object) -> bool:
-    """Whether a version is deleted by now; one with a time in the future can be read until then."""
+    """Return whether a secret version's deletion time is set and has passed. Until then the version is readable."""
     return bool(deletion_time) and _write_utc(deletion_time) <= datetime.now(timezone.utc)
 
 
 def list_remarks(secret_id_info: Mapping[str, Any], approle: str) -> list[str]:
-    """What to tell the holder of a secret ID: something when less than a quarter of its time is left.
+    """Return a warning if less than a quarter of an AppRole secret ID's lifetime is left, or else an empty list.
 
     Args:
-        life: what the server says of it; empty where it may not be asked.
-        approle: its path, such as ``auth/approle/role/NAME``.
+        secret_id_info: The server's look-up result for the secret ID; empty if the look-up is not permitted.
+        approle: The path of the AppRole, such as ``auth/approle/role/NAME``.
     """
     ttl_seconds = secret_id_info.get("secret_id_ttl")
     expiration_time = secret_id_info.get("expiration_time")
@@ -40,5 +40,5 @@ def list_remarks(secret_id_info: Mapping[str, Any], approle: str) -> list[str]:
 
 
 def _write_utc(timestamp: object) -> datetime:
-    """A time as the server writes it, to the second."""
+    """Parse a timestamp of the vault server as UTC, ignoring everything after the seconds."""
     return datetime.strptime(str(timestamp)[:19], "%Y-%m-%dT%H:%M:%S").replace(tzinfo=timezone.utc)

@@ -2,18 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The central vault of a fleet: a KV version 2 secrets engine of OpenBao or HashiCorp Vault.
+"""Store the central vault of a fleet in a KV version 2 secrets engine of OpenBao or HashiCorp Vault.
 
-- An object is one secret with one version, ``{"content": base64, "writer": ...}``, created with check-and-set 0. What a
-  credential may do is for the server's policies to say (roles/vault), which grant nobody an update or a delete.
-- Under such a policy the server answers a second ``create`` with 403, as it answers what is forbidden; what is there
-  tells the two apart.
-- ``writer`` is a random number of one call of ``create``. It shows whether an object that exists already is ours, so
-  that one happening is never written as two: the first answer may have been lost on its way to us, or to a standby or a
-  load balancer that sent the request again by itself. A writer that may not read what it creates (the archiver of
-  sealed keys, whose names are their digests) is told that the object exists.
-- A destroyed object keeps its metadata, and with it its name.
-- An engine that deletes by itself (``delete_version_after``) is no archive: nothing is written to it.
+- An object is one secret with one version, ``{"content": base64, "writer": ...}``, created with check-and-set 0. The
+  server's policies (roles/vault) decide what a credential may do. None of them grants an update or a delete.
+- Under such a policy, the server answers a second ``create`` with 403, the same status as for a forbidden path. Only
+  the existence of the object distinguishes the two cases.
+- ``writer`` is a random ID of one call of ``create``. It shows whether an existing object was created by this call, so
+  that one event is never recorded twice: the first response may have been lost on its way to this client, or to a
+  standby or load balancer that then repeated the HTTP request. For a credential that may not read what it creates (the
+  archiver of sealed keys, which are named by their digests), the object is reported as already existing.
+- A destroyed object keeps its metadata, and therefore its name.
+- An engine that deletes automatically (``delete_version_after``) cannot be an archive, so nothing is written to it.
 """
 
 from __future__ import annotations
@@ -41,18 +41,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_listing import Listing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import ServerOptions
 
-#: Seconds before each new look for an object that the server says exists.
+#: The seconds to wait before each attempt to read an object that may have caused a refused ``create``.
 _STALE_PAUSES = (0.0, 0.3, 1.0)
 
 
 class OpenBaoVault(Vault):
-    """The KV engine that the options name, as the user that they name."""
+    """A vault in the KV engine that the options name, accessed with the credential in the options."""
 
     def __init__(self, options: ServerOptions, writable: bool = True) -> None:
-        """Nothing is connected before the first operation.
+        """Prepare the client. It does not connect before the first operation.
 
         Raises:
-            OptionError: when the library hvac is missing.
+            OptionError: The library hvac is missing.
         """
         self._server = Server(options)
         self._listing = Listing(self._server, self._fetch_names)
@@ -62,35 +62,39 @@ class OpenBaoVault(Vault):
 
     @property
     def server(self) -> Server:
-        """The logged-in client, which an issuer without a credential of its own shares."""
+        """The vault server's client, which a certificate issuer uses if it has no credential of its own."""
         return self._server
 
     def close(self) -> None:
         self._server.close()
 
     def require_writable(self) -> None:
-        """As in the contract. It costs nothing more: the first operation then spares itself these requests."""
+        """Raise VaultError if the vault is read-only, or if the secrets engine is unsuitable for an archive.
+
+        This adds no HTTP requests, because the first operation then skips the same check.
+        """
         self._refuse_unless_writable("created")
         self._know_engine()
 
     def share_end(self, prefix: str, number: int) -> None:
-        """As in the contract."""
+        """Cache the highest known number of the numbered objects below a prefix, for the other Ansible workers."""
         if number > self.recall_end(prefix):
             token_cache.keep(self._name_end(prefix), number)
 
     def recall_end(self, prefix: str) -> int:
-        """As in the contract."""
+        """Return the highest object number that an Ansible worker has cached for a prefix, or 0."""
         return token_cache.recall(self._name_end(prefix)) or 0
 
     def _name_end(self, prefix: str) -> str:
+        """Return the cache key for the highest object number below a prefix."""
         return f"{self._server.options.digest} {self._mount}/{prefix} end"
 
     def warnings(self) -> Paths:
-        """As in the contract."""
+        """Return the warnings about the server's version, without sending an HTTP request."""
         return self._server.warnings()
 
     def remarks(self) -> Paths:
-        """That the secret ID ends soon, when less than a quarter of its time is left."""
+        """Return a warning if less than a quarter of the AppRole secret ID's lifetime is left."""
         options = self._server.options
         if options.auth_method != "approle":
             return []
@@ -104,9 +108,10 @@ class OpenBaoVault(Vault):
         return ends.list_remarks(_read_data(response), approle)
 
     def _know_engine(self) -> None:
-        """Find out, once for all hosts, that the engine is of the right kind: what is no vault must not look empty.
+        """Raise VaultError unless the mount is a suitable KV version 2 engine. Success is cached for all hosts.
 
-        The server answers this to everybody who may do anything with the engine, without a policy of its own.
+        Without this check, a wrong mount would appear to be an empty vault. The check needs no policy of its own: the
+        server describes an engine to every credential that has any access to the engine.
         """
         mode = "writable" if self._writable else ""
         cache_key = f"{self._server.options.digest} {self._mount} {mode}"
@@ -129,9 +134,10 @@ class OpenBaoVault(Vault):
         token_cache.keep(cache_key, True)
 
     def _refuse_a_deleting_engine(self) -> None:
-        """Raise ArchiveExpires when the engine gives every object an end.
+        """Raise ArchiveExpires if the secrets engine is configured to delete objects after some time.
 
-        A credential that may not ask (403: its policy is of an earlier release) finds out with its first object.
+        A credential with the policy of an earlier release may not read the configuration (403). It detects automatic
+        deletion when it creates its first object.
         """
         config = _read_data(self._server.request("get", f"{self._mount}/config"))
         lifetime = str(config.get("delete_version_after", "0s"))
@@ -139,6 +145,7 @@ class OpenBaoVault(Vault):
             raise self._explain_expiry(f"{lifetime} after it is written")
 
     def _explain_expiry(self, when: str) -> ArchiveExpires:
+        """Return the error for a secrets engine that deletes objects automatically."""
         return ArchiveExpires(
             f"vault.mount: the engine {self._mount!r} deletes objects automatically ({when}), so it cannot be an "
             "archive; set delete_version_after in its configuration to 0s (role vault), and see "
@@ -146,11 +153,13 @@ class OpenBaoVault(Vault):
         )
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        """Create the objects concurrently, and return the paths of the objects that this call has created."""
         self.require_writable()
         self._listing.invalidate(objects)
         writer_id = secrets.token_hex(16)
 
         def create_object(path: str) -> str | None:
+            """Create one object and return its path, or None if the path was already taken."""
             created = self._create_new(path, objects[path], writer_id)
             return path if created else None
 
@@ -158,6 +167,7 @@ class OpenBaoVault(Vault):
         return frozenset(path for path in outcomes if path)
 
     def _create_new(self, path: str, content: bytes, writer_id: str) -> bool:
+        """Create an object unless its path is taken, and return whether this writer has created the object."""
         secret = {"content": base64.b64encode(content).decode(), "writer": writer_id}
         response = self._server.request("post", f"{self._mount}/data/{path}", {"options": {"cas": 0}, "data": secret})
 
@@ -171,10 +181,10 @@ class OpenBaoVault(Vault):
         raise self._explain_refusal(response, "create", path)
 
     def _was_written_by(self, writer_id: str, path: str, refusal: Answer) -> bool:
-        """Whether the object that exists already is this writer's.
+        """Return whether an existing object has this writer ID, after the server has refused to create the object.
 
         Raises:
-            VaultForbidden: when there is none.
+            VaultError: No object exists, so the refusal has another cause. For a 403, this is VaultForbidden.
         """
         # A leader that has just been replaced, and does not know it yet, may serve stale reads.
         for pause in _STALE_PAUSES:
@@ -188,6 +198,7 @@ class OpenBaoVault(Vault):
         raise self._explain_refusal(refusal, "create", path)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
+        """Return the paths whose objects exist and are neither destroyed nor deleted."""
 
         def confirm_path(path: str) -> str | None:
             """Return the path if its object exists, or else None."""
@@ -212,6 +223,7 @@ class OpenBaoVault(Vault):
         return self._server.request("get", f"{self._mount}/metadata/{path}")
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
+        """Return the content of each existing object, by path."""
 
         def read_object(path: str) -> tuple[str, bytes | None]:
             """Return the path and the object's content, which is None if the object does not exist."""
@@ -229,10 +241,12 @@ class OpenBaoVault(Vault):
         return {path: content for path, content in outcomes if content is not None}
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        """Return up to ``limit`` sorted paths below a prefix that are greater than ``after``."""
         self._know_engine()
         return self._listing.read_page(prefix, after, limit)
 
     def _fetch_names(self, prefix: str, query: Mapping[str, object]) -> Paths:
+        """Send one LIST request, and return the names directly below the prefix."""
         response = self._server.request("list", f"{self._mount}/metadata/{prefix}", query=query)
         if _means_absent(response):
             return []
@@ -243,8 +257,10 @@ class OpenBaoVault(Vault):
         return [str(name) for name in names]
 
     def _destroy(self, paths: Paths) -> None:
+        """Permanently destroy the content of the existing objects at these paths."""
 
         def destroy(path: str) -> None:
+            """Destroy the only version of one object."""
             response = self._server.request("put", f"{self._mount}/destroy/{path}", {"versions": [1]})
             if response.status not in (200, 204):
                 raise self._explain_refusal(response, "destroy", path)
@@ -254,10 +270,12 @@ class OpenBaoVault(Vault):
         self._server.each(destroy, existing_paths)
 
     def _refuse_unless_writable(self, action: str) -> None:
+        """Raise VaultReadOnly in check mode. ``action`` is a participle for the message, such as "created"."""
         if not self._writable:
             raise VaultReadOnly(f"nothing is {action} in check mode")
 
     def _explain_refusal(self, response: Answer, action: str, path: str) -> VaultError:
+        """Return the error for an unexpected HTTP response. ``action`` is a verb for the message, such as "read"."""
         display_path = f"{self._mount}/{path[:60]}"
         if response.status == 403:
             return VaultForbidden(
@@ -280,21 +298,25 @@ def _is_kv_version_2(engine: Mapping[str, Any]) -> bool:
 
 
 def _read_data(response: Answer) -> Mapping[str, Any]:
-    """The member ``data`` of the answer; empty where the answer is not of that shape."""
+    """Return the JSON object ``data`` from a response body, or an empty mapping if there is no such object."""
     data = response.body.get("data")
     return data if isinstance(data, Mapping) else {}
 
 
 def _means_absent(response: Answer) -> bool:
-    """The server's own word that nothing is there: an empty list of errors, or what is left of a destroyed object.
+    """Return whether the response is the vault server's own 404 for a missing or destroyed object.
 
-    The 404 of another program, such as a proxy, says nothing about the vault.
+    Such a response has an empty list of errors, or the metadata of the destroyed object. A 404 from another program,
+    such as a proxy, proves nothing about the vault.
     """
     return response.status == 404 and (response.body.get("errors") == [] or "data" in response.body)
 
 
 def _read_content(secret: Mapping[str, Any]) -> bytes:
-    """What was created; of what another program has put there, its JSON, so that it stops no reader."""
+    """Return the object content that a KV secret holds in Base64.
+
+    A secret that another program has written is returned as JSON, so that it cannot make a read fail.
+    """
     content = secret.get("content")
     try:
         if isinstance(content, str):

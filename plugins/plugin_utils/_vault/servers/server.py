@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Talking to a vault server: one login, a bounded pool of connections, requests that outlive what passes by.
+"""Send HTTP requests to a vault server, with one login, a bounded connection pool, and retries.
 
-- A request is sent again after a broken connection and after the answers that mean "not now" (429, 5xx: sealed, no
-  leader, standby, restarting), with growing pauses, until the vault's ``timeout`` is over. Any attempt may have been
-  carried out although nothing came back, and whatever lies between here and the leader may send one again by itself:
-  what is not the same when it is done twice must be told apart by its content.
+- An HTTP request is repeated after a broken connection and after a transient status (429, 5xx: sealed, no leader,
+  standby, restarting), with growing pauses, until the vault's ``timeout`` has passed. Any attempt may have taken effect
+  although no response arrived, and a proxy or standby may repeat an attempt by itself. For an operation that is not
+  idempotent, the caller must therefore recognize a repetition by its content.
 - Every read is answered by the active node (server_product.py, server_connection.py).
 """
 
@@ -41,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import ServerOptions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_product import Product, identify
 
-# Loaded before Ansible forks (see open.py).
+# These libraries are loaded before Ansible forks (see open.py).
 try:
     import hvac
     import requests
@@ -51,9 +51,9 @@ except ImportError:
 _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
 
-#: Answers that pass by: too many requests, state not there yet, sealed, standby, no leader, storage not ready.
+#: Transient HTTP statuses: too many requests, state not replicated yet, sealed, standby, no leader, storage not ready.
 _PASSING = frozenset({412, 429, 472, 473, 500, 502, 503, 504})
-#: What a new engine answers with 400 until it is ready, the leader first and then the standbys.
+#: The errors that a new engine returns with status 400 until it is ready, first on the leader and then on the standbys.
 _UPGRADING = ("Upgrading from non-versioned", "Waiting for the primary to upgrade from non-versioned")
 _FIRST_PAUSE = 0.05
 _LONGEST_PAUSE = 3.0
@@ -64,7 +64,10 @@ _ENDED = (
 
 
 class Server:
-    """A vault server as one user. Belongs to the process that made it; ``each`` uses threads of its own."""
+    """A client of a vault server, with one credential.
+
+    Only the process that created the client may use it. ``each`` starts threads of its own.
+    """
 
     def __init__(self, options: ServerOptions) -> None:
         if hvac is None:
@@ -80,20 +83,20 @@ class Server:
         self._token = ""
 
     def close(self) -> None:
-        """End all connections."""
+        """Stop the thread pool and close all connections."""
         if self._pool:
             self._pool.shutdown(wait=True, cancel_futures=True)
         for connection in self._idle:
             connection.close()
 
     def warnings(self) -> list[str]:
-        """As ``Vault.warnings``."""
+        """Return the warnings about the server's version. This sends no HTTP request, and works after ``close``."""
         if self._product and self._product.warning:
             return [self._product.warning]
         return []
 
     def identify(self) -> Product:
-        """The server's product, which is requested once for all hosts."""
+        """Return the capabilities of the server's product and version, which are detected once for all hosts."""
         cache_key = f"{self.options.digest} product"
         if not self._product:
             cached_fields = token_cache.recall(cache_key)
@@ -113,7 +116,7 @@ class Server:
         return self._product
 
     def each(self, function: Callable[[_Item], _Result], items: Iterable[_Item]) -> list[_Result]:
-        """``work`` done for every item, over all connections at once; results in the order of the items."""
+        """Call a function for every item, in one thread per connection, and return the results in the items' order."""
         item_list = list(items)
         if len(item_list) < 2:
             return [function(item) for item in item_list]
@@ -123,22 +126,23 @@ class Server:
         return list(self._pool.map(function, item_list))
 
     def request(self, method: str, path: str, data: object = None, query: Mapping[str, object] | None = None) -> Answer:
-        """One request as the user, with everything that is tried again.
+        """Send an authenticated HTTP request, retry it after transient failures, and return the response.
 
         Args:
-            method: ``get``, ``list``, ``post``, ``put`` or ``delete``.
-            path: below ``/v1/``.
+            method: One of ``get``, ``list``, ``post``, ``put`` and ``delete``.
+            path: The API path below ``/v1/``.
 
         Raises:
-            VaultForbidden: when the login is refused, or the token is not good any more.
-            VaultUnavailable: when nothing but passing failures came for ``timeout`` seconds.
+            VaultForbidden: The login is refused, or the configured token is no longer valid.
+            VaultUnavailable: All attempts within ``timeout`` seconds failed transiently.
         """
         return self._send_as_user(method, path, json=data, params=query)
 
     def submit(self, method: str, path: str, data: object) -> Answer:
-        """Like ``request``, for endpoints that report a wrong configuration as 500, as a failover is reported, too.
+        """Send an authenticated HTTP request to an endpoint that reports a wrong configuration with status 500.
 
-        The 500 is returned if it recurs while the cluster answers other requests.
+        A failover also causes a 500. Unlike ``request``, this method returns the 500 if it recurs while the cluster
+        answers other HTTP requests.
         """
         for pause in (0.0, 0.3, 1.0):
             time.sleep(pause)
@@ -149,6 +153,7 @@ class Server:
         return response
 
     def _send_as_user(self, method: str, path: str, **request_args: Any) -> Answer:
+        """Send an HTTP request with the login token. If the token is no longer valid, log in again and resend once."""
         token = self._token
         if not token:
             token = self._log_in("")
@@ -168,6 +173,7 @@ class Server:
         return self._send(method, path, new_token, **request_args)
 
     def _log_in(self, rejected_token: str) -> str:
+        """Return a login token, and log in unless another thread or worker has already replaced the rejected one."""
         with self._logging_in:
             if self._token and self._token != rejected_token:
                 return self._token
@@ -180,6 +186,7 @@ class Server:
             return self._token
 
     def _make_token(self) -> tuple[str, float]:
+        """Log in with the configured auth method, and return the new token and its lifetime in seconds."""
         options = self.options
         response = self._send("post", f"auth/{options.auth_mount}/login", "", json=dict(options.login))
 
@@ -196,12 +203,14 @@ class Server:
         return str(auth["client_token"]), lifetime
 
     def _is_spent(self, token: str) -> bool:
+        """Return whether the server rejects a login token, for example because it has expired or was revoked."""
         response = self._send("get", "auth/token/lookup-self", token)
         return response.status == 403
 
     def _send(
         self, method: str, path: str, token: str, transient: frozenset[int] = _PASSING, **request_args: Any
     ) -> Answer:
+        """Send an HTTP request so that reads reach the active node, and retry it after the ``transient`` statuses."""
         product = self.identify()
         headers = dict(product.headers)
         if token:
@@ -220,7 +229,10 @@ class Server:
 
     @contextmanager
     def _borrow_connection(self) -> Iterator[Connection]:
-        """There are never more connections than threads that send at the same time."""
+        """Yield an idle or new connection, and put it back into the pool afterwards.
+
+        There are never more connections than threads that send at the same time.
+        """
         try:
             connection = self._idle.pop()
         except IndexError:
@@ -231,6 +243,12 @@ class Server:
             self._idle.append(connection)
 
     def _retry(self, attempt: Callable[[Connection, float], Answer], transient: frozenset[int] = _PASSING) -> Answer:
+        """Call ``attempt`` with a connection and a deadline until it returns a response that is not transient.
+
+        Raises:
+            VaultFull: The server's disk is full.
+            VaultUnavailable: The timeout has passed.
+        """
         deadline = time.monotonic() + self.options.timeout
         pause = _FIRST_PAUSE
         while True:
@@ -251,7 +269,7 @@ class Server:
             if time.monotonic() + pause > deadline:
                 raise explain_unavailable(self.options, response.status, response.errors, network_error)
 
-            # Jitter, so that those who failed together do not come back together.
+            # The jitter keeps clients that failed together from retrying together.
             time.sleep(pause * random.uniform(0.5, 1))  # noqa: S311
             pause = min(pause * 2, _LONGEST_PAUSE)
 
@@ -262,6 +280,7 @@ def _should_retry(response: Answer, transient: frozenset[int]) -> bool:
 
 
 def _read_health(connection: Connection, deadline: float) -> Answer:
+    """Return the response of ``sys/health``, or a retryable 503 if the node has not joined its cluster yet."""
     health = connection.read_health(deadline)
     if health.status == 200 and not identify(health.body):
         return unavailable("it has not joined its cluster yet")
@@ -269,5 +288,8 @@ def _read_health(connection: Connection, deadline: float) -> Answer:
 
 
 def _is_policy_refusal(response: Answer) -> bool:
-    """What an unknown token is told has no number of errors, or one of two; the policies tell exactly this one."""
+    """Return whether a 403 was caused by an ACL policy rather than by an invalid token.
+
+    A policy causes exactly this message. The message for an unknown token has no error count, or a count of two.
+    """
     return response.errors == "1 error occurred: * permission denied"

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""One keep-alive connection to a vault server, used by one thread at a time. Retries are in server.py.
+"""Provide a keep-alive connection to a vault server, for one thread at a time. Retries are in server.py.
 
-- Redirects are never followed. The only address besides ``vault.url`` that gets a credential is the one that
-  ``sys/leader`` names, under the same TLS verification, and only for products that need it (server_product.py).
-- Objects never change, so a stale read is an error or an incomplete listing. From these products, such an answer is
-  accepted only if the node then confirms on the same connection that it is active.
+- Redirects are never followed. Apart from ``vault.url``, only the address that ``sys/leader`` names receives a
+  credential, under the same TLS verification, and only for products that need it (server_product.py).
+- Objects never change, so a stale read can only be an error or an incomplete listing. From those products, such a
+  response is accepted only if the node then confirms on the same connection that it is active.
 """
 
 from __future__ import annotations
@@ -35,17 +35,17 @@ with suppress(ImportError):  # server.py reports that hvac is missing.
 #: The timeouts for connecting and for reading, in seconds.
 _CONNECT = 5.0
 _READ = 30.0
-#: Bytes. An unpaginated listing takes 68 for each key; an object has at most a million.
+#: An unpaginated listing takes 68 bytes for each key, and an object has at most a million bytes.
 _ANSWER_LIMIT = 128_000_000
 
 
 @dataclass(frozen=True)
 class Answer:
-    """What came back.
+    """An HTTP response from a vault server.
 
     Attributes:
-        status: of HTTP.
-        body: the JSON object, empty where there was none.
+        status: The HTTP status code, or 0 after a network error.
+        body: The JSON object in the response; empty if there is none.
     """
 
     status: int
@@ -53,7 +53,7 @@ class Answer:
 
     @property
     def errors(self) -> str:
-        """What the server complains about, on one line and not too long."""
+        """The server's error messages on one line, truncated to 300 characters."""
         messages = self.body.get("errors") or []
         text = "; ".join(str(message) for message in messages)
         one_line = " ".join(text.split())
@@ -61,12 +61,12 @@ class Answer:
 
 
 def unavailable(reason: str) -> Answer:
-    """An answer after which the request is retried."""
+    """Return a synthetic 503 response, which causes the HTTP request to be retried."""
     return Answer(503, {"errors": [reason]})
 
 
 class Connection:
-    """Connects on first use, and again after ``close``. ``end`` is a deadline on the monotonic clock."""
+    """An HTTP session that connects on first use, and again after ``close``. Deadlines are on the monotonic clock."""
 
     def __init__(self, options: ServerOptions) -> None:
         self._options = options
@@ -74,12 +74,15 @@ class Connection:
         self._active_url = ""
 
     def close(self) -> None:
-        """Disconnect. A load balancer may then choose another node."""
+        """Disconnect from the server. A load balancer may then choose another node."""
         self._session.close()
         self._active_url = ""
 
     def read_health(self, deadline: float) -> Answer:
-        """``sys/health``, which needs neither a token nor a namespace."""
+        """Return the response of ``sys/health``, or a retryable 503 if the server is sealed or not initialized.
+
+        This endpoint needs neither a token nor a namespace.
+        """
         query = {"standbyok": "true", "perfstandbyok": "true"}
         response = self._exchange(self._options.url, "get", "sys/health", deadline, params=query)
         if response.body.get("sealed"):
@@ -89,11 +92,11 @@ class Connection:
         return response
 
     def send(self, method: str, path: str, deadline: float, **request_args: Any) -> Answer:
-        """One HTTP request to ``vault.url``; ``request`` has ``headers``, ``json`` and ``params``."""
+        """Send one HTTP request to ``vault.url``. The keyword arguments are ``headers``, ``json`` and ``params``."""
         return self._exchange(self._options.url, method, path, deadline, **request_args)
 
     def send_to_active(self, method: str, path: str, deadline: float, **request_args: Any) -> Answer:
-        """One HTTP request to the active node."""
+        """Send one HTTP request to the cluster's active node, and return a retryable 503 if the read may be stale."""
         if not self._active_url:
             discovery_response = self._find_active(deadline)
             if not self._active_url:
@@ -109,7 +112,11 @@ class Connection:
         return response
 
     def _find_active(self, deadline: float) -> Answer:
-        """Set the active node's URL, or return why it is unknown."""
+        """Find and remember the URL of the cluster's active node.
+
+        Returns:
+            The response of ``sys/leader``, or a retryable 503 with the reason if the active node is not reachable.
+        """
         url = self._options.url
         leader = self._exchange(url, "get", "sys/leader", deadline)
         address = str(leader.body.get("leader_address") or "").rstrip("/")
@@ -133,6 +140,7 @@ class Connection:
         return leader
 
     def _reaches_active(self, address: str, deadline: float) -> bool:
+        """Return whether the leader's address may be sent a credential, and answers as the cluster's active node."""
         try:
             leader_url = urlsplit(address)
             configured_url = urlsplit(self._options.url)
@@ -151,6 +159,7 @@ class Connection:
             return False  # The caller falls back to vault.url, or reports the address.
 
     def _exchange(self, url: str, method: str, path: str, deadline: float, **request_args: Any) -> Answer:
+        """Send one HTTP request to a node and return the response. A redirect becomes a retryable 503."""
         # Wait at least a second, so that one more attempt can find out what a slow server has already done.
         remaining = max(1.0, deadline - time.monotonic())
         timeouts = (_CONNECT, min(_READ, remaining))
@@ -168,10 +177,12 @@ class Connection:
 
 
 def _is_active(leader: Answer) -> bool:
+    """Return whether a ``sys/leader`` response comes from the active node, or from a server without a cluster."""
     return leader.body.get("is_self") is True or leader.body.get("ha_enabled") is False
 
 
 def _open_session(options: ServerOptions) -> Any:
+    """Return a ``requests`` session with the TLS options. A server on the loopback interface never uses a proxy."""
     session = requests.Session()
     session.verify = options.verify
     session.cert = options.certificate
@@ -188,10 +199,10 @@ def _open_session(options: ServerOptions) -> Any:
 
 
 def _read_body(response: Any, deadline: float) -> Mapping[str, Any]:
-    """The JSON object of an answer; empty where it is none.
+    """Read the body of a streamed HTTP response, and return its JSON object or else an empty mapping.
 
     Raises:
-        requests.Timeout: when it does not come to its end in time, or has none.
+        requests.Timeout: The body is not complete by the deadline, or exceeds the size limit.
     """
     content = bytearray()
     with response:

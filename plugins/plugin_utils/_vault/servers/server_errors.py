@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What goes wrong on the way to a vault server, as errors that name the option and the remedy.
+"""Translate failures to reach a vault server into errors that name the option and the remedy.
 
-No answer of the server and no credential is ever part of a message; the server's own ``errors`` are.
+A message never contains a credential or a response body, except for the server's own ``errors``.
 """
 
 from __future__ import annotations
@@ -21,7 +21,10 @@ with suppress(ImportError):  # server.py reports that hvac, which depends on req
 
 @contextmanager
 def named_errors(options: ServerOptions) -> Iterator[None]:
-    """What no retry mends, as our own errors."""
+    """Translate non-retryable TLS, URL and file exceptions into the collection's errors.
+
+    A connection that is closed during TLS becomes ``requests.ConnectionError``, so that the caller retries.
+    """
     try:
         yield
     except requests.exceptions.SSLError as error:
@@ -52,6 +55,7 @@ def named_errors(options: ServerOptions) -> Iterator[None]:
 
 
 def _find_reason(error: Exception) -> str:
+    """Return OpenSSL's reason from the message of a TLS error, or a generic reason."""
     text = str(error)
     if "[SSL" not in text:
         return "certificate or protocol error"
@@ -63,6 +67,7 @@ def _find_reason(error: Exception) -> str:
 def explain_unavailable(
     options: ServerOptions, status: int, errors: str, network_error: Exception | None
 ) -> VaultUnavailable:
+    """Return the error for a vault server that stayed unavailable, from the outcome of the last attempt."""
     tried = f"tried for {options.timeout} s"
     if "sealed" in errors.lower():
         return VaultSealed(f"the vault at {options.url} is sealed ({tried}); unseal it and run again")

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Sorted, paginated listings of all paths below a prefix, from a server that lists one level at a time.
+"""List all paths below a prefix, sorted and in pages, from a server that lists only one level at a time.
 
 HashiCorp Vault returns all names of a level at once, so consecutive pages continue one traversal. The last page is
 always read afresh: the end of a listing is never older than the call that reports it.
@@ -19,9 +19,9 @@ from functools import partial
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 
-#: A segment of an object's path; prefixes with other names are not entered.
+#: A valid segment of an object's path. Prefixes with other names are not entered.
 _NAME = re.compile(r"[0-9a-z]{1,64}")
-#: Slashes in the longest path (contract.py).
+#: The number of slashes in the longest valid path (contract.py).
 _DEPTH = 4
 #: The number of names that one LIST request asks for.
 _PAGE = 1000
@@ -30,16 +30,16 @@ _AHEAD = 64
 
 
 class Listing:
-    """Listings of one engine. ``fetch`` sends one LIST request for a prefix, with a query."""
+    """The recursive listings of one secrets engine. ``fetch`` sends one LIST request for a prefix, with a query."""
 
     def __init__(self, server: Server, fetch: Callable[[str, Mapping[str, object]], Paths]) -> None:
         self._server = server
         self._fetch = fetch
-        #: By prefix: the previous page, and the paths after it.
+        #: By prefix, the previous page and an iterator over the paths after that page.
         self._unfinished: dict[str, tuple[Paths, Iterator[str]]] = {}
 
     def read_page(self, prefix: str, after: str, limit: int | None) -> Paths:
-        """As ``Vault._list``."""
+        """Return up to ``limit`` sorted paths below a prefix that are greater than ``after``."""
         previous_page, traversal = self._unfinished.pop(prefix, ([], iter(())))
 
         page: Paths = []
@@ -60,7 +60,7 @@ class Listing:
         return page
 
     def invalidate(self, created_paths: Iterable[str]) -> None:
-        """Drop the traversals that would miss these new paths."""
+        """Discard the unfinished listings that would miss these new paths."""
         stale_prefixes = set()
         for path in created_paths:
             for prefix in self._unfinished:
@@ -71,15 +71,15 @@ class Listing:
             del self._unfinished[prefix]
 
     def _walk(self, prefix: str, after: str, names: Paths) -> Iterator[str]:
-        """The paths below ``folder`` that are greater than ``after``, in their order, no more than are taken.
+        """Yield the sorted paths below a prefix that are greater than ``after``, and fetch them only as needed.
 
         Args:
-            names: the first page of the folder's names.
+            names: The first page of the names directly below the prefix.
         """
         list_first_names = partial(self._list_first_names, after=after)
 
-        # A folder's name has a slash at its end, which sorts before everything that a name holds: the order of the
-        # names is the order of all paths below them.
+        # The name of a prefix ends with a slash, which sorts before every other character of a name. The order of the
+        # names is therefore the order of all paths below them.
         while names:
             for start in range(0, len(names), _AHEAD):
                 paths = [prefix + name for name in names[start : start + _AHEAD]]
@@ -98,7 +98,7 @@ class Listing:
             names = self._names(prefix, names[-1])
 
     def _list_first_names(self, prefix: str, after: str) -> Paths:
-        """The first names directly below a folder with which paths greater than ``after`` may begin."""
+        """Return the first page of names directly below a prefix that can lead to paths greater than ``after``."""
         if after.startswith(prefix):
             # The child prefix that contains ``after`` sorts directly after its own name without the slash.
             child_name = after[len(prefix) :].split("/", 1)[0]
@@ -108,7 +108,7 @@ class Listing:
         return self._names(prefix, "")
 
     def _names(self, prefix: str, after_name: str) -> Paths:
-        """The next names directly below a prefix after ``start``; those of prefixes end with a slash."""
+        """Return the next page of sorted names directly below a prefix. Names of prefixes end with a slash."""
         query: dict[str, object] = {}
         # HashiCorp Vault ignores the query, and then answers 200 instead of 404 for an empty prefix.
         if self._server.identify().paginates:
@@ -122,6 +122,7 @@ class Listing:
 
 
 def _is_folder(path: str) -> bool:
+    """Return whether a listed path is a prefix whose depth and last segment allow it to contain vault objects."""
     if not path.endswith("/") or path.count("/") > _DEPTH:
         return False
 

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The option ``vault`` of a vault server, completed from the environment and checked before anything is connected.
+"""Complete the option ``vault`` for a vault server from the environment, and validate it before connecting.
 
-What the option leaves out comes from the environment variables that the server's own command line reads: ``BAO_ADDR``
-before ``VAULT_ADDR``, and so on. Plain HTTP is refused but for loopback, where the server's own agent listens.
+Missing options come from the environment variables that the server's own command line reads: ``BAO_ADDR`` before
+``VAULT_ADDR``, and so on. Plain HTTP is refused except on the loopback interface, where the server's own agent listens.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from urllib.parse import urlsplit
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 
-#: From option to the environment variables that stand in for it.
+#: By option, the environment variables that provide its default, in order of precedence.
 _ENVIRONMENT = {
     "url": ("BAO_ADDR", "VAULT_ADDR"),
     "namespace": ("BAO_NAMESPACE", "VAULT_NAMESPACE"),
@@ -47,17 +47,20 @@ _SEGMENTS = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9_.-]*(?:/[A-Za-z0-9_-][A-Za-z0-9
 
 @dataclass(frozen=True)
 class ServerOptions:
-    """How to reach a vault server and as whom.
+    """The validated address, credential and limits for a vault server.
 
     Attributes:
         url: ``https://host:port``, without a path.
-        mount, namespace: of the KV version 2 secrets engine; the namespace may be empty.
-        verify: path of a file or folder of CA certificates, True for the system's, False for no verification.
-        certificate: paths of the client certificate and its key, or None.
-        auth_method, auth_mount: how and where to log in.
-        login: what is sent to log in; for the method ``token`` the token itself.
-        connections: at most so many at once.
-        timeout: seconds that one operation may take with all that is tried again.
+        mount: The path of the KV version 2 secrets engine.
+        namespace: The namespace of the engine; it may be empty.
+        verify: The path of a file or directory of CA certificates, True for the system's CAs, or False for no
+            verification.
+        certificate: The paths of the client certificate and its key, or None.
+        auth_method: One of ``token``, ``approle``, ``cert`` and ``jwt``.
+        auth_mount: The path of the auth method below ``auth/``.
+        login: The body of the login request; for the method ``token``, the token itself.
+        connections: The maximum number of concurrent connections.
+        timeout: The seconds that one operation may take, including all retries.
     """
 
     url: str
@@ -73,17 +76,24 @@ class ServerOptions:
 
     @property
     def digest(self) -> str:
-        """Stands for server and credential, and tells nothing of them: two plays' vaults never share what they know."""
+        """A hash that identifies the server and the credential without revealing them.
+
+        Cache keys start with it, so that plays with different vaults never share cached values.
+        """
         login_json = json.dumps([self.url, self.namespace, self.auth_mount, dict(self.login)])
         text = login_json + json.dumps(self.certificate)
         return hashlib.sha256(text.encode()).hexdigest()
 
 
 def read_server_options(options: Mapping[str, object], environ: Mapping[str, str]) -> ServerOptions:
-    """From the validated option ``vault`` with ``backend: openbao``.
+    """Return the connection settings for the option ``vault`` with ``backend: openbao``.
+
+    Args:
+        options: The value of ``vault``, already validated against its argument spec.
+        environ: The environment variables that provide missing options.
 
     Raises:
-        OptionError: when something is missing, malformed, or would send credentials in clear.
+        OptionError: An option is missing or malformed, or would send credentials unencrypted.
     """
     if options.get("path"):
         raise OptionError("vault.path: it is the file of the SQLite vault; remove it, or set vault.backend to sqlite")
@@ -123,6 +133,7 @@ def read_server_options(options: Mapping[str, object], environ: Mapping[str, str
 
 
 def _from_environment(environ: Mapping[str, str]) -> dict[str, object]:
+    """Return the vault options that environment variables set. The first non-empty variable of an option wins."""
     options: dict[str, object] = {}
     for name, variables in _ENVIRONMENT.items():
         for variable in variables:
@@ -133,7 +144,7 @@ def _from_environment(environ: Mapping[str, str]) -> dict[str, object]:
 
 
 def _find_token_file() -> str:
-    """Where the server's command line keeps the token of whoever has logged in."""
+    """Return the token that the server's command line has saved in ``~/.vault-token``, or an empty string."""
     path = Path.home() / ".vault-token"
     try:
         return path.read_text(encoding="utf-8").strip()
@@ -142,6 +153,7 @@ def _find_token_file() -> str:
 
 
 def _explain_missing(option: str, auth_method: str) -> str:
+    """Return the message for a missing option, with the environment variables that could provide it."""
     alternative = ""
     variables = _ENVIRONMENT.get(option)
     if variables:
@@ -152,6 +164,7 @@ def _explain_missing(option: str, auth_method: str) -> str:
 
 
 def _read_url(text: str) -> str:
+    """Validate ``vault.url`` and return its scheme, host and port. Plain HTTP is allowed only for loopback hosts."""
     parts = urlsplit(text)
     if parts.scheme not in ("https", "http") or not parts.hostname or parts.username or parts.query or parts.fragment:
         raise OptionError("vault.url: it must be like https://vault.example.com:8200")
@@ -163,7 +176,7 @@ def _read_url(text: str) -> str:
 
 
 def is_loopback(host: str) -> bool:
-    """Whether the host is this machine."""
+    """Return whether the host is ``localhost`` or a loopback IP address."""
     try:
         return host == "localhost" or ipaddress.ip_address(host).is_loopback
     except ValueError:
@@ -171,6 +184,7 @@ def is_loopback(host: str) -> bool:
 
 
 def _read_segments(text: str, option: str) -> str:
+    """Validate a mount or namespace path, and return it without leading and trailing slashes."""
     path = text.strip("/")
     if not _SEGMENTS.fullmatch(path):
         raise OptionError(
@@ -180,6 +194,7 @@ def _read_segments(text: str, option: str) -> str:
 
 
 def _verify(options: Mapping[str, object]) -> bool | str:
+    """Return the TLS verification setting: the path of the CA certificates, True for the system's CAs, or False."""
     if not options["validate_certs"]:
         return False
     if not options.get("ca_cert"):
@@ -194,7 +209,7 @@ def _verify(options: Mapping[str, object]) -> bool | str:
 
 
 def _check_bundle(path: str) -> None:
-    """Raise OptionError, with the cause, for a file in which TLS does not see the certificates."""
+    """Raise OptionError, with the cause, if the TLS library cannot parse the CA certificates in a file."""
     try:
         ssl.create_default_context(cafile=path)
     except ssl.SSLError as error:
@@ -211,6 +226,7 @@ def _check_bundle(path: str) -> None:
 
 
 def _read_certificate(options: Mapping[str, object]) -> tuple[str, str] | None:
+    """Return the paths of the TLS client certificate and its key, or None. By default, both are in the same file."""
     certificate_path = options.get("client_cert")
     if not certificate_path:
         return None
@@ -224,6 +240,7 @@ def _read_certificate(options: Mapping[str, object]) -> tuple[str, str] | None:
 
 
 def _read_login(auth_method: str, options: Mapping[str, object]) -> dict[str, str]:
+    """Return the body of the login request for an auth method."""
     if auth_method != "cert":
         return {name: str(options[name]) for name in _NEEDED[auth_method]}
     if options.get("role"):
@@ -232,6 +249,7 @@ def _read_login(auth_method: str, options: Mapping[str, object]) -> dict[str, st
 
 
 def _read_positive(options: Mapping[str, object], option: str, maximum: int) -> int:
+    """Return an integer option, and raise OptionError unless it is between 1 and the maximum."""
     value = int(str(options[option]))
     if not 1 <= value <= maximum:
         raise OptionError(f"vault.{option}: it must be between 1 and {maximum}")

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""How vault server products differ, derived from ``sys/health``.
+"""Derive the capabilities of a vault server's product and version from ``sys/health``.
 
 Every read must see all earlier writes, so it must be answered by the active node:
 
@@ -26,13 +26,13 @@ _NEWEST = str(2**63 - 1)
 
 @dataclass(frozen=True)
 class Product:
-    """What a client must know about a server.
+    """The capabilities of a vault server's product and version.
 
     Attributes:
-        headers: sent with every request.
-        needs_active_node: standbys cannot be made to forward reads.
-        paginates: LIST accepts ``after`` and ``limit``.
-        warning: for the user, or empty.
+        headers: The headers to send with every HTTP request.
+        needs_active_node: Whether the client must connect to the active node, because standbys may not forward reads.
+        paginates: Whether LIST accepts ``after`` and ``limit``.
+        warning: A warning for the user, or an empty string.
     """
 
     headers: Mapping[str, str] = field(default_factory=dict)
@@ -42,7 +42,10 @@ class Product:
 
 
 def identify(health: Mapping[str, Any]) -> Product | None:
-    """The product of a healthy server; None while it lacks the cluster ID without which it ignores the headers."""
+    """Return a vault server's capabilities from the body of its ``sys/health`` response.
+
+    Return None while a current OpenBao has no cluster ID, without which it ignores the forwarding headers.
+    """
     version = _parse_version(str(health.get("version")))
 
     # OpenBao starts at 2.0 and does not report ``enterprise``. A Vault that omits it may be either edition.

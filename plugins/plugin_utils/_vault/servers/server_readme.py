@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The pages of _vault/readme.py in a vault server: the secret README of the engine, with a field for each page.
+"""Store the emergency instructions of _vault/readme.py on a vault server, as the secret README with a field per page.
 
-An administrator writes them, and no duty may: whoever stole a duty's credential could otherwise tell people in an
-emergency to send their keys away.
+Only an administrator may write them, and the credential of a duty may not. Otherwise, an attacker with such a
+credential could instruct people in an emergency to give their keys away.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 
 @dataclass(frozen=True)
 class Outcome:
-    """What vault_settings adds to its result: a row, what changed, and a warning when the credential may not do it."""
+    """The README's part of the result of vault_settings: a row and a diff, or a warning about missing permissions."""
 
     rows: list[Row] = field(default_factory=list)
     diff: list[Diff] = field(default_factory=list)
@@ -33,10 +33,10 @@ class Outcome:
 
 
 def settle(server: Server, check_mode: bool) -> Outcome:
-    """Write the pages where they are due.
+    """Write the vault's README secret if it is missing or outdated. A lack of permission is only a warning.
 
     Raises:
-        VaultError: when the server refuses for another reason than the credential.
+        VaultError: The server refuses for a reason other than the credential's permissions.
     """
     path = f"{server.options.mount}/data/README"
     response = server.request("get", path)
@@ -67,7 +67,7 @@ def settle(server: Server, check_mode: bool) -> Outcome:
 
 
 def _parse_secret(response: Answer) -> tuple[Mapping[str, Any], int]:
-    """The present fields, and the version to replace: 0 for none."""
+    """Return the fields and the current version of a KV secret. The version of a missing secret is 0."""
     secret = response.body.get("data") or {}
     fields = secret.get("data") or {}
     metadata = secret.get("metadata") or {}
@@ -75,10 +75,12 @@ def _parse_secret(response: Answer) -> tuple[Mapping[str, Any], int]:
 
 
 def _read_digests(pages: Mapping[str, Any]) -> dict[str, str]:
+    """Return the SHA-256 digest of each README page, which the diff shows instead of the text."""
     return {name: f"sha256 {canonical.hash_bytes(str(text).encode())}" for name, text in pages.items()}
 
 
 def _make_forbidden(path: str) -> Outcome:
+    """Return an outcome with the warning that the credential may not write the README secret."""
     return Outcome(
         warnings=[
             f"readme: this credential may not write {path}, so the vault does not tell how to open its keys without "
@@ -88,4 +90,5 @@ def _make_forbidden(path: str) -> Outcome:
 
 
 def _make_refusal(path: str, response: Answer) -> VaultError:
+    """Return the error for an unexpected response to reading or writing the README secret."""
     return VaultError(f"readme: the server refuses {path}: {response.status} {response.errors}; run the task again")

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Whether a value as a user writes it is the value that a vault server returns.
+"""Compare a setting as the user writes it with the normalized value that a vault server returns.
 
-The server returns durations in seconds, lists without an order, and networks in their short form.
+The server returns durations in seconds, lists in any order, and networks in their short form.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _TRUTH = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0"
 
 
 def is_same_value(desired: object, existing: object) -> bool:
-    """Whether the server's value is the wanted one. Of a dictionary, only the wanted members count."""
+    """Return whether the server's value is equivalent to the desired one. Extra dictionary members are ignored."""
     if isinstance(desired, Mapping):
         existing_members = existing if isinstance(existing, Mapping) else {}
         return all(is_same_value(value, existing_members.get(name)) for name, value in desired.items())
@@ -33,13 +33,14 @@ def is_same_value(desired: object, existing: object) -> bool:
 
 
 def lasts(desired: object, existing: object) -> bool:
-    """Whether the server's duration is the wanted one or longer."""
+    """Return whether the server's duration is at least as long as the desired one."""
     minimum = _read_seconds(desired)
     seconds = _read_seconds(existing)
     return isinstance(minimum, float) and isinstance(seconds, float) and seconds >= minimum
 
 
 def _read_members(value: object) -> list[str]:
+    """Return the sorted, normalized items of a list or of a comma-separated string."""
     if value is None or value == "":
         return []
 
@@ -48,6 +49,7 @@ def _read_members(value: object) -> list[str]:
 
 
 def _read_network(text: str) -> str:
+    """Return an IP address or network in canonical CIDR notation, and any other text unchanged."""
     try:
         return str(ipaddress.ip_network(text, strict=False))
     except ValueError:
@@ -55,7 +57,7 @@ def _read_network(text: str) -> str:
 
 
 def _read_seconds(value: object) -> float | str:
-    """A number, or a duration like ``1h30m`` as one; anything else as it is."""
+    """Return a number or a duration such as ``1h30m`` as seconds, an empty value as 0, and anything else as text."""
     text = _read_text(value)
     if _DURATION.fullmatch(text):
         seconds = 0
@@ -70,4 +72,5 @@ def _read_seconds(value: object) -> float | str:
 
 
 def _read_text(value: object) -> str:
+    """Return a value as text without surrounding whitespace. None becomes an empty string."""
     return "" if value is None else str(value).strip()

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What all workers of a play know of a vault server, which is asked once: memory that Ansible shares with its forks.
+"""Share login tokens and facts about a vault server among the workers of a play, so that each is requested only once.
 
-The memory is made when this file is loaded, which open.py does before Ansible forks. It has no name that another user
-could open. It is a file in memory only because file locks end with the process that holds them, so a killed worker
-locks nobody out. Where the system has no such files (it is not Linux), every worker logs in by itself.
+The cache is an in-memory file that is created when this module is imported, which open.py does before Ansible forks. It
+has no name that another user could open. It is a file only because a file lock is released when its process exits, so
+a killed worker blocks no other. On a system without such files (any but Linux), every worker logs in by itself.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
 
-#: Seconds before its end at which a token is used no more.
+#: A token is no longer used when it expires within this many seconds.
 _MARGIN = 30.0
 
 _LIMIT = 1 << 20
@@ -34,6 +34,7 @@ _holders: list[int] = []
 
 
 def _reserve() -> int | None:
+    """Create the cache's in-memory file and return its descriptor, or None if the system cannot create one."""
     try:
         return memory_file.create("keyops-tokens")
     except OSError:
@@ -44,15 +45,15 @@ _memory = _reserve()
 
 
 def take_shared_token(cache_key: str, log_in: Callable[[], tuple[str, float]], refused: str = "") -> str:
-    """The token that is kept under ``name``, or a new one from ``log_in``, which one worker does while others wait.
+    """Return the cached login token, or a new one from ``log_in``. One worker logs in while the others wait.
 
     Args:
-        name: stands for server and credential, and tells nothing of them (a digest).
-        log_in: returns a token and for how many seconds it is good.
-        refused: a token that the server does not take any more.
+        cache_key: A digest that identifies the server and the credential without revealing them.
+        log_in: A function that returns a token and its lifetime in seconds.
+        refused: A token that the server no longer accepts.
 
     Raises:
-        KeyopsError: what ``log_in`` raised, also for those who have waited for it meanwhile.
+        KeyopsError: The login failed. The workers that were waiting for that login raise the same error.
     """
     if _memory is None:
         token, _lifetime = log_in()
@@ -85,7 +86,7 @@ def take_shared_token(cache_key: str, log_in: Callable[[], tuple[str, float]], r
 
 
 def recall(cache_key: str) -> Any:
-    """What another worker has kept under ``name``; None if nothing."""
+    """Return the value that any Ansible worker has cached under this key, or None."""
     if _memory is None:
         return None
     with _locked(_memory):
@@ -93,7 +94,7 @@ def recall(cache_key: str) -> Any:
 
 
 def keep(cache_key: str, value: Any) -> None:
-    """Keep a value of JSON for the other workers. It must stay true while the play runs."""
+    """Cache a JSON-serializable value for all Ansible workers. The value must remain correct while the play runs."""
     if _memory is None:
         return
     with _locked(_memory):
@@ -104,8 +105,8 @@ def keep(cache_key: str, value: Any) -> None:
 
 @contextlib.contextmanager
 def _locked(descriptor: int) -> Iterator[None]:
-    """For this thread alone. Whoever logs in with it may ask for what others have kept."""
-    # POSIX locks belong to the process, not to the open file that a fork shares: the first one of a process takes it.
+    """Lock the cache against other threads and processes. The lock is reentrant, because a login uses the cache."""
+    # A POSIX lock belongs to the process, not to the open file that forks share. Only the outermost use takes it.
     with _thread:
         _holders.append(descriptor)
         try:
@@ -119,6 +120,7 @@ def _locked(descriptor: int) -> Iterator[None]:
 
 
 def _read(descriptor: int) -> dict[str, Any]:
+    """Return all entries of the cache file. A damaged file counts as empty."""
     content = os.pread(descriptor, _LIMIT, 0)
     if not content:
         return {}
@@ -129,6 +131,7 @@ def _read(descriptor: int) -> dict[str, Any]:
 
 
 def _write(descriptor: int, entries: dict[str, Any]) -> None:
+    """Replace the content of the cache file with these entries."""
     content = json.dumps(entries).encode()
     os.ftruncate(descriptor, 0)
     os.pwrite(descriptor, content, 0)
