@@ -163,7 +163,7 @@ def look_up(name: str) -> Prerequisite:
         return Prerequisite(", ".join(items), f"apt-get install {name}", partial(_are_installed, items))
     if name in MODULE_PACKAGES:
         return Prerequisite(name, f"apt-get install {name}", partial(_succeeds, *MODULE_PACKAGES[name]))
-    product, dummy, version = name.partition("-")
+    product, _separator, version = name.partition("-")
     if product == "python":
         remedy = f"put python{version} on the PATH, or {_FROM_CONDA_FORGE}"
         return Prerequisite(f"Python {version}", remedy, partial(_ask_tool, "find-python", version))

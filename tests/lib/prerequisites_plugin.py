@@ -35,10 +35,10 @@ def _require_started_program(missing_programs: dict[str, str], event: str, argum
     """Leave out a test that is about to start a missing program, directly or in the command line of a shell."""
     if event != "subprocess.Popen":
         return
-    words = [os.fsdecode(word) for word in arguments[1]]
-    programs = words[:1]
-    if words[0] in _SHELLS:
-        programs = re.findall(r"[\w./-]+", " ".join(words))
+    command = [os.fsdecode(argument) for argument in arguments[1]]
+    programs = command[:1]
+    if command[0] in _SHELLS:
+        programs = re.findall(r"[\w./-]+", " ".join(command))
     for program in programs:
         if program in missing_programs:
             prerequisites.require(missing_programs[program])

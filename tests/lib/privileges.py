@@ -48,7 +48,7 @@ def run_role(cluster: Cluster, *arguments: str, **variables: object) -> str:
     file = cluster.folder / "variables.json"
     file.write_text(json.dumps({"keyops_vault_admin": admin, **variables}))
     play = [_CHECKOUT / "tests/tools/with-env", "ansible-playbook", "keyops.lifecycle.vault"]
-    done = subprocess.run(
+    result = subprocess.run(
         [*play, *arguments, "-e", f"@{file}"],
         cwd=cluster.folder,
         env={**os.environ, "BAO_TOKEN": cluster.root_token, "ANSIBLE_NOCOLOR": "1"},
@@ -57,8 +57,8 @@ def run_role(cluster: Cluster, *arguments: str, **variables: object) -> str:
         timeout=600,
         check=False,
     )
-    assert cluster.root_token not in done.stdout + done.stderr
-    return f"{done.stdout}{done.stderr}\nstatus={done.returncode}"
+    assert cluster.root_token not in result.stdout + result.stderr
+    return f"{result.stdout}{result.stderr}\nstatus={result.returncode}"
 
 
 @dataclass(frozen=True)
@@ -98,14 +98,20 @@ class Trier:
     def bao(self, login: Login | None, *arguments: str, data: object = None) -> Done:
         """One run of the command line; ``data`` is the JSON that it writes."""
         variables = {"BAO_ADDR": self._cluster.nodes[0].url, "BAO_CACERT": str(self._cluster.ca_cert)}
-        variables |= {"BAO_TOKEN": login.token} if login else {}
+        if login:
+            variables["BAO_TOKEN"] = login.token
         environment = {**os.environ, "HOME": str(self._cluster.folder), "GOMAXPROCS": "1", "GOGC": "off", **variables}
-        command = [str(_BAO), *arguments, *(["-"] if data is not None else [])]
-        text = json.dumps(data) if data is not None else None
-        done = subprocess.run(
-            command, env=environment, input=text, capture_output=True, text=True, timeout=600, check=False
+
+        command = [str(_BAO), *arguments]
+        stdin = None
+        if data is not None:
+            command.append("-")
+            stdin = json.dumps(data)
+
+        result = subprocess.run(
+            command, env=environment, input=stdin, capture_output=True, text=True, timeout=600, check=False
         )
-        return Done(done.returncode, done.stdout, done.stderr)
+        return Done(result.returncode, result.stdout, result.stderr)
 
     def log_in(self, name: str, approle: str) -> Login:
         """With a new secret ID that root makes."""
@@ -130,7 +136,7 @@ class Trier:
             existing: an object that exists.
             own: the path of an object that only this one tries to create, or to destroy.
         """
-        tries: dict[str, tuple] = {
+        requests: dict[str, tuple] = {
             "read": ("GET", f"data/{existing}"),
             "metadata": ("GET", f"metadata/{existing}"),
             "list": ("LIST", f"metadata/{folder}"),
@@ -140,9 +146,11 @@ class Trier:
             "destroy": ("POST", f"destroy/{own}d", {"versions": [1]}),
             "purge": ("DELETE", f"metadata/{existing}"),
         }
-        if verb in ("create", "update"):
-            return self.create(login, *((f"{own}n", 0) if verb == "create" else (existing, 1)))
-        return self._may(login, *tries[verb])
+        if verb == "create":
+            return self.create(login, f"{own}n", 0)
+        if verb == "update":
+            return self.create(login, existing, 1)
+        return self._may(login, *requests[verb])
 
     def create(self, login: Login, path: str, cas: int = 0) -> bool:
         """Whether an object may be written as the collection does."""
@@ -165,32 +173,44 @@ class Trier:
 
     def cells(self, login: Login, letters: Mapping[str, Iterable[str]], existing: str) -> dict[str, str]:
         """The letters of what is allowed, by folder; ``letters`` says which are tried there."""
-        tried = [(folder, letter) for folder, some in letters.items() for letter in some]
+        attempts = []
+        for prefix, prefix_letters in letters.items():
+            for letter in prefix_letters:
+                attempts.append((prefix, letter))
 
-        def try_cell(cell: tuple[str, str]) -> str:
-            folder, letter = cell
-            own = f"{folder}{login.name}"
-            return letter if self.verb(login, VERBS[letter], folder, folder + existing, own) else ""
+        def is_allowed(attempt: tuple[str, str]) -> bool:
+            prefix, letter = attempt
+            own = f"{prefix}{login.name}"
+            return self.verb(login, VERBS[letter], prefix, prefix + existing, own)
 
         with ThreadPoolExecutor(3) as pool:
-            results = list(pool.map(try_cell, tried))
-        cells = dict.fromkeys((folder for folder, _letter in tried), "")
-        for (folder, _letter), result in zip(tried, results):
-            cells[folder] += result
+            results = list(pool.map(is_allowed, attempts))
+
+        cells = {prefix: "" for prefix, _letter in attempts}
+        for (prefix, letter), allowed in zip(attempts, results):
+            if allowed:
+                cells[prefix] += letter
         return cells
 
     def capabilities(self, login: Login, folders: Iterable[str], existing: str) -> dict[str, str]:
         """The same as the server itself works it out, for every path of the engine that an object has."""
-        ends = ("data", "metadata", "destroy", "delete", "undelete", "subkeys", "detailed-metadata")
-        paths = {(folder, end): f"{self.mount}/{end}/{folder}{existing}" for folder in folders for end in ends}
-        answer = self._cluster.root("POST", "sys/capabilities", {"token": login.token, "paths": list(paths.values())})[
-            "data"
-        ]
-        cells = dict.fromkeys((folder for folder, _end in paths), "")
-        for (folder, end), path in paths.items():
+        endpoints = ("data", "metadata", "destroy", "delete", "undelete", "subkeys", "detailed-metadata")
+        paths = {}
+        for prefix in folders:
+            for endpoint in endpoints:
+                paths[prefix, endpoint] = f"{self.mount}/{endpoint}/{prefix}{existing}"
+        query = {"token": login.token, "paths": list(paths.values())}
+        answer = self._cluster.root("POST", "sys/capabilities", query)["data"]
+
+        allowed = {prefix: set() for prefix, _endpoint in paths}
+        for (prefix, endpoint), path in paths.items():
             granted = set(answer[path]) - {"deny"}
-            letters = {letter for letter, name in _CAPABILITIES.get(end, {}).items() if name in granted}
-            unknown = granted - set(_CAPABILITIES.get(end, {}).values())
+            known = _CAPABILITIES.get(endpoint, {})
+            unknown = granted - set(known.values())
             assert not unknown, f"{login.name} has {unknown} on {path}"
-            cells[folder] += "".join(letters)
-        return {folder: "".join(letter for letter in VERBS if letter in cell) for folder, cell in cells.items()}
+            allowed[prefix] |= {letter for letter, name in known.items() if name in granted}
+
+        cells = {}
+        for prefix, letters in allowed.items():
+            cells[prefix] = "".join(letter for letter in VERBS if letter in letters)
+        return cells

@@ -21,11 +21,11 @@ def search(pid: int, needles: dict[str, bytes]) -> set[str]:
     """Names of the needles that are in the memory of a process of ours, which is stopped meanwhile."""
     os.kill(pid, signal.SIGSTOP)
     try:
-        longest = max(map(len, needles.values()))
-        seen: set[str] = set()
-        for text in _memory(pid, longest):
-            seen |= {name for name, needle in needles.items() if needle in text}
-        return seen
+        longest = max(len(needle) for needle in needles.values())
+        found: set[str] = set()
+        for chunk in _memory(pid, longest):
+            found |= {name for name, needle in needles.items() if needle in chunk}
+        return found
     finally:
         os.kill(pid, signal.SIGCONT)
 
@@ -33,12 +33,12 @@ def search(pid: int, needles: dict[str, bytes]) -> set[str]:
 def _memory(pid: int, overlap: int) -> Iterator[bytes]:
     with Path(f"/proc/{pid}/mem").open("rb", buffering=0) as memory:
         for line in Path(f"/proc/{pid}/maps").read_text().splitlines():
-            start, end, rights, name = re.match(r"(\w+)-(\w+) (\S+) \S+ \S+ \S+ *(.*)", line).groups()  # type: ignore[union-attr]
-            if rights[0] != "r" or name in _NOT_READABLE:
+            start, end, permissions, name = re.match(r"(\w+)-(\w+) (\S+) \S+ \S+ \S+ *(.*)", line).groups()  # type: ignore[union-attr]
+            if permissions[0] != "r" or name in _NOT_READABLE:
                 continue
-            kept = b""
-            for place in range(int(start, 16), int(end, 16), _CHUNK):
-                memory.seek(place)
-                text = memory.read(min(_CHUNK, int(end, 16) - place))
-                yield kept + text
-                kept = text[-overlap:]
+            tail = b""
+            for address in range(int(start, 16), int(end, 16), _CHUNK):
+                memory.seek(address)
+                chunk = memory.read(min(_CHUNK, int(end, 16) - address))
+                yield tail + chunk
+                tail = chunk[-overlap:]

@@ -49,11 +49,12 @@ def judge(evidence: Path, sealed: Path) -> None:
         assert (sealed / f"files/report-{number}").read_bytes() == base64.b64decode(content), f"file {number}"
     for path, content in expected["volume"].items():
         assert (sealed / "disk" / path).read_bytes() == base64.b64decode(content), path
-    failed = [json.loads(line) for line in (sealed / "report.jsonl").read_text().splitlines()]
-    failed = [row for row in failed if row.get("status") == "failed"]
+
+    report = [json.loads(line) for line in (sealed / "report.jsonl").read_text().splitlines()]
+    failed = [row for row in report if row.get("status") == "failed"]
     assert len(failed) == sum(map(len, failing.values())), failed
     ids = {int(re.findall(r"[0-9]+", row["message_id"])[0]) for row in failed}
-    assert ids == {number for numbers in failing.values() for number in numbers}
+    assert ids == set(itertools.chain.from_iterable(failing.values()))
     print(f"{sum(map(len, expected.values()))} came out, {len(failed)} failed")
 
 
@@ -100,8 +101,9 @@ def hunt(scenario: Path, fleet: Fleet, hosts: list[str]) -> None:
 
 def main() -> None:
     """Judge, and hunt."""
-    scenario, name, host, sealed = Path(sys.argv[1]), *sys.argv[2:]
-    fleet = Fleet(name, 2)
+    scenario = Path(sys.argv[1])
+    fleet_name, host, sealed = sys.argv[2:]
+    fleet = Fleet(fleet_name, 2)
     judge(scenario / "evidence", fleet.root(host) / sealed.lstrip("/"))
     hunt(scenario, fleet, ["host1", "host2"])
 

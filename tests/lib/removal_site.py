@@ -167,14 +167,16 @@ class Site:
         """Rotate one key as the role does, and return its successor's ID."""
         rotated = key_options(self.keys, "key_rotation")
         rows = self.host.run("key_rotation_info", keys=rotated, key_ids=[key_id])["results"]
-        coming = [{**item, **changed} for item in successor_keys(self.keys, rows, rotated)]
-        (successor,) = self.host.run("private_key", keys=key_options(coming, "private_key"))["results"]
-        if to_archive := key_options(coming, "key_archive"):
+        successor_items = [{**item, **changed} for item in successor_keys(self.keys, rows, rotated)]
+        (successor,) = self.host.run("private_key", keys=key_options(successor_items, "private_key"))["results"]
+
+        if to_archive := key_options(successor_items, "key_archive"):
             self.host.run("key_archive", keys=to_archive, **self._archiving())
-        for item in coming:
+        for item in successor_items:
             if item.get("certificate"):
-                bit = "digitalSignature" if item["usage"] == "signature" else "keyAgreement"
-                self.certify(item["key"], Path(item["certificate"]), bit)
+                key_usage = "digitalSignature" if item["usage"] == "signature" else "keyAgreement"
+                self.certify(item["key"], Path(item["certificate"]), key_usage)
+
         self.host.run("key_rotation", keys=rotated)
         self.host.run("key_rotation", keys=rotated, state="announced")
         return successor["key_id"]

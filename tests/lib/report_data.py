@@ -10,7 +10,7 @@ import base64
 import hashlib
 import random
 
-import gathered_facts as made
+import gathered_facts as fake_facts
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
@@ -48,21 +48,21 @@ _BITS = {
 
 def gathered_fleet(hosts: int, keys: int, seed: int = 1) -> dict:
     """So many hosts with so many keys in all; most of them are sound. No cryptography, so that it is quick."""
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     names = ["mail", "web", "db", "build", "vpn", "ldap", "app", "proxy"]
-    fleet = {f"{names[number % 8]}{number // 8 + 1}.example.com": made.Host() for number in range(hosts)}
-    hosts_of = list(fleet.values())
+    fleet = {f"{names[number % 8]}{number // 8 + 1}.example.com": fake_facts.Host() for number in range(hosts)}
+    host_list = list(fleet.values())
     for number in range(keys):
-        _add(hosts_of[number % hosts], number, chance)
+        _add(host_list[number % hosts], number, rng)
     return {name: host.result() for name, host in fleet.items()}
 
 
-def _add(host: made.Host, number: int, chance: random.Random) -> None:
-    usage = chance.choices(list(_ALGORITHMS), (4, 8, 5, 3, 1))[0]
-    algorithm = chance.choice(_ALGORITHMS[usage])
-    public_key = _public_key(algorithm, chance.getrandbits(256))
+def _add(host: fake_facts.Host, number: int, rng: random.Random) -> None:
+    usage = rng.choices(list(_ALGORITHMS), (4, 8, 5, 3, 1))[0]
+    algorithm = rng.choice(_ALGORITHMS[usage])
+    public_key = _public_key(algorithm, rng.getrandbits(256))
     key_id = hashlib.sha256(public_key).hexdigest()
-    day = f"20{chance.randint(22, 26)}-0{chance.randint(1, 9)}-1{chance.randint(0, 9)}T00:00:00Z"
+    day = f"20{rng.randint(22, 26)}-0{rng.randint(1, 9)}-1{rng.randint(0, 9)}T00:00:00Z"
     path = f"/etc/keyops/service-{number}.key"
     host.keys.append(
         {
@@ -74,9 +74,9 @@ def _add(host: made.Host, number: int, chance: random.Random) -> None:
             "usage": usage,
             "algorithm": algorithm,
             "container": "pkcs8",
-            "encrypted": chance.random() < 0.1,
+            "encrypted": rng.random() < 0.1,
             "public_key": _pem(public_key),
-            "mode": chance.choices(("0600", "0640", "0644"), (30, 3, 1))[0],
+            "mode": rng.choices(("0600", "0640", "0644"), (30, 3, 1))[0],
             "owner": "root",
             "group": "root",
             "modified": day,
@@ -87,7 +87,7 @@ def _add(host: made.Host, number: int, chance: random.Random) -> None:
             "evidence": {"certificates": [], "ssh_uses": [], "receipt": None},
         }
     )
-    if usage and chance.random() < 0.95:
+    if usage and rng.random() < 0.95:
         host.certificates.append(
             {
                 "paths": [f"/etc/keyops/service-{number}.pem"],
@@ -105,7 +105,7 @@ def _add(host: made.Host, number: int, chance: random.Random) -> None:
 
 def _public_key(algorithm: str, number: int) -> bytes:
     """What has the form of a public key and is none, so that it is quick."""
-    kind, dummy, size = algorithm.partition("-")
+    kind, _separator, size = algorithm.partition("-")
     if kind == "rsa":
         return identity.encode_rsa_public_key(1 << (int(size) - 1) | number, 65537)
     oid = BY_WORD[algorithm].oid
@@ -124,24 +124,32 @@ def rendered(hosts: int = 8, keys: int = 120, hostile: bool = True) -> tuple[dic
     if hostile:
         _plant(next(iter(fleet.values())))
     fleet["lost.example.com"] = {"failed": True, "msg": "Failed to connect to the host via ssh"}
-    wanted = all_findings.Wanted(
-        policy_loading.load_policy("nist-sp800-57"), Moment(made.NOW, made.datetime.timedelta(days=30)), weak_keys="off"
+
+    settings = all_findings.Wanted(
+        policy_loading.load_policy("nist-sp800-57"),
+        Moment(fake_facts.NOW, fake_facts.datetime.timedelta(days=30)),
+        weak_keys="off",
     )
-    seen = gathered_facts.read_hosts(fleet, {})
-    keys_of = [key for host in seen for key in host.keys if key.usage in ("key_transport", "key_agreement")]
+    observed = gathered_facts.read_hosts(fleet, {})
+    encryption_usages = ("key_transport", "key_agreement")
+    encryption_keys = []
+    for host in observed:
+        encryption_keys += [key for key in host.keys if key.usage in encryption_usages]
     vault = VaultSeen(records={}, head=(4711, "ab" * 32))
-    judgement = all_findings.judge_fleet(seen, vault, wanted)
-    first = next(finding for finding in judgement.findings if finding.kind.id == "KL003")
+    evaluation = all_findings.judge_fleet(observed, vault, settings)
+
+    first = next(finding for finding in evaluation.findings if finding.kind.id == "KL003")
     item = {"id": "KL003", "fingerprint": first.fingerprint, "reason": HOSTILE[0], "expires": "2027-01-01"}
-    built = audit_outcome.build_outcome(
-        seen, vault, wanted, judgement, accepted_findings.read_acceptances([item], made.NOW.date())
-    )
-    # As if most encryption keys were archived: records take cryptography, and the page does not look at them.
-    for number, row in enumerate(row for row in built["keys"] if row["usage"] in ("key_transport", "key_agreement")):
+    acceptances = accepted_findings.read_acceptances([item], fake_facts.NOW.date())
+    outcome = audit_outcome.build_outcome(observed, vault, settings, evaluation, acceptances)
+
+    # Pretend that most encryption keys are archived: real records need cryptography, and the report does not read them.
+    encryption_rows = [row for row in outcome["keys"] if row["usage"] in encryption_usages]
+    for number, row in enumerate(encryption_rows):
         row["archived"] = number % 5 != 0
-    built["summary"]["archived"] = len(keys_of) - len(keys_of) // 5
-    built["responses"] = []
-    return built, _history(built)
+    outcome["summary"]["archived"] = len(encryption_keys) - len(encryption_keys) // 5
+    outcome["responses"] = []
+    return outcome, _history(outcome)
 
 
 def _plant(result: dict) -> None:
@@ -151,14 +159,13 @@ def _plant(result: dict) -> None:
         result["certificates"][number]["paths"] = [f"/srv/{text}.pem"]
 
 
-def _history(built: dict) -> list[dict]:
-    now = built["summary"]
-    chance = random.Random(2)
-    past = []
+def _history(outcome: dict) -> list[dict]:
+    summary = outcome["summary"]
+    rng = random.Random(2)
+    history = []
     for month in range(1, 11):
-        counted = {
-            name: int(count * (1 + (11 - month) * 0.12) + chance.randint(0, 3))
-            for name, count in now["findings"].items()
-        }
-        past.append({"time": f"2026-{month:02}-15T08:00:00Z", "summary": {**now, "findings": counted}})
-    return [*past, {"time": built["time"], "summary": now}]
+        factor = 1 + (11 - month) * 0.12
+        counts = {name: int(count * factor + rng.randint(0, 3)) for name, count in summary["findings"].items()}
+        history.append({"time": f"2026-{month:02}-15T08:00:00Z", "summary": {**summary, "findings": counts}})
+    history.append({"time": outcome["time"], "summary": summary})
+    return history

@@ -51,8 +51,11 @@ class Office:
         return self.scene.machine("controller").run("handover_completion", check_mode, **options)
 
     def list_objects(self):
+        names = []
         with open_vault({"path": str(self.path)}) as vault:
-            return [name for folder in paths.FOLDERS for name in vault.list(f"{folder}/", limit=5000)]
+            for prefix in paths.FOLDERS:
+                names.extend(vault.list(f"{prefix}/", limit=5000))
+        return names
 
     def find_unproven(self):
         with open_vault({"path": str(self.path)}) as vault:

@@ -24,8 +24,12 @@ _CERTIFY = re.compile(r"`certify\.yml`, .*?```yaml\n(.*?)```", re.DOTALL)
 
 #: What has a durable effect in a rotation (killing.die_after).
 EFFECTS = (
-    *((SqliteVault, "_create"), (Draft, "link"), (Draft, "rename"), (safe_files, "remove")),
-    *((rotation_files, "keep"), (rotation_files, "move")),
+    (SqliteVault, "_create"),
+    (Draft, "link"),
+    (Draft, "rename"),
+    (safe_files, "remove"),
+    (rotation_files, "keep"),
+    (rotation_files, "move"),
 )
 #: Names of the keys: two that decrypt, one of them without a certificate, and one that signs.
 KEYS = {
@@ -74,7 +78,7 @@ class Rotated:
 
     def asked(self) -> dict:
         """The order to rotate the first generation, as options of key_rotation_info."""
-        return {"key_ids": [known for dummy, known in self.made.values()]}
+        return {"key_ids": [original_id for _content, original_id in self.made.values()]}
 
     def certify(self, request: str, certificate: str) -> None:
         """The CA's work."""
@@ -91,19 +95,20 @@ class Rotated:
     def rotate(self, **order: object) -> bool:
         """What the role does, in its order; returns whether anything changed."""
         plan = self.plan(**(order or self.asked()))
-        coming = [
-            item for item in self.items(".next") if plan[self._name(item)]["state"] in ("due", "waiting", "ready")
-        ]
-        if coming:
-            self._make(coming)
-            self._archive([item for item in self.items() if self._name(item) in map(self._name, coming)])
-            self._archive(coming)
+        pending_states = ("due", "waiting", "ready")
+        successors = [item for item in self.items(".next") if plan[self._name(item)]["state"] in pending_states]
+        if successors:
+            self._make(successors)
+            names = {self._name(item) for item in successors}
+            self._archive([item for item in self.items() if self._name(item) in names])
+            self._archive(successors)
             for name, row in self.plan().items():
                 if row["state"] == "waiting":
                     path = self.host.folder / name
                     self.certify(f"{path}.csr.next", f"{path}.pem.next")
         if all(row["state"] == "current" for row in plan.values()):
             return False
+
         switched = self.host.run("key_rotation", keys=self._rotation_keys())
         self._archive(self.items())
         self.announced += [row["key_id"] for row in switched["results"] if row["changed"]]
@@ -116,8 +121,8 @@ class Rotated:
         for name in ("ca.pem", "ca.key"):
             (controller / name).write_bytes(self.authority.read_bytes())
         notify = controller / "notify.yml"
-        tell = f"echo {{{{ keyops_switched | map(attribute='key_id') | join(' ') }}}} >> {self.host.folder}/told"
-        notify.write_text(f'- name: Tell\n  ansible.builtin.shell:\n    cmd: "{tell}"\n  changed_when: true\n')
+        script = f"echo {{{{ keyops_switched | map(attribute='key_id') | join(' ') }}}} >> {self.host.folder}/told"
+        notify.write_text(f'- name: Tell\n  ansible.builtin.shell:\n    cmd: "{script}"\n  changed_when: true\n')
         return {
             "keyops_keys": self.items(),
             "keyops_key_owner": self.host.name,
@@ -135,41 +140,45 @@ class Rotated:
     def check_nothing_lost(self) -> None:
         """What holds at every moment: each key is whole, the old or the new; no new one is in use unarchived."""
         vault = look_at_vault(self.scene.vault_path)
-        for name, (content, known) in self.made.items():
+        for name, (content, original_id) in self.made.items():
             path = self.host.folder / f"{name}.key"
-            used = key_id(path)
-            archived = f"records/{used}/1" in vault.objects
-            assert archived == (KEYS[name][0] == "key_agreement") or used == known, f"{name}: in use and not archived"
-            if KEYS[name][0] == "key_agreement":
-                assert content in (path.read_bytes(), self._old(name, known)), f"{name}: the old key is lost"
+            current_id = key_id(path)
+            archived = f"records/{current_id}/1" in vault.objects
+            encrypts = KEYS[name][0] == "key_agreement"
+            assert archived == encrypts or current_id == original_id, f"{name}: in use and not archived"
+            if encrypts:
+                assert content in (path.read_bytes(), self._old(name, original_id)), f"{name}: the old key is lost"
 
     def check_finished(self) -> dict[str, str]:
         """Every key is of the second generation, and nothing else is left; returns the new key IDs by name."""
         vault = look_at_vault(self.scene.vault_path)
-        folder = self.host.folder
-        now = {}
-        for name, (content, known) in self.made.items():
-            now[name] = key_id(folder / f"{name}.key")
-            assert now[name] != known, f"{name}: not rotated"
+        directory = self.host.folder
+        new_ids = {}
+        for name, (content, original_id) in self.made.items():
+            new_ids[name] = key_id(directory / f"{name}.key")
+            assert new_ids[name] != original_id, f"{name}: not rotated"
             signs = KEYS[name][0] == "authentication"
-            assert (self._old(name, known) == content) != signs, f"{name}: an old key that signs stays, or another went"
-            assert (f"records/{now[name]}/1" in vault.objects) != signs
-            assert (f"signing/{now[name]}" in vault.objects) == signs
+            old_key_is_kept = self._old(name, original_id) == content
+            assert old_key_is_kept != signs, f"{name}: an old key that signs stays, or another went"
+            assert (f"records/{new_ids[name]}/1" in vault.objects) != signs
+            assert (f"signing/{new_ids[name]}" in vault.objects) == signs
             if name != "plain":
-                assert self._certified(folder / f"{name}.pem") == now[name]
+                assert self._certified(directory / f"{name}.pem") == new_ids[name]
             if name == "mail":
-                assert self._certified(folder / f"mail.pem.{known[:16]}") == known
-        known_ids = {path.split("/")[1] for path in vault.objects if path.startswith(("records/", "signing/"))}
-        own = {key for dummy, key in self.made.values()} | set(now.values())
-        assert own <= known_ids
-        assert not list(folder.glob("*.next")) + list(folder.glob("state/rotations/*")), "something is left"
-        contents = {path.read_bytes() for path in folder.glob("*") if path.is_file()}
-        assert self.made["tls"][0] not in contents, "the old signing key is still there"
-        assert len(list(folder.glob("*.key*"))) == 2 * len(KEYS) - 1
-        return now
+                assert self._certified(directory / f"mail.pem.{original_id[:16]}") == original_id
 
-    def _old(self, name: str, known: str) -> bytes | None:
-        path = self.host.folder / f"{name}.key.{known[:16]}"
+        vault_ids = {path.split("/")[1] for path in vault.objects if path.startswith(("records/", "signing/"))}
+        host_ids = {original_id for _content, original_id in self.made.values()} | set(new_ids.values())
+        assert host_ids <= vault_ids
+
+        assert not list(directory.glob("*.next")) + list(directory.glob("state/rotations/*")), "something is left"
+        contents = {path.read_bytes() for path in directory.glob("*") if path.is_file()}
+        assert self.made["tls"][0] not in contents, "the old signing key is still there"
+        assert len(list(directory.glob("*.key*"))) == 2 * len(KEYS) - 1
+        return new_ids
+
+    def _old(self, name: str, original_id: str) -> bytes | None:
+        path = self.host.folder / f"{name}.key.{original_id[:16]}"
         return path.read_bytes() if path.exists() else None
 
     def _certified(self, path: Path) -> str:
@@ -177,21 +186,25 @@ class Rotated:
         return digest(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=pem))
 
     def _rotation_keys(self) -> list[dict]:
-        return [{**item, "request": item["request"]["path"]} if "request" in item else item for item in self.items()]
+        items = self.items()
+        for item in items:
+            if "request" in item:
+                item["request"] = item["request"]["path"]
+        return items
 
     def _name(self, item: dict) -> str:
         return Path(item["key"]).name.split(".")[0]
 
     def _make(self, items: list[dict]) -> None:
-        keys = [{name: item[name] for name in ("key", "usage", "algorithm")} for item in items]
+        keys = [{"key": item["key"], "usage": item["usage"], "algorithm": item["algorithm"]} for item in items]
         self.host.run("private_key", keys=keys)
         self._archive(items)
-        requests = [{"key": item["key"], **item["request"]} for item in items if "request" in item]
-        self.host.run("csr", keys=requests)
+        csr_items = [{"key": item["key"], **item["request"]} for item in items if "request" in item]
+        self.host.run("csr", keys=csr_items)
 
     def _archive(self, items: list[dict]) -> None:
-        places = [item["key"] for item in items if item["usage"] == "key_agreement"]
-        keys = [{"key": place, "place": place.removesuffix(".next")} for place in places]
+        paths = [item["key"] for item in items if item["usage"] == "key_agreement"]
+        keys = [{"key": path, "place": path.removesuffix(".next")} for path in paths]
         if keys:
             self.host.run("key_archive", keys=keys, key_owner=self.host.name, recovery_groups=self.scene.groups())
 
@@ -199,7 +212,8 @@ class Rotated:
 def make_authority(folder: Path) -> Path:
     """A CA: one file with its key and certificate."""
     path = folder / "authority.pem"
-    made = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-days", "365"]
-    pair = subprocess.run([*made, "-subj", "/CN=authority", "-keyout", "-"], capture_output=True, check=True)
-    path.write_bytes(pair.stdout)
+    command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc"]
+    command += ["-days", "365", "-subj", "/CN=authority", "-keyout", "-"]
+    result = subprocess.run(command, capture_output=True, check=True)
+    path.write_bytes(result.stdout)
     return path

@@ -59,10 +59,8 @@ class Desk:
         plain = self.folder / "plain.key"
         self.log_key = self.folder / "log.key"
         story.make_certificate(plain, self.folder / "log.pem", "log", "EC:P-256", "digitalSignature")
-        story.openssl(
-            *("pkey", "-in", plain, "-aes256", "-passout", "stdin", "-out", self.log_key),
-            stdin=self.passphrase.encode() + b"\n",
-        )
+        passphrase_line = self.passphrase.encode() + b"\n"
+        story.openssl("pkey", "-in", plain, "-aes256", "-passout", "stdin", "-out", self.log_key, stdin=passphrase_line)
         plain.unlink()
         self.log_key.chmod(0o600)
 
@@ -85,8 +83,13 @@ class Desk:
 
     def job(self, name: str, inventory: Path, **options: object) -> dict:
         """An item of keyops_schedule_jobs; once a year unless it says otherwise."""
-        shown = subprocess.run([WITH_ENV, "env"], capture_output=True, text=True, check=True).stdout.splitlines()
-        environment = dict(line.split("=", 1) for line in shown if line.split("=")[0] in _VARIABLES)
+        lines = subprocess.run([WITH_ENV, "env"], capture_output=True, text=True, check=True).stdout.splitlines()
+        environment = {}
+        for line in lines:
+            variable, _separator, value = line.partition("=")
+            if variable in _VARIABLES:
+                environment[variable] = value
+
         common = {
             "name": name,
             "inventory": [str(inventory)],
@@ -104,8 +107,9 @@ class Desk:
     ) -> str:
         """Run the role, on several hosts where ``jobs`` names them; returns what it printed."""
         named = jobs if isinstance(jobs, dict) else {"controller": jobs}
-        folders = {f"keyops_schedule_{name}_dir": str(self.folder / name) for name in ("library", "config", "state")}
-        folders.update({f"keyops_schedule_{name}_dir": str(self.folder / name) for name in ("log", "metrics", "units")})
+        directories = {}
+        for name in ("library", "config", "state", "log", "metrics", "units"):
+            directories[f"keyops_schedule_{name}_dir"] = str(self.folder / name)
         settings = {
             "named": named,
             "keyops_schedule_jobs": "{{ named[inventory_hostname] }}",
@@ -113,7 +117,7 @@ class Desk:
             "keyops_schedule_packages": [],
             "keyops_schedule_cron_dir": str(self.folder / "cron.d"),
             "keyops_schedule_user": "root",
-            **folders,
+            **directories,
             **variables,
         }
         play = {"hosts": "all", "gather_facts": False, "roles": ["keyops.lifecycle.schedule"], "vars": settings}
@@ -180,7 +184,8 @@ class Desk:
             for sample in family.samples:
                 assert sample.labels["name"] == name
                 values[sample.name.removeprefix("keyops_job_")] = sample.value
-                values.update({label: value for label, value in sample.labels.items() if label == "digest"})
+                if "digest" in sample.labels:
+                    values["digest"] = sample.labels["digest"]
         return values
 
 
@@ -254,10 +259,12 @@ def list_processes() -> bytes:
 
 def find_running(argument: object) -> list[int]:
     """Process IDs of those with this argument, or an argument below this folder."""
+    exact = str(argument).encode()
+    prefix = f"{argument}/".encode()
     pids = []
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         with suppress(OSError):
-            words = path.read_bytes().split(b"\0")
-            if any(word == str(argument).encode() or word.startswith(f"{argument}/".encode()) for word in words):
+            command = path.read_bytes().split(b"\0")
+            if any(part == exact or part.startswith(prefix) for part in command):
                 pids.append(int(path.parent.name))
     return pids

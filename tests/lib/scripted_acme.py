@@ -44,17 +44,22 @@ class Script:
     seen: list[tuple[str, dict | None]] = field(default_factory=list)
 
     def list_payloads(self, path: str) -> list[dict | None]:
-        return [payload for each, payload in self.seen if each == path]
+        return [payload for request_path, payload in self.seen if request_path == path]
 
 
 class _Handler(BaseHTTPRequestHandler):
     def answer(self) -> None:
         script = self.server.script
-        sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        payload = json.loads(sent)["payload"] if sent else ""
-        script.seen.append((self.path, json.loads(josepy.b64decode(payload)) if payload else None))
+        request_body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        encoded_payload = json.loads(request_body)["payload"] if request_body else ""
+        payload = json.loads(josepy.b64decode(encoded_payload)) if encoded_payload else None
+        script.seen.append((self.path, payload))
+
         answers = script.answers.get(self.path, [(404, {}, {})])
-        status, body, headers = answers.pop(0) if len(answers) > 1 else answers[0]
+        status, body, headers = answers[0]
+        if len(answers) > 1:
+            answers.pop(0)
+
         content = b"" if self.command == "HEAD" else json.dumps(body).encode()
         self.send_response(status)
         for name, value in {"Replay-Nonce": "bm9uY2U", "Content-Length": len(content), **headers}.items():

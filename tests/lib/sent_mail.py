@@ -31,8 +31,10 @@ from efs_image import CIPHERS as EFS_CIPHERS
 from efs_image import EfsFile, content_of, make_image
 
 CIPHERS = ("-aes-256-cbc", "-aes-128-cbc", "-des3", "-aes-256-gcm")
-#: Every so manyth message lies in the mbox file, and is signed by its sender before it is encrypted.
-IN_MBOX, SIGNED = 3, 10
+#: Every third message is stored in the mbox file.
+IN_MBOX = 3
+#: Every tenth message is signed by its sender before it is encrypted.
+SIGNED = 10
 
 
 def openssl(*arguments: object, stdin: bytes = b"") -> bytes:
@@ -54,17 +56,18 @@ class Sender:
 
     def content(self, number: int) -> bytes:
         """What one message says: MIME, with something attached to every seventh."""
-        dice = random.Random(number)
-        text = "".join(f"line {line} of message {number}: {dice.getrandbits(160):040x}\r\n" for line in range(10))
+        rng = random.Random(number)
+        text = "".join(f"line {line} of message {number}: {rng.getrandbits(160):040x}\r\n" for line in range(10))
         plain = f"Content-Type: text/plain; charset=utf-8\r\n\r\n{text}".encode()
         if number % 7:
             return plain
-        attached = base64.encodebytes(dice.randbytes(20_000)).replace(b"\n", b"\r\n")
-        head = b'Content-Type: multipart/mixed; boundary="b%d"\r\n\r\n--b%d\r\n' % (number, number)
-        part = (
+
+        attachment = base64.encodebytes(rng.randbytes(20_000)).replace(b"\n", b"\r\n")
+        header = b'Content-Type: multipart/mixed; boundary="b%d"\r\n\r\n--b%d\r\n' % (number, number)
+        attachment_header = (
             b"\r\n--b%d\r\nContent-Type: application/octet-stream\r\nContent-Transfer-Encoding: base64\r\n\r\n" % number
         )
-        return head + plain + part + attached + b"--b%d--\r\n" % number
+        return header + plain + attachment_header + attachment + b"--b%d--\r\n" % number
 
     def message(self, number: int, stranger: bool) -> tuple[bytes, bytes]:
         """A message as it came by mail, and what is encrypted in it."""
@@ -93,28 +96,23 @@ class Sender:
 
 def broken(message: bytes, number: int) -> bytes:
     """The message cut off, with a first line that is no CMS, or with bits turned over in its content."""
-    head, separator, body = message.partition(b"\n\n")
+    header, separator, body = message.partition(b"\n\n")
     lines = body.splitlines(keepends=True)
     if number % 3 == 0:
-        return head + separator + b"".join(lines[: len(lines) // 2])
-    place = 0 if number % 3 == 1 else len(lines) * 3 // 4
-    lines[place] = lines[place].swapcase()
-    return head + separator + b"".join(lines)
+        return header + separator + b"".join(lines[: len(lines) // 2])
+    index = 0 if number % 3 == 1 else len(lines) * 3 // 4
+    lines[index] = lines[index].swapcase()
+    return header + separator + b"".join(lines)
 
 
 def make_volume(image: Path, certificates: list[Path]) -> dict[str, str]:
     """An image with a file for each certificate and cipher; what is in each, in base64, by its path."""
-    files = [
-        EfsFile(
-            f"Users/alice/{certificate.stem}/{cipher}.bin",
-            content_of(f"{certificate.stem} {cipher}", 30_000),
-            [certificate.read_text()],
-            (),
-            cipher,
-        )
-        for certificate in certificates
-        for cipher in EFS_CIPHERS
-    ]
+    files = []
+    for certificate in certificates:
+        for cipher in EFS_CIPHERS:
+            path = f"Users/alice/{certificate.stem}/{cipher}.bin"
+            content = content_of(f"{certificate.stem} {cipher}", 30_000)
+            files.append(EfsFile(path, content, [certificate.read_text()], (), cipher))
     make_image(image, files)
     return {file.path: base64.b64encode(file.content).decode() for file in files}
 
@@ -127,28 +125,34 @@ def make(certificates: Path, folder: Path, count: int, volume: str = "") -> dict
     sender = Sender(folder / "sender", recipients)
     for certificate in [*recipients, sender.stranger]:
         certificate.with_suffix(".txt").write_bytes(openssl("x509", "-in", certificate, "-noout", "-text"))
+
     numbers = range(count)
-    bad = {number for number in numbers if number % 100 == 51}  # all of them under AES-GCM, which tells
+    # All these messages use AES-GCM, which detects the corruption.
+    corrupted = {number for number in numbers if number % 100 == 51}
     foreign = {number for number in numbers if number % (count // 5) == 7}
     with ThreadPoolExecutor(2 * (os.cpu_count() or 1)) as pool:
         messages = list(pool.map(lambda number: sender.message(number, number in foreign), numbers))
         files = list(pool.map(sender.file, range(12)))
+
     expected: dict[str, dict] = {"maildir": {}, "mbox": {}, "files": {}}
     failing: dict[str, list] = {"maildir": [], "mbox": []}
     with (folder / "mail/archive.mbox").open("wb") as mbox:
         for number, (message, content) in enumerate(messages):
             kind = "mbox" if number % IN_MBOX == 0 else "maildir"
-            message = broken(message, number) if number in bad else message
+            if number in corrupted:
+                message = broken(message, number)
             if kind == "mbox":
                 mbox.write(b"From sender@example.org Mon Nov  2 10:00:00 2026\n" + message.rstrip(b"\n") + b"\n\n")
             else:
                 (folder / f"mail/maildir/cur/{number:04}.host:2,S").write_bytes(message)
-            if number in bad | foreign:
+            if number in corrupted | foreign:
                 failing[kind].append(number)
             else:
                 expected[kind][number] = base64.b64encode(content).decode()
-    for number, (sealed, content) in enumerate(files):
-        (folder / f"files/report-{number}.{'p7m' if number % 2 else 'pem'}").write_bytes(sealed)
+
+    for number, (encrypted, content) in enumerate(files):
+        extension = "p7m" if number % 2 else "pem"
+        (folder / f"files/report-{number}.{extension}").write_bytes(encrypted)
         expected["files"][number] = base64.b64encode(content).decode()
     if volume:
         with_rsa = [path for path in recipients if b"rsaEncryption" in path.with_suffix(".txt").read_bytes()]

@@ -18,4 +18,6 @@ SEED = os.environ.get("KEYOPS_SEED") or "c6b91af71de2"  # any fixed text will do
 
 def times(sample: int, soaked: int | None = None) -> int:
     """How often, if ``make test`` does it so many times, and ``make soak`` ten times that, or ``soaked`` times."""
-    return sample * FACTOR if soaked is None or FACTOR == 1 else max(sample, soaked * FACTOR // 10)
+    if soaked is None or FACTOR == 1:
+        return sample * FACTOR
+    return max(sample, soaked * FACTOR // 10)

@@ -28,25 +28,30 @@ _NUMBERS = (0x180, 0x11, *range(0x120, 0x129))
 
 
 def _read(content: bytes) -> list[tuple[int, int, bytes]]:
-    place = 8
+    offset = 8
     attributes = []
-    while place < len(content):
-        name, kind = (int.from_bytes(content[place + start : place + start + 8], "big") for start in (0, 8))
-        place += 16
+    while offset < len(content):
+        attribute_type = int.from_bytes(content[offset : offset + 8], "big")
+        kind = int.from_bytes(content[offset + 8 : offset + 16], "big")
+        offset += 16
         size = {_BOOL: 1, _NUMBER: 8}.get(kind)
         if size is None:
-            size = _COUNTED[kind] * int.from_bytes(content[place : place + 8], "big")
-            place += 8
-        attributes.append((name, kind, content[place : place + size]))
-        place += size
+            size = _COUNTED[kind] * int.from_bytes(content[offset : offset + 8], "big")
+            offset += 8
+        attributes.append((attribute_type, kind, content[offset : offset + size]))
+        offset += size
     return attributes
 
 
-def _written(head: bytes, attributes: list[tuple[int, int, bytes]]) -> bytes:
-    parts = [head]
-    for name, kind, value in attributes:
-        size = (len(value) // _COUNTED[kind]).to_bytes(8, "big") if kind in _COUNTED else b""
-        parts += [name.to_bytes(8, "big"), kind.to_bytes(8, "big"), size, value]
+def _written(generation: bytes, attributes: list[tuple[int, int, bytes]]) -> bytes:
+    parts = [generation]
+    for attribute_type, kind, value in attributes:
+        parts.append(attribute_type.to_bytes(8, "big"))
+        parts.append(kind.to_bytes(8, "big"))
+        if kind in _COUNTED:
+            length = len(value) // _COUNTED[kind]
+            parts.append(length.to_bytes(8, "big"))
+        parts.append(value)
     return b"".join(parts)
 
 
@@ -57,6 +62,10 @@ def take_numbers(path: Path) -> bool:
     assert _written(content[:8], attributes) == content
     if (_CLASS, _NUMBER, _PRIVATE_KEY.to_bytes(8, "big")) not in attributes:
         return False
-    emptied = [(name, kind, b"" if name in _NUMBERS else value) for name, kind, value in attributes]
+
+    emptied = []
+    for attribute_type, kind, value in attributes:
+        new_value = b"" if attribute_type in _NUMBERS else value
+        emptied.append((attribute_type, kind, new_value))
     path.write_bytes(_written(content[:8], emptied))
     return True

@@ -50,13 +50,14 @@ _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
 @functools.cache
 def _parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callable[[ControllerTask], dict]]:
     """Argument spec, host's half and controller's half of a module."""
+    definition = importlib.import_module(f"{_PLUGINS}.modules.{module}")
+    controller = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{module}")
     flow = "key_rotation" if module == "key_rotation_info" else module
-    names = [f"modules.{module}", f"plugin_utils._tasks.{module}"]
-    # A module that works on the controller alone has no flow.
-    if (_COLLECTION / f"plugins/module_utils/_tasks/{flow}.py").exists():
-        names.append(f"module_utils._tasks.{flow}")
-    described, controller, *host = (importlib.import_module(f"{_PLUGINS}.{name}") for name in names)
-    return described.ARGUMENT_SPEC, host[0].run if host else controller.run, controller.run
+    # A module that runs only on the controller has no host side.
+    if not (_COLLECTION / f"plugins/module_utils/_tasks/{flow}.py").exists():
+        return definition.ARGUMENT_SPEC, controller.run, controller.run
+    host = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{flow}")
+    return definition.ARGUMENT_SPEC, host.run, controller.run
 
 
 @functools.cache
@@ -143,37 +144,45 @@ class Machine:
             return HostReply(outcome.changed, results, back, raw)
 
         signing_key = read_private_key(self.log_signing_key, None, "log") if self.log_signing_key else None
-        makes = module in ("private_key", "key_archive", "key_import", "provisioned_keys")
-        makes = makes or bool(params.get("accept_new_vault"))
+        creating_modules = ("private_key", "key_archive", "key_import", "provisioned_keys")
+        may_create_vault = module in creating_modules or bool(params.get("accept_new_vault"))
         inventory = ("/srv/our fleet/inventory.yml",)
-        guard = VaultGuard(call, self.name, inventory) if _is_guarded(module) and params["vault"] else None
-        if guard and makes and (new_path := find_path_to_create(params["vault"])):
-            guard.require_no_receipts(new_path)
-        vault = (
-            open_vault(params["vault"], check_mode, makes, module == "key_rotation_info") if params["vault"] else None
-        )
+
+        guard = None
+        if _is_guarded(module) and params["vault"]:
+            guard = VaultGuard(call, self.name, inventory)
+        if guard and may_create_vault:
+            new_path = find_path_to_create(params["vault"])
+            if new_path:
+                guard.require_no_receipts(new_path)
+
+        vault = None
+        if params["vault"]:
+            vault = open_vault(params["vault"], check_mode, may_create_vault, module == "key_rotation_info")
         try:
             actor = "tester@controller"
             expected = guard.watch(vault) if guard else None
             checked_call = guard.call if guard else call
-            common = {"log_signing_key": signing_key, "policy": policy, "inventory": inventory, "transport": transport}
-            result = process(
-                ControllerTask(
-                    params,
-                    vault,
-                    check_mode,
-                    self.name,
-                    actor,
-                    checked_call,
-                    hosts=self.hosts,
-                    expected=expected,
-                    **common,
-                )
+            task = ControllerTask(
+                params,
+                vault,
+                check_mode,
+                self.name,
+                actor,
+                checked_call,
+                hosts=self.hosts,
+                expected=expected,
+                log_signing_key=signing_key,
+                policy=policy,
+                inventory=inventory,
+                transport=transport,
             )
-            return {**result, "warnings": [*warnings, *drop_unreadable_ssh_files(result.get("warnings") or [])]}
+            result = process(task)
+            task_warnings = drop_unreadable_ssh_files(result.get("warnings") or [])
+            return {**result, "warnings": [*warnings, *task_warnings]}
         except HostFailed as error:
             cause = error.__cause__
-            if not isinstance(cause, KeyopsError):  # the controller's own: a part of the work was done
+            if not isinstance(cause, KeyopsError):  # The controller raised it after part of the work was done.
                 cause = getattr(_errors, error.result["error_class"])(error.result["msg"])
                 cause.result = error.result
             raise cause from None
@@ -200,14 +209,17 @@ class Agent:
 
     def option(self) -> dict:
         """As in ``recovery_groups``."""
-        post_quantum = self.folder / "post-quantum.pem"
-        return {
+        entry = {
             "name": self.name,
             "encryption_certificate": (self.folder / "encryption.pem").read_text(),
             "signing_certificate": (self.folder / "signing.pem").read_text(),
-            **({"wrapping_certificate": (self.folder / "wrapping.pem").read_text()} if self.wraps else {}),
-            **({"post_quantum_certificate": post_quantum.read_text()} if post_quantum.exists() else {}),
         }
+        if self.wraps:
+            entry["wrapping_certificate"] = (self.folder / "wrapping.pem").read_text()
+        post_quantum = self.folder / "post-quantum.pem"
+        if post_quantum.exists():
+            entry["post_quantum_certificate"] = post_quantum.read_text()
+        return entry
 
     def make_post_quantum_key(self, **more: object) -> dict:
         """Have an ML-KEM key, as the role agent makes it."""
@@ -227,12 +239,12 @@ class Agent:
     def approve(self, vault_path: Path, request_id: str, owner: str, **more: object) -> dict:
         """Approve on this agent's own machine."""
         machine = Machine(self.name, self.folder, vault_path, on_relay=more.pop("on_relay", None), store=self.card)
-        kinds = ("encryption", "signing", *(["wrapping"] if self.wraps else []))
-        keys = {f"{kind}_key": self._place(kind) for kind in kinds}
+        keys = self._build_key_options()
         options: dict = {"request_id": request_id, "expected_owner": owner, "agent": self.name, **keys, **more}
         if self.card:
-            on_card = [name for name in keys if str(options[name]).startswith("pkcs11:")]
-            options.update({f"{name}_pin": self.card.pins["pin"] for name in on_card})
+            for name in keys:
+                if str(options[name]).startswith("pkcs11:"):
+                    options[f"{name}_pin"] = self.card.pins["pin"]
         return machine.run("recovery_approval", **options)
 
     def lift(self, vault_path: Path, key_id: str, freeze_id: str, **more: object) -> dict:
@@ -240,7 +252,8 @@ class Agent:
         machine = Machine(self.name, self.folder, vault_path, on_relay=more.pop("on_relay", None), store=self.card)
         options: dict = {"key_id": key_id, "freeze_id": freeze_id, "reason": "a test", "agent": self.name, **more}
         pin = {"signing_key_pin": self.card.pins["pin"]} if self.card else {}
-        return machine.run("freeze_lift", **{"signing_key": self._place("signing"), **pin, **options})
+        options = {"signing_key": self._place("signing"), **pin, **options}
+        return machine.run("freeze_lift", **options)
 
     def hand_over(self, vault_path: Path, successor: Agent, **more: object) -> dict:
         """Hand all shares to a successor, on this agent's own machine."""
@@ -277,10 +290,16 @@ class Agent:
 
     def _run(self, module: str, vault_path: Path, **more: object) -> dict:
         machine = Machine(self.name, self.folder, vault_path, on_relay=more.pop("on_relay", None), store=self.card)
-        kinds = ("encryption", "signing", *(["wrapping"] if self.wraps else []))
-        keys = {f"{kind}_key": self._place(kind) for kind in kinds}
+        keys = self._build_key_options()
         pins = {f"{name}_pin": self.card.pins["pin"] for name in keys} if self.card else {}
         return machine.run(module, agent=self.name, **keys, **pins, **more)
+
+    def _build_key_options(self) -> dict[str, str]:
+        """Return the module options that give the locations of the agent's private keys."""
+        kinds = ["encryption", "signing"]
+        if self.wraps:
+            kinds.append("wrapping")
+        return {f"{kind}_key": self._place(kind) for kind in kinds}
 
     def _place(self, kind: str) -> str:
         return self.card.uri("card", object=kind) if self.card else str(self.folder / f"{kind}.key")
@@ -290,12 +309,13 @@ class Agent:
         self.card = tokens.softhsm(self.folder / "card")
         self.card.pins = tokens.new_pins()
         pin = ["--pin", self.card.pins["pin"]]
-        made = ["softhsm2-util", "--init-token", "--free", "--label", "card", "--so-pin", self.card.pins["so_pin"]]
-        assert self.card.run([*made, *pin]).returncode == 0
+        command = ["softhsm2-util", "--init-token", "--free", "--label", "card", "--so-pin", self.card.pins["so_pin"]]
+        assert self.card.run([*command, *pin]).returncode == 0
+
         for number, kind in enumerate(("encryption", "signing", "wrapping"), 1):
-            named = ["--token", "card", "--label", kind, "--id", f"0{number}"]
-            done = self.card.run(["softhsm2-util", "--import", str(self.folder / f"{kind}.key"), *named, *pin])
-            assert done.returncode == 0, done.stderr
+            target = ["--token", "card", "--label", kind, "--id", f"0{number}"]
+            result = self.card.run(["softhsm2-util", "--import", str(self.folder / f"{kind}.key"), *target, *pin])
+            assert result.returncode == 0, result.stderr
 
 
 def make_agent(
@@ -305,11 +325,10 @@ def make_agent(
     folder = folder / name
     folder.mkdir(parents=True, mode=0o700)
     encryption_usage = "keyEncipherment" if algorithm.startswith("RSA") else "keyAgreement"
-    for kind, key_type, usage in (
-        ("encryption", algorithm, encryption_usage),
-        ("signing", signing, "digitalSignature"),
-        *([("wrapping", wrapping, "keyEncipherment")] if wrapping else []),
-    ):
+    keys = [("encryption", algorithm, encryption_usage), ("signing", signing, "digitalSignature")]
+    if wrapping:
+        keys.append(("wrapping", wrapping, "keyEncipherment"))
+    for kind, key_type, usage in keys:
         make_certificate(folder / f"{kind}.key", folder / f"{kind}.pem", f"{name} {kind}", key_type, usage)
     return Agent(name, folder)
 
@@ -330,7 +349,8 @@ def signing_entry(private_key: object, **changed: object) -> SigningKey:
         "public_key": public_key,
         "proof": signing_proof.prove(private_key, key_id),
     }
-    return SigningKey(**{**entry, **changed})
+    entry.update(changed)
+    return SigningKey(**entry)
 
 
 @dataclass
@@ -363,9 +383,10 @@ class Scene:
 
     def archive(self, host: Machine, name: str = "mail.key", **options: object) -> dict:
         """Archive one key of a host."""
-        item = {"key": str(host.folder / name), **options.pop("item", {})}
-        common = {"key_owner": host.name, "recovery_groups": self.groups()}
-        return host.run("key_archive", keys=[item], **{**common, **options})
+        item_options = options.pop("item", {})
+        item = {"key": str(host.folder / name), **item_options}
+        options = {"key_owner": host.name, "recovery_groups": self.groups(), **options}
+        return host.run("key_archive", keys=[item], **options)
 
     def requester(self, host: Machine) -> dict:
         """Options of a requester whose key is on the host."""
@@ -377,13 +398,14 @@ class Scene:
 
     def ask(self, host: Machine, key_ids: list[str], owner: str | None = None, **options: object) -> str:
         """Make a request; returns its ID."""
-        common = {"key_owner": owner or host.name, "reason": "a test", **self.requester(host)}
-        wanted = [{"key_id": key_id} for key_id in key_ids]
-        return host.run("recovery_request", keys=wanted, **{**common, **options})["request_id"]
+        options = {"key_owner": owner or host.name, "reason": "a test", **self.requester(host), **options}
+        keys = [{"key_id": key_id} for key_id in key_ids]
+        return host.run("recovery_request", keys=keys, **options)["request_id"]
 
     def recover(self, host: Machine, request_id: str, key_id: str, name: str = "mail.key", **options: object) -> dict:
         """Put a key back on a host."""
-        item = {"key_id": key_id, "key": str(host.folder / name), **options.pop("item", {})}
+        item_options = options.pop("item", {})
+        item = {"key_id": key_id, "key": str(host.folder / name), **item_options}
         return host.run("key_recovery", request_id=request_id, keys=[item], **options)
 
 

@@ -84,20 +84,23 @@ class TokenHost:
 
         Two halves of one kind under one label are an error.
         """
+        result = self.tool("--list-objects")
+        assert result.returncode == 0, result.stderr
+
         objects: dict[str, dict[str, str]] = {}
-        done = self.tool("--list-objects")
-        assert done.returncode == 0, done.stderr
-        kind = label = ""
-        for line in done.stdout.splitlines():
-            name, dummy, value = line.strip().partition(":")
+        kind = ""
+        label = ""
+        for line in result.stdout.splitlines():
+            name, _separator, value = line.strip().partition(":")
             if not line.startswith(" ") and "Object" in line:
                 kind = line.split()[0] if " Key Object" in line else ""
                 label = ""
             elif name == "label":
                 label = value.strip()
             elif name == "ID" and kind:
-                assert kind not in objects.setdefault(label, {}), f"two {kind} halves of {label}"
-                objects[label][kind] = value.strip()
+                ids = objects.setdefault(label, {})
+                assert kind not in ids, f"two {kind} halves of {label}"
+                ids[kind] = value.strip()
         return objects
 
 

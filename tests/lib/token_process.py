@@ -47,13 +47,15 @@ class Ended:
 
 def run(prefix: list[str], code: str, stdin: str, environment: dict[str, str]) -> Ended:
     """Run the code as a program of its own, with this standard input and environment."""
-    place = (os.getpid(), threading.get_ident(), *prefix)  # a forked test process does not talk to its parent's server
-    server = _servers.get(place)
+    # The process ID keeps a forked test process from using its parent's server.
+    server_key = (os.getpid(), threading.get_ident(), *prefix)
+    server = _servers.get(server_key)
     if server is None or server.poll() is not None:
         command = [*prefix, sys.executable, __file__]
-        pipe = subprocess.PIPE
-        server = _servers[place] = subprocess.Popen(command, stdin=pipe, stdout=pipe, env=environment, text=True)
+        server = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, text=True)
+        _servers[server_key] = server
         atexit.register(server.communicate)
+
     assert server.stdin and server.stdout
     server.stdin.write(json.dumps([code, stdin, environment]) + "\n")
     server.stdin.flush()
@@ -67,18 +69,19 @@ def _serve() -> None:
     for line in iter(sys.stdin.readline, ""):
         code, stdin, environment = json.loads(line)
         with ExitStack() as stack:
-            files = [stack.enter_context(tempfile.TemporaryFile("w+")) for dummy in range(4)]
+            files = [stack.enter_context(tempfile.TemporaryFile("w+")) for _index in range(4)]
             files[0].write(stdin)
             files[0].seek(0)
-            gc.freeze()  # a forked process that looks for garbage would copy all memory
+            gc.freeze()  # Otherwise, garbage collection in the child would copy all memory pages.
             pid = fork(partial(_become, code, environment, files))
-            dummy, status, usage = os.wait4(pid, 0)
+            _pid, status, usage = os.wait4(pid, 0)
             for file in files:
                 file.seek(0)
-            texts = [file.read() for file in files[1:]]
-        for name in texts.pop().split():
+            stdout, stderr, imported_modules = (file.read() for file in files[1:])
+
+        for name in imported_modules.split():
             importlib.import_module(name)
-        answer = [os.waitstatus_to_exitcode(status), *texts, usage.ru_utime + usage.ru_stime]
+        answer = [os.waitstatus_to_exitcode(status), stdout, stderr, usage.ru_utime + usage.ru_stime]
         sys.stdout.write(json.dumps(answer) + "\n")
         sys.stdout.flush()
 
@@ -98,7 +101,7 @@ def _become(code: str, environment: dict[str, str], files: list[IO[str]]) -> Non
         ours = ("ansible_collections.keyops", "cryptography", "pkcs11")
         files[3].write("\n".join(name for name in sys.modules if name not in before and name.startswith(ours)))
         if "pkcs11" in sys.modules:
-            sys.modules["pkcs11"]._loaded.clear()  # ends the libraries, as the end of a program does
+            sys.modules["pkcs11"]._loaded.clear()  # Finalize the PKCS#11 libraries, as a normal exit does.
         for file in (files[3], sys.stdout):
             file.flush()
 

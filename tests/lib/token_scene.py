@@ -79,9 +79,11 @@ class Host:
 
     def __init__(self, scene: story.Scene, name: str, names: tuple[str, ...], nss: bool = False) -> None:
         self.machine = scene.machine(name)
-        folder = self.machine.folder / "hsm"
-        self.store = self.machine.store = tokens.nss(folder) if nss else tokens.softhsm(folder)
-        self.store.pins = self.store.pins or tokens.new_pins()
+        directory = self.machine.folder / "hsm"
+        self.store = tokens.nss(directory) if nss else tokens.softhsm(directory)
+        self.machine.store = self.store
+        if not self.store.pins:
+            self.store.pins = tokens.new_pins()
         for token in names:
             self.add_token(token)
 
@@ -105,11 +107,11 @@ class Host:
         parts = {"object": label} if label else {}
         return {"key": self.store.uri(quote(token), **parts), "pin": self.pin, **more}
 
-    def make(self, *wanted: dict, token: str = "ops") -> list[bytes]:
+    def make(self, *specs: dict, token: str = "ops") -> list[bytes]:
         """Make keys that may be archived (``algorithm``, ``usage``, ``label``); returns their public halves in DER."""
-        described = [{"extractable": True, **key} for key in wanted]
-        made = self.store.python(_MAKE, library=self.store.library, token=token, pin=self.pin, keys=described)["made"]
-        return [canonical.decode(text) for text in made]
+        keys = [{"extractable": True, **spec} for spec in specs]
+        answer = self.store.python(_MAKE, library=self.store.library, token=token, pin=self.pin, keys=keys)
+        return [canonical.decode(text) for text in answer["made"]]
 
     def remove(self, label: str, token: str) -> int:
         """Destroy a key pair; returns how many objects there were."""
@@ -144,14 +146,16 @@ class Host:
 
 def taken_out(host: Host, label: str) -> Any:
     """A private key of the token ``ops`` that may be wrapped, as an object of cryptography."""
-    own = rsa.generate_private_key(65537, 2048)
-    to = own.public_key().public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
-    about = {"library": host.store.library, "token": "ops", "pin": host.pin, "label": label}
-    out = host.store.python(_OUT, to=canonical.encode(to), **about)
-    session_key = own.decrypt(canonical.decode(out["key"]), wrapped_key_open.make_oaep(out["hash"]))
-    return serialization.load_der_private_key(
-        wrapped_key_open.unwrap(session_key, out["wrapping"], canonical.decode(out["blob"])), None
+    transport_key = rsa.generate_private_key(65537, 2048)
+    public_key = transport_key.public_key().public_bytes(
+        serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
+    source = {"library": host.store.library, "token": "ops", "pin": host.pin, "label": label}
+    exported = host.store.python(_OUT, to=canonical.encode(public_key), **source)
+
+    session_key = transport_key.decrypt(canonical.decode(exported["key"]), wrapped_key_open.make_oaep(exported["hash"]))
+    pkcs8 = wrapped_key_open.unwrap(session_key, exported["wrapping"], canonical.decode(exported["blob"]))
+    return serialization.load_der_private_key(pkcs8, None)
 
 
 def encrypted(folder: Path, public_key: bytes, text: bytes) -> Path:
@@ -169,11 +173,8 @@ def encrypted(folder: Path, public_key: bytes, text: bytes) -> Path:
 def decrypted(host: Host, path: Path, public_key: bytes, token: str) -> bytes:
     """What ``pkcs11-tool`` decrypts."""
     result = path.with_suffix(".out")
-    host.tool(
-        *("--decrypt", "--mechanism", "RSA-PKCS", "--id", canonical.hash_bytes(public_key)[:40]),
-        *("--input-file", str(path), "--output-file", str(result)),
-        token=token,
-    )
+    arguments = ["--decrypt", "--mechanism", "RSA-PKCS", "--id", canonical.hash_bytes(public_key)[:40]]
+    host.tool(*arguments, "--input-file", str(path), "--output-file", str(result), token=token)
     return result.read_bytes()
 
 
@@ -188,11 +189,8 @@ def agreed(host: Host, folder: Path, public_key: bytes, token: str, curve: str =
     point = serialization.load_der_public_key(story.openssl("pkey", "-in", other, "-pubout", "-outform", "DER"))
     peer.write_bytes(point.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo))
     result = folder / "agreed"
-    host.tool(
-        *("--derive", "--mechanism", "ECDH1-DERIVE", "--id", canonical.hash_bytes(public_key)[:40]),
-        *("--input-file", str(peer), "--output-file", str(result)),
-        token=token,
-    )
+    arguments = ["--derive", "--mechanism", "ECDH1-DERIVE", "--id", canonical.hash_bytes(public_key)[:40]]
+    host.tool(*arguments, "--input-file", str(peer), "--output-file", str(result), token=token)
     return result.read_bytes() == secret
 
 
@@ -217,7 +215,8 @@ def archive_as_another_token(
     public_key = key.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
-    public_key = instead_of or public_key
+    if instead_of:
+        public_key = instead_of
     content = key.private_bytes(
         serialization.Encoding.DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
@@ -225,14 +224,18 @@ def archive_as_another_token(
     groups = parse_groups(scene.groups(), 2, times.now())
     keys = {}
     for agent in groups[0].agents:
-        to = x509.load_der_x509_certificate(agent.wrapping_certificate).public_key()
+        wrapping_key = x509.load_der_x509_certificate(agent.wrapping_certificate).public_key()
         mac = CMAC(algorithms.AES(session_key))
         mac.update(wrapped_key.write_statement(key_id, owner, "office", agent.agent_id))
         method = padding.OAEP(padding.MGF1(hashes.SHA256()), hashes.SHA256(), None)
         keys["office", agent.agent_id] = wrapped_key.WrappedKey(
-            *(wrapping, identity.key_id_of_certificate(agent.wrapping_certificate), "sha256"),
-            *(to.encrypt(session_key, method), mac.finalize().hex()),
+            wrapping,
+            identity.key_id_of_certificate(agent.wrapping_certificate),
+            "sha256",
+            wrapping_key.encrypt(session_key, method),
+            mac.finalize().hex(),
         )
+
     facts = KeyFacts(key_id, "ec-p256", public_key, "key_agreement", "token")
     blob = _WRAP[wrapping](session_key, content)
     sealed = seal_token_key(wrapped_key.TokenKey(facts, wrapping, blob, keys), "key_agreement", owner, groups)

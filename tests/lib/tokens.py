@@ -91,14 +91,7 @@ class Store:
         self, flow: str, check: bool = False, step: str | None = None, relay: object = None, **params: object
     ) -> dict:
         """What the flow of this module returns, or its error's class and message."""
-        asked = {
-            "module": f"_tasks.{flow}",
-            "params": params,
-            "check": check,
-            "step": step,
-            "relay": relay,
-        }
-        return self.python(_CHILD, **asked)
+        return self.python(_CHILD, module=f"_tasks.{flow}", params=params, check=check, step=step, relay=relay)
 
     def step(self, flow: str, task: list) -> dict:
         """The members of what one step of a flow returns (FlowResult), or its error's class and message.
@@ -109,12 +102,12 @@ class Store:
         """
         return self.python(_STEP, flow=flow, task=task)
 
-    def python(self, code: str, **asked: object) -> dict:
+    def python(self, code: str, **inputs: object) -> dict:
         """What the code prints as JSON, in a process of its own; it reads ``asked`` from its standard input."""
-        done = token_process.run(self.prefix, code, json.dumps(asked), self._environment())
-        self.seconds = done.seconds
-        assert done.returncode == 0, (done.returncode, done.stderr)
-        answer: dict = json.loads(done.stdout)
+        result = token_process.run(self.prefix, code, json.dumps(inputs), self._environment())
+        self.seconds = result.seconds
+        assert result.returncode == 0, (result.returncode, result.stderr)
+        answer: dict = json.loads(result.stdout)
         return answer
 
     @contextmanager
@@ -126,7 +119,7 @@ class Store:
             stdout=subprocess.PIPE,
             env=self._environment(),
             text=True,
-            bufsize=1,  # a line leaves when it is written: none is left to be written to an ended process
+            bufsize=1,  # With line buffering, nothing remains to be flushed to a process that has exited.
         ) as process:
             try:
                 yield process
@@ -194,7 +187,7 @@ def opencryptoki(folder: Path) -> Iterator[Store]:
             "pkcsslotd",
         ]
     )
-    script += "; sleep infinity & wait"  # a shell as the first process takes in what has ended
+    script += "; sleep infinity & wait"  # As PID 1, the shell reaps processes that have exited.
     command = ["unshare", "--mount", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-c", script]
     with running(command, folder / "daemon.log") as process:
         wait_for((folder / "run" / "pkcsslotd.socket").exists, process, folder / "daemon.log")
@@ -208,12 +201,13 @@ def opencryptoki(folder: Path) -> Iterator[Store]:
 
 def _stop_slot_daemon(enter: list[str]) -> None:
     """Within its own PID namespace there is one process of this name."""
+
+    def has_exited() -> bool:
+        result = subprocess.run([*enter, "pgrep", "-x", "pkcsslotd"], stdout=subprocess.DEVNULL, check=False)
+        return result.returncode == 1
+
     subprocess.run([*enter, "pkill", "-KILL", "-x", "pkcsslotd"], check=True)
-    wait_for(
-        lambda: (
-            subprocess.run([*enter, "pgrep", "-x", "pkcsslotd"], stdout=subprocess.DEVNULL, check=False).returncode == 1
-        )
-    )
+    wait_for(has_exited)
 
 
 @contextmanager
@@ -244,10 +238,10 @@ def tpm(folder: Path) -> Iterator[Store]:
         wait_for(bus.exists, started, folder / "dbus.log")
         broker = ["tpm2-abrmd", "--session", "--allow-root", f"--tcti=swtpm:host=127.0.0.1,port={port}"]
         service = stack.enter_context(running(broker, folder / "abrmd.log", environment))
-        asked = ["dbus-send", f"--bus={address}", "--print-reply", "--dest=org.freedesktop.DBus", "/"]
-        asked += ["org.freedesktop.DBus.NameHasOwner", "string:com.intel.tss2.Tabrmd"]
+        query = ["dbus-send", f"--bus={address}", "--print-reply", "--dest=org.freedesktop.DBus", "/"]
+        query += ["org.freedesktop.DBus.NameHasOwner", "string:com.intel.tss2.Tabrmd"]
         wait_for(
-            lambda: "true" in subprocess.run(asked, capture_output=True, text=True, check=False).stdout,
+            lambda: "true" in subprocess.run(query, capture_output=True, text=True, check=False).stdout,
             service,
             folder / "abrmd.log",
         )
@@ -272,10 +266,10 @@ def running(
 def wait_for(
     ready: Callable[[], bool], process: subprocess.Popen[bytes] | None = None, log: Path | None = None
 ) -> None:
-    end = time.monotonic() + 600
+    deadline = time.monotonic() + 600
     while not ready():
-        ended = process is not None and process.poll() is not None
-        assert not ended and time.monotonic() < end, log.read_text() if log else "it does not come"
+        exited = process is not None and process.poll() is not None
+        assert not exited and time.monotonic() < deadline, log.read_text() if log else "it does not come"
         time.sleep(0.05)
 
 
@@ -286,11 +280,14 @@ def _answers(port: int) -> bool:
 
 def _two_free_ports() -> int:
     """The first of two ports side by side: swtpm's control channel is expected beside its own."""
-    for dummy in range(50):
+    for _attempt in range(50):
         # Below those that the system gives to connections.
         port = secrets.choice(range(10_000, 32_000))
-        sides = (socket.create_server(("127.0.0.1", side)) for side in (port, port + 1))
-        with suppress(OSError), next(sides), next(sides):
+        with (
+            suppress(OSError),
+            socket.create_server(("127.0.0.1", port)),
+            socket.create_server(("127.0.0.1", port + 1)),
+        ):
             return port
     raise AssertionError("no two free ports")
 

@@ -17,8 +17,23 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 KEY = "5" * 64
 
 NO_NAMES = [
-    *("", "events", "events/", "/events/1", "events//1", "events/../1", "events/1/", "Events/1", "events/A"),
-    *("events/1\n", "events/a b", "events/%2e", "events/é", "events/" + "1" * 65, "a/b/c/d/e/f", "events\\1", "1/a"),
+    "",
+    "events",
+    "events/",
+    "/events/1",
+    "events//1",
+    "events/../1",
+    "events/1/",
+    "Events/1",
+    "events/A",
+    "events/1\n",
+    "events/a b",
+    "events/%2e",
+    "events/é",
+    "events/" + "1" * 65,
+    "a/b/c/d/e/f",
+    "events\\1",
+    "1/a",
 ]
 
 
@@ -80,9 +95,9 @@ class VaultContract:
         for path in NO_NAMES:
             with pytest.raises(ObjectNameError):
                 vault.create({"events/1": b"", path: b""})
-            for ask in (vault.exists, vault.read, vault.destroy):
+            for operation in (vault.exists, vault.read, vault.destroy):
                 with pytest.raises(ObjectNameError):
-                    ask([path])
+                    operation([path])
         assert vault.exists(["events/1"]) == frozenset()
 
     def test_refuses_what_is_no_prefix(self, vault):

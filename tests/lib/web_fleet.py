@@ -66,17 +66,23 @@ class WebFleet:
         hosts = yaml.safe_load((self.files / "inventory.yml").read_text())["fleet"]["hosts"]
         return {host: variables["ansible_host"] for host, variables in hosts.items()}
 
-    def run(self, *words: object, code: int = 0) -> str:
+    def run(self, *command: object, code: int = 0) -> str:
         """Run a command, such as a tool of tests/fleet, to this exit code; returns what it printed."""
         environment = {**os.environ, "KEYOPS_FLEET": self.name, "ANSIBLE_NOCOLOR": "1", "ANSIBLE_PIPELINING": "1"}
         # Not a pipe, which SSH's ControlPersist process would keep open.
         output = self.folder / "command.out"
-        with output.open("wb") as to:
-            streams = {"stdin": subprocess.DEVNULL, "stdout": to, "stderr": to}
-            done = subprocess.run(
-                list(map(str, words)), cwd=self.folder, env=environment, timeout=900, check=False, **streams
+        with output.open("wb") as file:
+            result = subprocess.run(
+                [str(argument) for argument in command],
+                cwd=self.folder,
+                env=environment,
+                timeout=900,
+                check=False,
+                stdin=subprocess.DEVNULL,
+                stdout=file,
+                stderr=file,
             )
-        assert done.returncode == code, output.read_text()[-6000:]
+        assert result.returncode == code, output.read_text()[-6000:]
         return output.read_text()
 
     def shell(self, host: str, script: str) -> str:
@@ -106,7 +112,7 @@ class WebFleet:
         def is_served() -> bool:
             try:
                 plain = socket.create_connection((self.addresses[host], 443), timeout=60)
-            except ConnectionRefusedError:  # a reload takes a moment
+            except ConnectionRefusedError:  # nginx is still reloading.
                 return False
             with plain, context.wrap_socket(plain, server_hostname=name) as secured:
                 return secured.getpeercert(binary_form=True) == ssl.PEM_cert_to_DER_cert(installed)
