@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What tests require of the machine, and the list of what was left out for lack of it.
+"""The machine's prerequisites for tests, and the list of the tests and stages that were skipped for lack of one.
 
-A test or stage is left out only for a prerequisite of this table, never because it failed. With ``CI=true`` or in
+A test or stage is skipped only for a prerequisite that is listed here, never because it failed. With ``CI=true`` or in
 ``make test-all``, a missing prerequisite is a failure. Tests use ``require`` or the marker ``needs``
 (prerequisites_plugin.py); stages use tests/tools/needs, which runs before any environment exists.
 """
@@ -89,7 +89,7 @@ MODULE_PACKAGES = {
 
 @dataclass(frozen=True)
 class Prerequisite:
-    """Something that a machine may lack."""
+    """A program, file or privilege that tests need and that a machine may lack."""
 
     description: str
     remedy: str
@@ -123,7 +123,7 @@ def _can_create_namespaces() -> bool:
 
 
 def _ask_tool(name: str, argument: str) -> bool:
-    """Return whether a script in tests/tools finds something. An error of the script is raised."""
+    """Return whether a script in tests/tools reports the argument as available. Raise if the script itself fails."""
     result = subprocess.run([CHECKOUT / "tests/tools" / name, argument], stdout=subprocess.DEVNULL, check=False)
     if result.returncode == UNAVAILABLE:
         return False
@@ -190,7 +190,7 @@ def explain_missing(names: Iterable[str]) -> str | None:
 
 
 def require(*names: str) -> None:
-    """Leave out the current test unless all these prerequisites are available."""
+    """Skip the current test unless all the named prerequisites are available."""
     reason = explain_missing(names)
     if reason is not None:
         import pytest  # tests/tools/needs runs without it
@@ -199,12 +199,12 @@ def require(*names: str) -> None:
 
 
 def is_everything_required() -> bool:
-    """Return whether leaving something out is a failure."""
+    """Return whether a skipped test or stage counts as a failure."""
     return "true" in (os.environ.get("CI"), os.environ.get("KEYOPS_TEST_ALL"))
 
 
 def record_left_out(kind: str, name: str, reason: str) -> None:
-    """Append a ``test`` or a ``stage`` to the file that KEYOPS_LEFT_OUT names, if it is set."""
+    """Append a skipped ``test`` or ``stage`` to the file that KEYOPS_LEFT_OUT names, if that variable is set."""
     path = os.environ.get("KEYOPS_LEFT_OUT")
     if path:
         with open(path, "a", encoding="utf-8") as file:
@@ -212,7 +212,7 @@ def record_left_out(kind: str, name: str, reason: str) -> None:
 
 
 def summarize_left_out(records: Iterable[str]) -> str:
-    """Group the lines of that file by reason. A test that several stages left out counts once."""
+    """Group the lines of the KEYOPS_LEFT_OUT file by reason. A test that several stages skipped counts once."""
     stages: dict[str, list[str]] = defaultdict(list)
     test_files: dict[str, Counter[str]] = defaultdict(Counter)
     for record in sorted(set(records)):

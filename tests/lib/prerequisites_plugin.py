@@ -26,13 +26,13 @@ def pytest_configure(config: pytest.Config) -> None:
         for item in items:
             if not prerequisites.is_installed(item):
                 missing_programs[item] = package
-    # Python calls the hook for every audited event, so a complete machine does without it.
+    # Python calls the hook for every audited event, so it is installed only if a program is missing.
     if missing_programs:
         sys.addaudithook(partial(_require_started_program, missing_programs))
 
 
 def _require_started_program(missing_programs: dict[str, str], event: str, arguments: tuple[Any, ...]) -> None:
-    """Leave out a test that is about to start a missing program, directly or in the command line of a shell."""
+    """Skip a test that is about to start a missing program, directly or in the command line of a shell."""
     if event != "subprocess.Popen":
         return
     command = [os.fsdecode(argument) for argument in arguments[1]]
@@ -52,7 +52,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Record a skipped test, or fail it if everything is required."""
+    """Record a skipped test, or turn it into a failure if no test may be skipped."""
     report = yield
     if not report.skipped or hasattr(report, "wasxfail"):
         return report

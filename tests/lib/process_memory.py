@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Search a stopped process's memory: everything that a core dump would hold, and the pages that are left out of one."""
+"""Search a stopped process's memory: everything that a core dump would hold, and the pages that a dump excludes."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 _CHUNK = 1 << 22
-#: Of the kernel, and no memory of the process.
+#: These mappings belong to the kernel, not to the process.
 _NOT_READABLE = ("[vvar]", "[vvar_vclock]", "[vsyscall]")
 
 
 def search(pid: int, needles: dict[str, bytes]) -> set[str]:
-    """Names of the needles that are in the memory of a process of ours, which is stopped meanwhile."""
+    """Return the names of the byte strings that occur in a test process's memory. The process is stopped meanwhile."""
     os.kill(pid, signal.SIGSTOP)
     try:
         longest = max(len(needle) for needle in needles.values())
@@ -31,6 +31,7 @@ def search(pid: int, needles: dict[str, bytes]) -> set[str]:
 
 
 def _memory(pid: int, overlap: int) -> Iterator[bytes]:
+    """Yield a process's readable memory in chunks. Within a mapping, the chunks overlap by ``overlap`` bytes."""
     with Path(f"/proc/{pid}/mem").open("rb", buffering=0) as memory:
         for line in Path(f"/proc/{pid}/maps").read_text().splitlines():
             start, end, permissions, name = re.match(r"(\w+)-(\w+) (\S+) \S+ \S+ \S+ *(.*)", line).groups()  # type: ignore[union-attr]

@@ -2,12 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Judges what was recovered of the mail that sent_mail.py made, and looks for the owner's keys everywhere.
+"""Verify the recovered copy of the mail that sent_mail.py generated, and search for leaks of the owner's keys.
 
     recovered_mail.py SCENARIO FLEET HOST SEALED
 
-SCENARIO is the molecule scenario's folder, with what openssl was given to encrypt (``evidence/expected.json``) and the
-private keys as they were before they were lost (``secrets/keys``). SEALED is the sealed folder on HOST of FLEET.
+SCENARIO is the molecule scenario's directory. It holds the plaintexts that openssl encrypted
+(``evidence/expected.json``) and copies of the private keys from before their loss (``secrets/keys``).
+SEALED is the sealed directory, with the decrypted mail and files, on HOST of FLEET.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ from leak_hunt.needles import Secret
 
 
 def judge(evidence: Path, sealed: Path) -> None:
-    """Every mail and file is there, as it was before it was encrypted; what could not be opened is as it came."""
+    """Assert that every message and file equals its plaintext, and that undecryptable messages are still encrypted."""
     known = json.loads((evidence / "expected.json").read_text())
     expected = known["expected"]
     failing = known["failing"]
@@ -59,19 +60,19 @@ def judge(evidence: Path, sealed: Path) -> None:
 
 
 def maildir(sealed: Path) -> Iterator[bytes]:
-    """The mails of the Maildir."""
+    """Yield the messages of the recovered Maildir."""
     for path in sorted(sealed.glob("maildir/*/*")):
         yield path.read_bytes()
 
 
 def mbox(sealed: Path) -> Iterator[bytes]:
-    """The mails of the mailbox."""
+    """Yield the messages of the recovered mbox file, with the quoting of "From " lines removed."""
     for mail in re.split(rb"(?:^|\n)From .*\n", (sealed / "archive.mbox").read_bytes())[1:]:
         yield re.sub(rb"(?m)^>(>*From )", rb"\1", mail)
 
 
 def numbered(mails: Iterator[bytes]) -> Iterator[tuple[int, bytes]]:
-    """Mails by the number in their Message-ID; each is there once."""
+    """Yield each message with the number in its Message-ID, and assert that no number occurs twice."""
     seen = set()
     for mail in mails:
         head = email.parser.BytesHeaderParser().parsebytes(mail)
@@ -82,7 +83,7 @@ def numbered(mails: Iterator[bytes]) -> Iterator[tuple[int, bytes]]:
 
 
 def hunt(scenario: Path, fleet: Fleet, hosts: list[str]) -> None:
-    """No part of a private key is on a host, in the vault or in what was said."""
+    """Assert that no part of a private key, nor the passphrase, is on a host, in the vault or in the plays' output."""
     secrets: list[Secret] = []
     for path in sorted((scenario / "secrets/keys").glob("*.key")):
         passphrase = (scenario / "secrets/alice").read_text().strip()
@@ -100,7 +101,7 @@ def hunt(scenario: Path, fleet: Fleet, hosts: list[str]) -> None:
 
 
 def main() -> None:
-    """Judge, and hunt."""
+    """Verify the recovered mail, then search for leaked secrets."""
     scenario = Path(sys.argv[1])
     fleet_name, host, sealed = sys.argv[2:]
     fleet = Fleet(fleet_name, 2)

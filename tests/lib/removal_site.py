@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A host with an inventory, and the playbooks that remove keys: in process, task by task, and as real plays."""
+"""A host with an inventory, on which the playbooks that remove keys run in process (task by task) or as real plays."""
 
 from __future__ import annotations
 
@@ -54,13 +54,19 @@ def _create_ca(directory: Path) -> authorities.Made:
 
 
 def advance_clock(monkeypatch: pytest.MonkeyPatch, seconds: int = 5) -> None:
-    """Let time pass for the product's code in this process."""
+    """Advance the clock that the collection's code reads in this process."""
     earlier = times.now
     monkeypatch.setattr(times, "now", lambda: earlier() + datetime.timedelta(seconds=seconds))
 
 
 class Site:
-    """The host ``mail1`` and a group of three agents. ``keys`` is keyops_keys; ``revoked`` has the CA's serials."""
+    """The host ``mail1``, a CA and a recovery group of three agents.
+
+    Attributes:
+        firm: The vault, the controller and the recovery agents.
+        keys: The value of ``keyops_keys``.
+        revoked: The serial numbers of the certificates that the CA has revoked.
+    """
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -111,7 +117,7 @@ class Site:
         return x509.load_pem_x509_certificate(path.read_bytes()).serial_number
 
     def certify_public_key(self, public_key: str) -> Path:
-        """Return a certificate without a key usage, which allows encryption, for a key in PEM."""
+        """Issue a certificate for a PEM public key and return its path. Lacking a key usage, it allows encryption."""
         public = self.directory / "public.pem"
         public.write_text(public_key)
         path = self.directory / "certificate.pem"
@@ -138,13 +144,13 @@ class Site:
         shutil.copy(backup, self.firm.path)
 
     def roll_back(self) -> None:
-        """Lose one event that the controller has seen, but nothing about this host."""
+        """Roll the vault back by one event that the controller has seen and that does not concern this host."""
         backup = self.back_up()
         self.firm.scene.generate(self.firm.scene.machine("other"), usage="signature")
         self.restore(backup)
 
     def generate(self, **options: object) -> str:
-        """Run private_key alone, and return the ID of the last key."""
+        """Run only the module private_key, and return the ID of the last key."""
         result = self.host.run("private_key", keys=key_options(self.keys, "private_key"), **options)
         return result["results"][-1]["key_id"]
 
@@ -201,7 +207,7 @@ class Site:
         self.host.run("private_key", keys=delivered_keys(exports, rows, self.keys), recovery_groups=self.firm.groups())
 
     def search(self) -> dict:
-        """Search the host as the playbooks compromise and retire_host do."""
+        """Search the host for keys as the playbooks compromise and retire_host do."""
         search = {"paths": [str(self.key_dir)], "contents": True}
         search["paths"] += [item["rotation_dir"] for item in self.keys if "rotation_dir" in item]
         keys = key_options(self.keys, "private_key_info")
@@ -239,7 +245,7 @@ class Site:
         return result
 
     def recover(self, key_id: str, agents: tuple[str, ...] = ("dora", "emil")) -> str:
-        """Have these agents recover a key into a file on a new host, and return the key ID that openssl computes."""
+        """Have the agents recover a key into a file on a new host, and return the key ID that openssl computes."""
         scene = self.firm.scene
         target = scene.machine("new")
         request_id = scene.ask(target, [key_id], owner="owner")
@@ -281,9 +287,11 @@ class Site:
         return done.returncode, " ".join(done.stdout.split())
 
     def _archiving(self) -> dict:
+        """Return the options that every archiving module needs."""
         return {"key_owner": "owner", "recovery_groups": self.firm.groups()}
 
     def _revoke(self, text: str) -> dict:
+        """Add a PEM certificate's serial number to ``revoked``, and return the row that reports the revocation."""
         serial = x509.load_pem_x509_certificate(text.encode()).serial_number
         if serial not in self.revoked:
             self.revoked.append(serial)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An audit's outcome with something of everything, hostile texts among it, and the history before it."""
+"""Sample data for audit reports: a varied audit outcome that includes hostile strings, and the history before it."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Moment, VaultSeen
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 
-#: What a hostile certificate or file name may hold. Each would set ``window.hacked`` where it ran.
+#: Strings that a hostile certificate or file name may contain. They set ``window.hacked`` if a browser executes them.
 HOSTILE = (
     "</script><script>window.hacked=1</script>",
     '"><img src=x onerror="window.hacked=1">',
@@ -47,7 +47,10 @@ _BITS = {
 
 
 def gathered_fleet(hosts: int, keys: int, seed: int = 1) -> dict:
-    """So many hosts with so many keys in all; most of them are sound. No cryptography, so that it is quick."""
+    """Return fake audit facts for ``hosts`` hosts with ``keys`` keys in total, most of which have no finding.
+
+    No real keys are generated, so that this is fast.
+    """
     rng = random.Random(seed)
     names = ["mail", "web", "db", "build", "vpn", "ldap", "app", "proxy"]
     fleet = {f"{names[number % 8]}{number // 8 + 1}.example.com": fake_facts.Host() for number in range(hosts)}
@@ -58,6 +61,7 @@ def gathered_fleet(hosts: int, keys: int, seed: int = 1) -> dict:
 
 
 def _add(host: fake_facts.Host, number: int, rng: random.Random) -> None:
+    """Add the facts of a random key, and usually of a certificate for it, to a host."""
     usage = rng.choices(list(_ALGORITHMS), (4, 8, 5, 3, 1))[0]
     algorithm = rng.choice(_ALGORITHMS[usage])
     public_key = _public_key(algorithm, rng.getrandbits(256))
@@ -104,7 +108,7 @@ def _add(host: fake_facts.Host, number: int, rng: random.Random) -> None:
 
 
 def _public_key(algorithm: str, number: int) -> bytes:
-    """What has the form of a public key and is none, so that it is quick."""
+    """Return a well-formed SubjectPublicKeyInfo that holds ``number`` instead of a real key, which is faster."""
     kind, _separator, size = algorithm.partition("-")
     if kind == "rsa":
         return identity.encode_rsa_public_key(1 << (int(size) - 1) | number, 65537)
@@ -119,7 +123,7 @@ def _pem(public_key: bytes) -> str:
 
 
 def rendered(hosts: int = 8, keys: int = 120, hostile: bool = True) -> tuple[dict, list[dict]]:
-    """An outcome, and the history with its own summary at the end."""
+    """Return an audit outcome, and a history whose last entry is the summary of that outcome."""
     fleet = gathered_fleet(hosts, keys)
     if hostile:
         _plant(next(iter(fleet.values())))
@@ -153,6 +157,7 @@ def rendered(hosts: int = 8, keys: int = 120, hostile: bool = True) -> tuple[dic
 
 
 def _plant(result: dict) -> None:
+    """Put the ``HOSTILE`` strings into the paths and subjects of a host's first keys and certificates."""
     for number, text in enumerate(HOSTILE):
         result["results"][number]["key"] = f"/srv/{text}.key"
         result["certificates"][number]["subject"] = f"CN={text}"
@@ -160,6 +165,7 @@ def _plant(result: dict) -> None:
 
 
 def _history(outcome: dict) -> list[dict]:
+    """Return ten invented monthly summaries with a falling number of findings, followed by the outcome's summary."""
     summary = outcome["summary"]
     rng = random.Random(2)
     history = []

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An archive whose recovery group gets other agents and another threshold."""
+"""An archive for tests of resharing, in which a recovery group gets new agents and a new threshold."""
 
 from __future__ import annotations
 
@@ -16,7 +16,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 
 class Office:
-    """A host that archived a key to 3 of 5 agents, and is gone; and one that is still there."""
+    """Two hosts that each archived a key to 3 of 5 agents.
+
+    Attributes:
+        gone: The host whose files were deleted after archiving.
+        live: The host that still has its files.
+        key_id: The ID of the deleted host's key.
+        path: The vault's file.
+    """
 
     def __init__(self, folder):
         self.scene = story.make_scene(folder, agents=5)
@@ -30,13 +37,15 @@ class Office:
         self.path = self.scene.vault_path
 
     def enrol(self, *names):
+        """Create recovery agents with the given names, and return them."""
         return [story.make_agent(self.scene.folder / "agents", name, "EC:P-256") for name in names]
 
     def group(self, agents, threshold):
+        """Return an item of ``recovery_groups`` for the group ``office``."""
         return {"name": "office", "threshold": threshold, "agents": [agent.option() for agent in agents]}
 
     def reshare(self, old, new, threshold, prover=None):
-        """All steps; the last of the old agents is the recipient. Returns the last result."""
+        """Run all steps of a resharing and return the result of the last. The last old agent is the recipient."""
         group = self.group(new, threshold)
         prover = prover or new[-1]
         for agent in old:
@@ -47,10 +56,12 @@ class Office:
         return self.complete(group)
 
     def complete(self, group, check_mode=False, **options):
+        """Run handover_completion for a recovery group on the controller."""
         options = {"group": group["name"], "recovery_groups": [group], **options}
         return self.scene.machine("controller").run("handover_completion", check_mode, **options)
 
     def list_objects(self):
+        """Return the names of all objects in the vault."""
         names = []
         with open_vault({"path": str(self.path)}) as vault:
             for prefix in paths.FOLDERS:
@@ -58,10 +69,12 @@ class Office:
         return names
 
     def find_unproven(self):
+        """Return the audit's findings about recovery groups whose new shares are not yet verified."""
         with open_vault({"path": str(self.path)}) as vault:
             return [finding for finding in vault_facts.read_vault(vault, []).findings if finding.kind.id == "KL037"]
 
     def recover(self, agents, name):
+        """Recover the deleted host's key to the host ``name``, with approvals from the given agents."""
         host = self.scene.machine(name)
         request = self.scene.ask(host, [self.key_id], owner="gone")
         for agent in agents:

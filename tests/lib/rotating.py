@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A host whose keys are rotated, with a CA made by openssl; what is there is judged from outside."""
+"""A host whose keys are rotated, with an openssl CA. The resulting state is verified with independent tools."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite imp
 _PAGE = Path(__file__).resolve().parents[2] / "docs/reference/rotation.md"
 _CERTIFY = re.compile(r"`certify\.yml`, .*?```yaml\n(.*?)```", re.DOTALL)
 
-#: What has a durable effect in a rotation (killing.die_after).
+#: The functions that have a durable effect during a rotation (for killing.die_after).
 EFFECTS = (
     (SqliteVault, "_create"),
     (Draft, "link"),
@@ -31,7 +31,7 @@ EFFECTS = (
     (rotation_files, "keep"),
     (rotation_files, "move"),
 )
-#: Names of the keys: two that decrypt, one of them without a certificate, and one that signs.
+#: The usage and algorithm of each key: two encryption keys (``plain`` has no certificate) and one signing key.
 KEYS = {
     "mail": ("key_agreement", "ec-p256"),
     "plain": ("key_agreement", "x25519"),
@@ -41,11 +41,12 @@ KEYS = {
 
 @dataclass
 class Rotated:
-    """A host with keys that are archived and certified as their usage wants it.
+    """A host with keys that are archived and certified as their usage requires.
 
     Attributes:
-        made: by name, content and key ID of the first generation.
-        announced: what the services were told, in process.
+        authority: The file with the CA's key and certificate.
+        made: The file content and key ID of each original key, by name.
+        announced: The IDs of the new keys that in-process rotations reported to the services.
     """
 
     scene: story.Scene
@@ -65,7 +66,7 @@ class Rotated:
             self.made[name] = (path.read_bytes(), key_id(path))
 
     def items(self, ending: str = "") -> list[dict]:
-        """As keyops_keys has them, or of their successors."""
+        """Return the items of ``keyops_keys``, or those of the successors if ``ending`` is ``.next``."""
         items = []
         for name, (usage, algorithm) in KEYS.items():
             path = self.host.folder / name
@@ -77,23 +78,23 @@ class Rotated:
         return items
 
     def asked(self) -> dict:
-        """The order to rotate the first generation, as options of key_rotation_info."""
+        """Return the options of key_rotation_info that request the rotation of the original keys."""
         return {"key_ids": [original_id for _content, original_id in self.made.values()]}
 
     def certify(self, request: str, certificate: str) -> None:
-        """The CA's work."""
+        """Have the CA issue a certificate for the CSR in the file ``request``."""
         signer = ("-CA", self.authority, "-CAkey", self.authority)
         story.openssl(
             "x509", "-req", "-in", request, *signer, "-copy_extensions", "copy", "-days", 300, "-out", certificate
         )
 
     def plan(self, **options: object) -> dict:
-        """What key_rotation_info says, by name."""
+        """Return the result rows of key_rotation_info by key name."""
         answer = self.host.run("key_rotation_info", keys=self._rotation_keys(), **options)
         return dict(zip(KEYS, answer["results"]))
 
     def rotate(self, **order: object) -> bool:
-        """What the role does, in its order; returns whether anything changed."""
+        """Run the steps of the role rotate in the role's order, and return whether any key was switched."""
         plan = self.plan(**(order or self.asked()))
         pending_states = ("due", "waiting", "ready")
         successors = [item for item in self.items(".next") if plan[self._name(item)]["state"] in pending_states]
@@ -116,7 +117,10 @@ class Rotated:
         return bool(switched["changed"])
 
     def variables(self, controller: Path) -> dict:
-        """For the playbook: certificates come as in rotation.md; the file ``told`` has what the services know."""
+        """Write the task files that the playbook rotate needs to ``controller``, and return the playbook's variables.
+
+        Certificates are issued by the example in rotation.md. Notifications append key IDs to the host's file ``told``.
+        """
         (controller / "certify.yml").write_text(_CERTIFY.search(_PAGE.read_text()).group(1))
         for name in ("ca.pem", "ca.key"):
             (controller / name).write_bytes(self.authority.read_bytes())
@@ -134,11 +138,15 @@ class Rotated:
         }
 
     def files(self) -> dict[str, bytes]:
-        """Everything on the host."""
+        """Return the content of every file on the host, by path."""
         return {str(path): path.read_bytes() for path in self.host.folder.rglob("*") if path.is_file()}
 
     def check_nothing_lost(self) -> None:
-        """What holds at every moment: each key is whole, the old or the new; no new one is in use unarchived."""
+        """Assert the invariants that hold at every point of a rotation.
+
+        Each key file holds a complete key, old or new. No new encryption key is in use before it is archived, and no
+        old encryption key is lost.
+        """
         vault = look_at_vault(self.scene.vault_path)
         for name, (content, original_id) in self.made.items():
             path = self.host.folder / f"{name}.key"
@@ -150,7 +158,7 @@ class Rotated:
                 assert content in (path.read_bytes(), self._old(name, original_id)), f"{name}: the old key is lost"
 
     def check_finished(self) -> dict[str, str]:
-        """Every key is of the second generation, and nothing else is left; returns the new key IDs by name."""
+        """Assert that every key was rotated once and no stray file remains, and return the new key IDs by name."""
         vault = look_at_vault(self.scene.vault_path)
         directory = self.host.folder
         new_ids = {}
@@ -178,14 +186,17 @@ class Rotated:
         return new_ids
 
     def _old(self, name: str, original_id: str) -> bytes | None:
+        """Return the content of the file in which a rotation kept the original key, or None if there is none."""
         path = self.host.folder / f"{name}.key.{original_id[:16]}"
         return path.read_bytes() if path.exists() else None
 
     def _certified(self, path: Path) -> str:
+        """Return the key ID of the public key in a certificate file."""
         pem = story.openssl("x509", "-noout", "-pubkey", "-in", path)
         return digest(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=pem))
 
     def _rotation_keys(self) -> list[dict]:
+        """Return the option ``keys`` of the rotation modules, in which ``request`` is only the path of the CSR."""
         items = self.items()
         for item in items:
             if "request" in item:
@@ -193,9 +204,11 @@ class Rotated:
         return items
 
     def _name(self, item: dict) -> str:
+        """Return the name that an item's key has in ``KEYS``."""
         return Path(item["key"]).name.split(".")[0]
 
     def _make(self, items: list[dict]) -> None:
+        """Generate the items' keys, archive the encryption keys, and create the CSRs."""
         keys = [{"key": item["key"], "usage": item["usage"], "algorithm": item["algorithm"]} for item in items]
         self.host.run("private_key", keys=keys)
         self._archive(items)
@@ -203,6 +216,7 @@ class Rotated:
         self.host.run("csr", keys=csr_items)
 
     def _archive(self, items: list[dict]) -> None:
+        """Archive the encryption keys among the items. A successor is recorded with its final path."""
         paths = [item["key"] for item in items if item["usage"] == "key_agreement"]
         keys = [{"key": path, "place": path.removesuffix(".next")} for path in paths]
         if keys:
@@ -210,7 +224,7 @@ class Rotated:
 
 
 def make_authority(folder: Path) -> Path:
-    """A CA: one file with its key and certificate."""
+    """Create a CA, and return the path of the file that holds both its key and its certificate."""
     path = folder / "authority.pem"
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc"]
     command += ["-days", "365", "-subj", "/CN=authority", "-keyout", "-"]

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""PEM as editors, shells and templates save it."""
+"""Functions that transform PEM text in the ways in which editors, shells and templates save it."""
 
 from __future__ import annotations
 

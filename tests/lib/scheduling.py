@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A controller with scheduled jobs, all of its folders in one place; its host is the same machine."""
+"""A controller with scheduled jobs, whose files are all below one directory. The managed host is the same machine."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ _VARIABLES = ("ANSIBLE_COLLECTIONS_PATH", "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH", "
 
 @dataclass
 class Desk:
-    """What the role installed below ``folder``.
+    """A controller on which the role schedule installs its files below ``folder``.
 
     Attributes:
-        passphrase: of the key that signs events; only the environment file has it.
-        vault_passphrase_name: of the environment variable that brings it to the playbook.
+        passphrase: The passphrase of the key that signs events. Only the environment file contains it.
+        vault_passphrase_name: The name of the environment variable that passes the passphrase to the playbook.
     """
 
     folder: Path
@@ -56,6 +56,7 @@ class Desk:
         self._make_log_key()
 
     def _make_log_key(self) -> None:
+        """Create the passphrase-protected key that signs events, and its certificate."""
         plain = self.folder / "plain.key"
         self.log_key = self.folder / "log.key"
         story.make_certificate(plain, self.folder / "log.pem", "log", "EC:P-256", "digitalSignature")
@@ -65,7 +66,7 @@ class Desk:
         self.log_key.chmod(0o600)
 
     def inventory(self, host: story.Machine, names: list[str], vault_path: Path) -> Path:
-        """The inventory of one host with these keys to archive."""
+        """Write an inventory of one host that archives the named key files, and return its path."""
         vault = {"path": str(vault_path), "log_signing_key": str(self.log_key)}
         vault["log_signing_key_passphrase"] = f"{{{{ lookup('ansible.builtin.env', '{self.vault_passphrase_name}') }}}}"
         python = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
@@ -82,7 +83,7 @@ class Desk:
         return path
 
     def job(self, name: str, inventory: Path, **options: object) -> dict:
-        """An item of keyops_schedule_jobs; once a year unless it says otherwise."""
+        """Return an item of ``keyops_schedule_jobs``. The job runs once a year unless the options override that."""
         lines = subprocess.run([WITH_ENV, "env"], capture_output=True, text=True, check=True).stdout.splitlines()
         environment = {}
         for line in lines:
@@ -105,7 +106,7 @@ class Desk:
     def apply(
         self, jobs: list[dict] | dict[str, list[dict]], *arguments: str, fails: bool = False, **variables: object
     ) -> str:
-        """Run the role, on several hosts where ``jobs`` names them; returns what it printed."""
+        """Run the role schedule and return its output. ``jobs`` is a list, or a dictionary of lists by host name."""
         named = jobs if isinstance(jobs, dict) else {"controller": jobs}
         directories = {}
         for name in ("library", "config", "state", "log", "metrics", "units"):
@@ -150,7 +151,7 @@ class Desk:
         )
 
     def begin(self, name: str) -> subprocess.Popen:
-        """Start a job, and wait until its log says that it has started."""
+        """Start a job, and wait until its log reports the start."""
         log = self.folder / "log" / name / f"{name}.log"
         before = log.read_text().count(f"{name} started") if log.exists() else 0
         process = self.start(name)
@@ -158,7 +159,7 @@ class Desk:
         return process
 
     def derive(self, name: str, **options: object) -> None:
-        """A job of mail1 like ``minutely``, without the role: its configuration and its folders."""
+        """Create a job for the host mail1 without running the role: copy the configuration of the job ``minutely``."""
         configuration = json.loads((self.folder / "config/minutely.json").read_text())
         configuration["inventory"] = [str(self.folder / "mail1.yml")]
         (self.folder / f"config/{name}.json").write_text(json.dumps({**configuration, "name": name, **options}))
@@ -166,17 +167,20 @@ class Desk:
             (self.folder / kind / name).mkdir(mode=0o700)
 
     def run(self, name: str) -> int:
-        """Run a job; returns its exit status."""
+        """Run a job and return its exit status."""
         process = self.start(name)
         process.communicate(timeout=600)
         return process.returncode
 
     def log(self, name: str) -> str:
-        """A job's log."""
+        """Return the text of a job's log."""
         return (self.folder / "log" / name / f"{name}.log").read_text()
 
     def metric(self, name: str) -> dict[str, float]:
-        """A job's metric, read by Prometheus' own parser: name without its prefix to value; the digest as a label."""
+        """Parse a job's metrics file with the Prometheus parser, and return the values by name without ``keyops_job_``.
+
+        The value of the label ``digest`` is returned under that name.
+        """
         text = (self.folder / "metrics" / f"keyops_{name}.prom").read_text()
         check_as_promtool_does(text)
         values = {}
@@ -190,7 +194,7 @@ class Desk:
 
 
 def check_as_promtool_does(text: str) -> None:
-    """What promtool check metrics looks for: help and type of each, names, units, counters alone end with _total."""
+    """Assert the rules of ``promtool check metrics``: help, type, names, units, and ``_total`` on counters only."""
     assert text.endswith("\n") and text.isascii()
     seen = set()
     for family in text_string_to_metric_families(text):
@@ -207,7 +211,7 @@ def check_as_promtool_does(text: str) -> None:
 
 
 def start_cron(folder: Path) -> subprocess.Popen:
-    """Debian's cron, which sees no other crontab of this machine than those in the folder."""
+    """Start Debian's cron in a mount namespace in which it sees only the crontabs in ``folder``."""
     prerequisites.require("cron")
     script = """
         set -e
@@ -225,13 +229,13 @@ def start_cron(folder: Path) -> subprocess.Popen:
 
 
 def read_objects(vault: Path, folder: str) -> list[bytes]:
-    """What SQLite gives of the vault's objects below a folder."""
+    """Return the content of the vault's objects below a prefix, read directly with SQLite."""
     with closing(sqlite3.connect(vault)) as connection:
         return [row[0] for row in connection.execute("SELECT content FROM object WHERE path GLOB ?", (f"{folder}/*",))]
 
 
 def cut_log(vault: Path) -> None:
-    """Remove the last event."""
+    """Delete the last event from a SQLite vault, after dropping the triggers that prevent this."""
     with closing(sqlite3.connect(vault)) as connection:
         triggers = connection.execute("SELECT name FROM sqlite_master WHERE type = 'trigger'").fetchall()
         for (name,) in triggers:
@@ -241,7 +245,7 @@ def cut_log(vault: Path) -> None:
 
 
 def wait_for(condition: Callable[[], object], otherwise: str) -> None:
-    """Wait until it is so; ``otherwise`` is said when it never is."""
+    """Wait until the condition is true, or fail with the message ``otherwise`` after ten minutes."""
     deadline = time.monotonic() + 600
     while not condition():
         assert time.monotonic() < deadline, otherwise
@@ -249,7 +253,7 @@ def wait_for(condition: Callable[[], object], otherwise: str) -> None:
 
 
 def list_processes() -> bytes:
-    """The command lines of all."""
+    """Return the command lines of all processes, one per line."""
     lines = []
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         with suppress(OSError):
@@ -258,7 +262,7 @@ def list_processes() -> bytes:
 
 
 def find_running(argument: object) -> list[int]:
-    """Process IDs of those with this argument, or an argument below this folder."""
+    """Return the IDs of the processes whose command line has this argument, or a path below it."""
     exact = str(argument).encode()
     prefix = f"{argument}/".encode()
     pids = []

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An HTTPS server on loopback whose answers a test chooses: for what pebble lacks, and for a CA that misbehaves."""
+"""A loopback HTTPS server with scripted responses, for ACME features that pebble lacks and for a misbehaving CA."""
 
 from __future__ import annotations
 
@@ -32,10 +32,11 @@ def run_module(name: str, check_mode: bool = False, **options: object) -> dict:
 
 @dataclass
 class Script:
-    """By path, the answers ``(status, body, headers)`` in their order; the last one is repeated.
+    """The responses that the server gives, and the HTTP requests that it received.
 
     Attributes:
-        seen: path and JWS payload of each HTTP request.
+        answers: The responses ``(status, body, headers)`` for each path, in order. The last one is repeated.
+        seen: The path and JWS payload of each HTTP request.
     """
 
     url: str
@@ -44,11 +45,13 @@ class Script:
     seen: list[tuple[str, dict | None]] = field(default_factory=list)
 
     def list_payloads(self, path: str) -> list[dict | None]:
+        """Return the JWS payloads of the HTTP requests for a path."""
         return [payload for request_path, payload in self.seen if request_path == path]
 
 
 class _Handler(BaseHTTPRequestHandler):
     def answer(self) -> None:
+        """Record the HTTP request, and send the next scripted response for its path."""
         script = self.server.script
         request_body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         encoded_payload = json.loads(request_body)["payload"] if request_body else ""
@@ -72,6 +75,7 @@ class _Handler(BaseHTTPRequestHandler):
 
 @contextlib.contextmanager
 def start_scripted(folder: Path) -> Iterator[Script]:
+    """Run the server with its TLS files in the new directory ``folder``, and yield its script, which is still empty."""
     folder.mkdir()
     with ThreadingHTTPServer(("127.0.0.1", 0), _Handler) as server:
         server.socket = generate_tls(folder).wrap_socket(server.socket, server_side=True)

@@ -2,18 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Makes the departed owner's mail and files with openssl, many at a time, and keeps what they say.
+"""Generate a departed key owner's encrypted mail and files with openssl, in parallel, and keep their plaintexts.
 
     sent_mail.py CERTIFICATES FOLDER COUNT [VOLUME]
 
-CERTIFICATES holds the owner's certificates, one ``.pem`` per generation of keys. In FOLDER come to lie:
+CERTIFICATES holds the owner's certificates, one ``.pem`` per generation of keys. The directory FOLDER receives:
 
-- ``mail/maildir`` and ``mail/archive.mbox``: COUNT messages, in turn under each generation;
+- ``mail/maildir`` and ``mail/archive.mbox``: COUNT messages, encrypted to each generation in turn;
 - ``files``: CMS files in DER and PEM;
-- ``VOLUME``, if asked for (root): an NTFS image with EFS files of the owner's RSA keys;
-- ``expected.json``: what openssl was given to encrypt, by the place of each; and the places of what cannot be opened.
+- ``VOLUME``, if given (requires root): an NTFS image with EFS files for the owner's RSA keys;
+- ``expected.json``: the plaintexts by container and number or path, and the numbers of the undecryptable messages.
 
-One message in a hundred is broken, and five more are for somebody else.
+One message in a hundred is corrupted, and five more are encrypted to an unrelated recipient.
 """
 
 from __future__ import annotations
@@ -38,12 +38,16 @@ SIGNED = 10
 
 
 def openssl(*arguments: object, stdin: bytes = b"") -> bytes:
-    """What openssl prints."""
+    """Run openssl and return its standard output."""
     return subprocess.run(["openssl", *map(str, arguments)], input=stdin, capture_output=True, check=True).stdout
 
 
 class Sender:
-    """Somebody with a certificate of his own, to whom each message is encrypted as well."""
+    """The sender of the mail. Every message is also encrypted to the sender's own certificate.
+
+    Attributes:
+        stranger: The certificate of an unrelated recipient.
+    """
 
     def __init__(self, folder: Path, recipients: list[Path]) -> None:
         self.recipients = recipients
@@ -55,7 +59,7 @@ class Sender:
             openssl("req", "-x509", "-newkey", "rsa:2048", "-noenc", *names)
 
     def content(self, number: int) -> bytes:
-        """What one message says: MIME, with something attached to every seventh."""
+        """Return the MIME content of a message. Every seventh message has an attachment."""
         rng = random.Random(number)
         text = "".join(f"line {line} of message {number}: {rng.getrandbits(160):040x}\r\n" for line in range(10))
         plain = f"Content-Type: text/plain; charset=utf-8\r\n\r\n{text}".encode()
@@ -70,7 +74,7 @@ class Sender:
         return header + plain + attachment_header + attachment + b"--b%d--\r\n" % number
 
     def message(self, number: int, stranger: bool) -> tuple[bytes, bytes]:
-        """A message as it came by mail, and what is encrypted in it."""
+        """Return an S/MIME message and its plaintext. With ``stranger``, an unrelated recipient replaces the owner."""
         content = self.content(number)
         if number % SIGNED == 0:
             signer = ["-signer", self.certificate, "-inkey", self.key]
@@ -81,12 +85,13 @@ class Sender:
         return b"Message-ID: <%d@example.org>\nDate: Mon, 2 Nov 2026 10:00:00 +0000\n" % number + sealed, content
 
     def file(self, number: int) -> tuple[bytes, bytes]:
-        """A CMS file, DER and PEM in turn, and what is in it."""
+        """Return an encrypted CMS file (DER for odd numbers, PEM for even ones) and its plaintext."""
         content = random.Random(-number).randbytes(50_000)
         form = "DER" if number % 2 else "PEM"
         return openssl("cms", "-encrypt", "-binary", "-outform", form, *self._to(number, False), stdin=content), content
 
     def _to(self, number: int, stranger: bool) -> list:
+        """Return the arguments of ``openssl cms`` that select the cipher, recipients and padding for a message number."""
         recipient = self.stranger if stranger else self.recipients[number % len(self.recipients)]
         options = ["-recip", recipient]
         if number % 2 and b"rsaEncryption" in recipient.with_suffix(".txt").read_bytes():
@@ -95,7 +100,7 @@ class Sender:
 
 
 def broken(message: bytes, number: int) -> bytes:
-    """The message cut off, with a first line that is no CMS, or with bits turned over in its content."""
+    """Corrupt a message. Depending on ``number``, truncate it, damage the CMS header, or flip ciphertext bits."""
     header, separator, body = message.partition(b"\n\n")
     lines = body.splitlines(keepends=True)
     if number % 3 == 0:
@@ -106,7 +111,7 @@ def broken(message: bytes, number: int) -> bytes:
 
 
 def make_volume(image: Path, certificates: list[Path]) -> dict[str, str]:
-    """An image with a file for each certificate and cipher; what is in each, in base64, by its path."""
+    """Create an NTFS image with an EFS file per certificate and cipher, and return the base64 plaintexts by path."""
     files = []
     for certificate in certificates:
         for cipher in EFS_CIPHERS:
@@ -118,7 +123,7 @@ def make_volume(image: Path, certificates: list[Path]) -> dict[str, str]:
 
 
 def make(certificates: Path, folder: Path, count: int, volume: str = "") -> dict:
-    """Make everything; returns what is in ``expected.json``."""
+    """Create the mail, the CMS files and the optional NTFS image, and return the content of ``expected.json``."""
     for name in ("mail/maildir/cur", "mail/maildir/new", "mail/maildir/tmp", "files", "sender"):
         (folder / name).mkdir(parents=True)
     recipients = sorted(certificates.glob("*.pem"))

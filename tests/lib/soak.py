@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Open-ended repetition (kills at random moments, fuzzing): a few times in ``make test``, often in ``make soak``.
+"""Repetition counts for randomized tests (kills at random times, fuzzing): low in ``make test``, high in ``make soak``.
 
 A finite set of cases is never sampled. The seed is fixed, so every commit draws the same inputs. KEYOPS_SEED overrides
-it, and ``make soak`` sets that to a new value.
+the seed, and ``make soak`` sets that variable to a new value.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ SEED = os.environ.get("KEYOPS_SEED") or "c6b91af71de2"  # any fixed text will do
 
 
 def times(sample: int, soaked: int | None = None) -> int:
-    """How often, if ``make test`` does it so many times, and ``make soak`` ten times that, or ``soaked`` times."""
+    """Return a repetition count: ``sample`` in ``make test``; ``soaked`` or ten times ``sample`` in ``make soak``."""
     if soaked is None or FACTOR == 1:
         return sample * FACTOR
     return max(sample, soaked * FACTOR // 10)

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Object files of SoftHSM 2, as they are when it is killed in C_UnwrapKey or C_CreateObject.
+"""Reproduce the object files that SoftHSM 2 leaves when it is killed in C_UnwrapKey or C_CreateObject.
 
-It writes a private key's label, ID and uses in one transaction and its numbers in the next one: between the two, the
-numbers are empty. A file is a generation and then, per attribute, type, kind and value (SoftHSM's ObjectFile.cpp);
-every number has 8 bytes.
+SoftHSM writes a private key's label, ID and usage flags in one transaction and its key material in the next. Between
+the two, the key material is empty. A file consists of a generation number and then the type, kind and value of each
+attribute (SoftHSM's ObjectFile.cpp). Every integer has 8 bytes.
 """
 
 from __future__ import annotations
@@ -18,16 +18,17 @@ _NUMBER = 2
 _BYTES = 3
 _TEMPLATE = 4
 _MECHANISMS = 5
-#: Bytes of one of what the length before such a value counts.
+#: Values of these kinds have a length prefix. This is the size in bytes of the unit that the prefix counts.
 _COUNTED = {_BYTES: 1, _TEMPLATE: 1, _MECHANISMS: 8}
 _CLASS = 0x0
 _KEY_TYPE = 0x100
 _PRIVATE_KEY = 3
-#: EC_PARAMS and VALUE; MODULUS to COEFFICIENT.
+#: The attributes with key material: CKA_EC_PARAMS, CKA_VALUE, and CKA_MODULUS to CKA_COEFFICIENT.
 _NUMBERS = (0x180, 0x11, *range(0x120, 0x129))
 
 
 def _read(content: bytes) -> list[tuple[int, int, bytes]]:
+    """Parse an object file into the type, kind and value of each attribute."""
     offset = 8
     attributes = []
     while offset < len(content):
@@ -44,6 +45,7 @@ def _read(content: bytes) -> list[tuple[int, int, bytes]]:
 
 
 def _written(generation: bytes, attributes: list[tuple[int, int, bytes]]) -> bytes:
+    """Encode a generation number and attributes as an object file."""
     parts = [generation]
     for attribute_type, kind, value in attributes:
         parts.append(attribute_type.to_bytes(8, "big"))
@@ -56,7 +58,7 @@ def _written(generation: bytes, attributes: list[tuple[int, int, bytes]]) -> byt
 
 
 def take_numbers(path: Path) -> bool:
-    """Make the object in this file a private key without its numbers; returns whether it is a private key."""
+    """Erase the key material in an object file if it holds a private key, and return whether it holds one."""
     content = path.read_bytes()
     attributes = _read(content)
     assert _written(content[:8], attributes) == content

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The product's processes in one Python process: hosts, agents and a controller without Ansible between them.
+"""Run the collection's workflows in one Python process: hosts, agents and a controller without Ansible between them.
 
-Everything that crosses from one to the other goes through JSON, as it does through Ansible. Molecule and the
-integration tests play the same story through Ansible and SSH.
+All data that passes between them is serialized as JSON, as it is by Ansible. Molecule and the integration tests run
+the same workflows through Ansible and SSH.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
 
 @functools.cache
 def _parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callable[[ControllerTask], dict]]:
-    """Argument spec, host's half and controller's half of a module."""
+    """Return a module's argument spec and the ``run`` functions of its host side and its controller side."""
     definition = importlib.import_module(f"{_PLUGINS}.modules.{module}")
     controller = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{module}")
     flow = "key_rotation" if module == "key_rotation_info" else module
@@ -67,7 +67,7 @@ def _is_guarded(module: str) -> bool:
 
 
 def run_flow(module: str, **options: object) -> FlowResult:
-    """Run the host's half of a module that takes no vault."""
+    """Run the host side of a module that takes no vault."""
     spec = importlib.import_module(f"{_PLUGINS}.modules.{module}").ARGUMENT_SPEC
     flow = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{module}")
     validated = ArgumentSpecValidator(spec).validate(options)
@@ -76,7 +76,7 @@ def run_flow(module: str, **options: object) -> FlowResult:
 
 
 def openssl(*arguments: object, stdin: bytes = b"") -> bytes:
-    """What openssl prints; raises when it fails."""
+    """Run openssl, assert that it succeeds, and return its standard output."""
     done = subprocess.run(["openssl", *map(str, arguments)], input=stdin, capture_output=True, check=False)
     assert done.returncode == 0, done.stderr.decode()
     return done.stdout
@@ -84,14 +84,15 @@ def openssl(*arguments: object, stdin: bytes = b"") -> bytes:
 
 @dataclass
 class Machine:
-    """A host, or an agent's own machine: a folder and a name.
+    """A simulated host or agent's machine, which consists of a name and a directory.
 
     Attributes:
-        on_relay: called with (step, relay) before the relay reaches the flow, so that a test can play a bad vault.
-        log_signing_key: path of the key that signs events.
-        on_reply: called with (step, results, relay) before the reply reaches the controller, to play a bad host.
-        store: the tokens of this machine; then each step runs in a process of its own, as on a host.
-        hosts: those of the inventory.
+        calls: The names of the host-side steps that the controller has requested so far.
+        on_relay: A hook that gets (step, relay) and returns the data to send to the host, to simulate a bad vault.
+        on_reply: A hook that gets (step, results, relay) and returns the last two, to simulate a bad host.
+        log_signing_key: The path of the key that signs events.
+        store: The machine's PKCS#11 tokens. If it is set, each step runs in a separate process, as on a host.
+        hosts: The names of the hosts in the inventory.
     """
 
     name: str
@@ -105,10 +106,10 @@ class Machine:
     hosts: list[str] = field(default_factory=list)
 
     def run(self, module: str, check_mode: bool = False, transport: str = "local", **options: object) -> dict:
-        """Run a module as its action does; raises what the user would see as an error.
+        """Run a module as its action plugin does, and return the task's result.
 
         Raises:
-            KeyopsError: a HostFailed is turned back into its class.
+            KeyopsError: The error that the user would see. A HostFailed is converted back to its original class.
         """
         spec, flow, process = _parts(module)
         if "state_dir" in spec:
@@ -191,6 +192,7 @@ class Machine:
                 vault.close()
 
     def _step(self, flow: Callable[[HostTask], FlowResult], task: HostTask) -> FlowResult:
+        """Run one host-side step: in this process, or in a separate one if the machine has tokens."""
         if self.store is None:
             return flow(task)
         answer = self.store.step(flow.__module__, [task.params, task.check_mode, task.step, task.relay])
@@ -208,7 +210,7 @@ class Agent:
     card: tokens.Store | None = None
 
     def option(self) -> dict:
-        """As in ``recovery_groups``."""
+        """Return the agent's entry for the option ``recovery_groups``."""
         entry = {
             "name": self.name,
             "encryption_certificate": (self.folder / "encryption.pem").read_text(),
@@ -222,7 +224,7 @@ class Agent:
         return entry
 
     def make_post_quantum_key(self, **more: object) -> dict:
-        """Have an ML-KEM key, as the role agent makes it."""
+        """Generate the agent's ML-KEM key and its certificate as the role agent does, and return the result."""
         own = {"signing_key": str(self.folder / "signing.key"), "signing_certificate": str(self.folder / "signing.pem")}
         files = {"key": str(self.folder / "post-quantum.key"), "certificate": str(self.folder / "post-quantum.pem")}
         check_mode = bool(more.pop("check_mode", False))
@@ -233,11 +235,11 @@ class Agent:
 
     @property
     def wraps(self) -> bool:
-        """Whether tokens can wrap to this agent."""
+        """Whether the agent has a wrapping certificate, which is needed to archive keys from tokens."""
         return (self.folder / "wrapping.pem").exists()
 
     def approve(self, vault_path: Path, request_id: str, owner: str, **more: object) -> dict:
-        """Approve on this agent's own machine."""
+        """Approve a recovery request on the agent's machine."""
         machine = Machine(self.name, self.folder, vault_path, on_relay=more.pop("on_relay", None), store=self.card)
         keys = self._build_key_options()
         options: dict = {"request_id": request_id, "expected_owner": owner, "agent": self.name, **keys, **more}
@@ -248,7 +250,7 @@ class Agent:
         return machine.run("recovery_approval", **options)
 
     def lift(self, vault_path: Path, key_id: str, freeze_id: str, **more: object) -> dict:
-        """Lift a key's freezes on the agent's machine."""
+        """Approve the unfreezing of an archived key on the agent's machine."""
         machine = Machine(self.name, self.folder, vault_path, on_relay=more.pop("on_relay", None), store=self.card)
         options: dict = {"key_id": key_id, "freeze_id": freeze_id, "reason": "a test", "agent": self.name, **more}
         pin = {"signing_key_pin": self.card.pins["pin"]} if self.card else {}
@@ -256,39 +258,40 @@ class Agent:
         return machine.run("freeze_lift", **options)
 
     def hand_over(self, vault_path: Path, successor: Agent, **more: object) -> dict:
-        """Hand all shares to a successor, on this agent's own machine."""
+        """Hand over all of the agent's shares to a successor, on the agent's machine."""
         return self._run("share_handover", vault_path, successor=successor.option(), **more)
 
     def take_over(self, vault_path: Path, predecessor: Agent, **more: object) -> dict:
-        """Take over the shares of a leaving agent."""
+        """Take over the shares of a departing agent."""
         return self._run("share_takeover", vault_path, predecessor=predecessor.name, **more)
 
     def decide(self, vault_path: Path, decision_id: str, **more: object) -> dict:
-        """Approve a decision on this agent's own machine."""
+        """Approve a quorum decision (a destruction or the release of a hold) on the agent's machine."""
         machine = Machine(self.name, self.folder, vault_path, store=self.card)
         pin = {"signing_key_pin": self.card.pins["pin"]} if self.card else {}
         own = {"agent": self.name, "signing_key": self._place("signing"), **pin}
         return machine.run("decision_approval", decision_id=decision_id, **own, **more)
 
     def repair(self, vault_path: Path, lost: Agent, recipient: Agent, successor: Agent, **more: object) -> dict:
-        """Help to replace a lost agent, on this agent's own machine."""
+        """Contribute to rebuilding a lost agent's shares for a successor, on this agent's machine."""
         people = {"lost": lost.name, "recipient": recipient.name, "successor": successor.option()}
         return self._run("share_repair", vault_path, **people, **more)
 
     def reshare(self, vault_path: Path, group: dict, recipient: Agent, prover: Agent, **more: object) -> dict:
-        """Help to give a group other agents or another threshold; ``group`` is one of ``recovery_groups``."""
+        """Contribute to resharing for new agents or a new threshold. ``group`` is the new ``recovery_groups`` item."""
         people = {"recipient": recipient.name, "prover": prover.name, "new_group": group}
         return self._run("share_repair", vault_path, **people, **more)
 
     def take_new_share(self, vault_path: Path, group: str = "office", **more: object) -> dict:
-        """Take over new shares, as an agent of a group that has got them."""
+        """Take over the agent's new shares after the recovery group was reshared."""
         return self._run("share_takeover", vault_path, group=group, **more)
 
     def prove(self, vault_path: Path, **more: object) -> dict:
-        """Prove that the agent opens its shares."""
+        """Prove that the agent can still decrypt their shares."""
         return self._run("agent_proof", vault_path, **more)
 
     def _run(self, module: str, vault_path: Path, **more: object) -> dict:
+        """Run a module on the agent's machine, with the agent's name, keys and PINs as options."""
         machine = Machine(self.name, self.folder, vault_path, on_relay=more.pop("on_relay", None), store=self.card)
         keys = self._build_key_options()
         pins = {f"{name}_pin": self.card.pins["pin"] for name in keys} if self.card else {}
@@ -302,10 +305,11 @@ class Agent:
         return {f"{kind}_key": self._place(kind) for kind in kinds}
 
     def _place(self, kind: str) -> str:
+        """Return the path or PKCS#11 URI of the agent's encryption, signing or wrapping key."""
         return self.card.uri("card", object=kind) if self.card else str(self.folder / f"{kind}.key")
 
     def take_card(self) -> None:
-        """Put the keys on a card. The files stay for the tests that play the agent."""
+        """Import the agent's keys into a new SoftHSM token. The key files remain for tests that act as the agent."""
         self.card = tokens.softhsm(self.folder / "card")
         self.card.pins = tokens.new_pins()
         pin = ["--pin", self.card.pins["pin"]]
@@ -321,7 +325,7 @@ class Agent:
 def make_agent(
     folder: Path, name: str, algorithm: str = "RSA:3072", signing: str = "EC:P-256", wrapping: str | None = None
 ) -> Agent:
-    """Enrol an agent with new keys and self-signed certificates."""
+    """Create a recovery agent with new keys and self-signed certificates."""
     folder = folder / name
     folder.mkdir(parents=True, mode=0o700)
     encryption_usage = "keyEncipherment" if algorithm.startswith("RSA") else "keyAgreement"
@@ -334,7 +338,7 @@ def make_agent(
 
 
 def signing_entry(private_key: object, **changed: object) -> SigningKey:
-    """What the signing register gets when this key (a cryptography object) was made to sign."""
+    """Build the signing register's entry for a private key object of cryptography. ``changed`` overrides fields."""
     public_key = private_key.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
@@ -355,7 +359,7 @@ def signing_entry(private_key: object, **changed: object) -> SigningKey:
 
 @dataclass
 class Scene:
-    """A fleet with one vault and one recovery group of three agents, two of which must agree."""
+    """A simulated fleet with one vault and one recovery group, by default of three agents with a threshold of two."""
 
     folder: Path
     agents: list[Agent] = field(default_factory=list)
@@ -366,30 +370,30 @@ class Scene:
         return self.folder / "vault" / "vault.db"
 
     def machine(self, name: str) -> Machine:
-        """A host of the fleet."""
+        """Return a host of the fleet, and create its directory if necessary."""
         (self.folder / name).mkdir(exist_ok=True, mode=0o700)
         return Machine(name, self.folder / name, self.vault_path)
 
     def groups(self, threshold: int = 2) -> list[dict]:
-        """The option ``recovery_groups``."""
+        """Return the value of the option ``recovery_groups``."""
         return [{"name": "office", "threshold": threshold, "agents": [agent.option() for agent in self.agents]}]
 
     def generate(
         self, host: Machine, name: str = "mail.key", usage: str = "key_agreement", algorithm: str = "ec-p256"
     ) -> str:
-        """Generate a key on a host; returns its key ID."""
+        """Generate a key on a host and return its key ID."""
         key = {"key": str(host.folder / name), "usage": usage, "algorithm": algorithm}
         return host.run("private_key", keys=[key])["results"][0]["key_id"]
 
     def archive(self, host: Machine, name: str = "mail.key", **options: object) -> dict:
-        """Archive one key of a host."""
+        """Archive one key of a host. The option ``item`` adds members to the key's entry in ``keys``."""
         item_options = options.pop("item", {})
         item = {"key": str(host.folder / name), **item_options}
         options = {"key_owner": host.name, "recovery_groups": self.groups(), **options}
         return host.run("key_archive", keys=[item], **options)
 
     def requester(self, host: Machine) -> dict:
-        """Options of a requester whose key is on the host."""
+        """Return the options for signing a recovery request on a host, and create the signing key if it is missing."""
         key = host.folder / "requester.key"
         certificate = host.folder / "requester.pem"
         if not key.exists():
@@ -397,25 +401,25 @@ class Scene:
         return {"signing_key": str(key), "signing_certificate": str(certificate)}
 
     def ask(self, host: Machine, key_ids: list[str], owner: str | None = None, **options: object) -> str:
-        """Make a request; returns its ID."""
+        """Create a recovery request and return its ID."""
         options = {"key_owner": owner or host.name, "reason": "a test", **self.requester(host), **options}
         keys = [{"key_id": key_id} for key_id in key_ids]
         return host.run("recovery_request", keys=keys, **options)["request_id"]
 
     def recover(self, host: Machine, request_id: str, key_id: str, name: str = "mail.key", **options: object) -> dict:
-        """Put a key back on a host."""
+        """Recover a key into a file on a host. The option ``item`` adds members to the key's entry in ``keys``."""
         item_options = options.pop("item", {})
         item = {"key_id": key_id, "key": str(host.folder / name), **item_options}
         return host.run("key_recovery", request_id=request_id, keys=[item], **options)
 
 
 def make_scene(folder: Path, agents: int = 3) -> Scene:
-    """A scene below a folder, with enrolled agents."""
+    """Create a simulated fleet with new recovery agents below a directory."""
     scene = Scene(folder)
     scene.agents = [make_agent(folder / "agents", f"agent-{number}", "EC:P-256") for number in range(1, agents + 1)]
     return scene
 
 
 def add_record(vault: Vault, new: Record) -> Record:
-    """Store one revision; returns it with its number."""
+    """Store one revision of an archive record, and return the record with its revision number."""
     return records.add_many(vault, [new])[new.key_id]

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A host with keys on a token: module private_key and csr as a task calls them, and the token seen by other tools."""
+"""A host with keys on a token: run the modules private_key and csr on it, and inspect the token with other tools."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ SEALED = "cd" * 32
 
 @dataclass
 class TokenHost:
-    """One token, and the folder of one host's state.
+    """One token and the state directory of one host.
 
     Attributes:
-        token: the label of the token, as it stands in a URI.
+        token: The token's label, encoded as in a PKCS#11 URI.
     """
 
     store: tokens.Store
@@ -38,16 +38,16 @@ class TokenHost:
         return self.store.pins["pin"]
 
     def uri(self, label: str, **parts: str) -> str:
-        """The reference of a key on the token."""
+        """Return the PKCS#11 URI of a key on the token."""
         return self.store.uri(self.token, object=label, **parts)
 
     def key(self, label: str, **options: object) -> dict:
-        """One item of ``keys`` of private_key: an EC key that agrees, unless the options say otherwise."""
+        """Return an item of private_key's option ``keys``, by default for an EC key agreement key."""
         item = {"key": self.uri(label), "usage": "key_agreement", "algorithm": "ec-p256", "pin": self.pin, **options}
         return {name: value for name, value in item.items() if value is not None}
 
     def params(self, *items: dict, module: object = private_key) -> dict:
-        """The module's options as a flow gets them."""
+        """Return a module's validated options, as its host side receives them."""
         validated = ArgumentSpecValidator(module.ARGUMENT_SPEC).validate(  # type: ignore[attr-defined]
             {"keys": list(items), "state_dir": str(self.state)}
         )
@@ -55,34 +55,34 @@ class TokenHost:
         return dict(validated.validated_parameters)
 
     def run(self, *items: dict, check: bool = False, step: str | None = None, relay: object = None) -> dict:
-        """What private_key's flow returns, or its error."""
+        """Run the host side of private_key, and return its result or its error's class and message."""
         return self.store.call("private_key", check, step, relay, **self.params(*items))
 
     def csr(self, *items: dict, check: bool = False) -> dict:
-        """What csr's flow returns, or its error."""
+        """Run the host side of the module csr, and return its result or its error's class and message."""
         return self.store.call("csr", check, **self.params(*items, module=csr))
 
     def archived(self, row: dict) -> None:
-        """Pretend that the key was archived."""
+        """Write a receipt for the key in a result row, as if the key had been archived."""
         receipt = Receipt(row["key_id"], row["usage"], SEALED, 1, "ef" * 32)
         _receipts.write_receipts(str(self.state), [receipt])
 
     def tool(self, *arguments: str) -> subprocess.CompletedProcess[str]:
-        """pkcs11-tool, logged in to the token."""
+        """Run pkcs11-tool, logged in to the token."""
         command = ["pkcs11-tool", "--module", self.store.library, "--token-label", self.token]
         command += ["--login", "--pin", self.pin]
         return self.store.run([*command, *arguments])
 
     def certutil(self) -> str:
-        """The private keys of NSS's database, as its own tool lists them; pkcs11-tool cannot start it."""
+        """Return certutil's listing of the private keys in the NSS database, which pkcs11-tool cannot initialize."""
         pins = str(self.store.folder / "pin")
         done = self.store.run(["certutil", "-K", "-d", f"sql:{self.store.folder}", "-f", pins])
         return done.stdout
 
     def seen(self) -> dict[str, dict[str, str]]:
-        """Label to the ID of its halves, as pkcs11-tool sees them: ``{"mail": {"Private": "01", "Public": "01"}}``.
+        """Return the IDs of the key objects that pkcs11-tool lists, as ``{"mail": {"Private": "01", "Public": "01"}}``.
 
-        Two halves of one kind under one label are an error.
+        Two key objects of the same class with the same label fail the test.
         """
         result = self.tool("--list-objects")
         assert result.returncode == 0, result.stderr
@@ -105,7 +105,7 @@ class TokenHost:
 
 
 def softhsm(folder: Path, label: str = "ops") -> TokenHost:
-    """SoftHSM with one token."""
+    """Create a host with one initialized SoftHSM token."""
     store = tokens.softhsm(folder / "hsm")
     store.pins = tokens.new_pins()
     command = ["softhsm2-util", "--init-token", "--free", "--label", label, "--so-pin", store.pins["so_pin"]]
@@ -114,5 +114,5 @@ def softhsm(folder: Path, label: str = "ops") -> TokenHost:
 
 
 def nss(folder: Path) -> TokenHost:
-    """NSS's softokn."""
+    """Create a host whose token is an NSS database (softokn)."""
     return TokenHost(tokens.nss(folder / "nss"), "NSS%20Certificate%20DB", folder / "state")

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Python code in processes of their own that start at once: a PKCS#11 library reads its configuration once in each.
+"""Run Python code in separate, fast-starting processes, since a PKCS#11 library reads its configuration only once.
 
-They are forked from a server that has imported the modules which the last ones needed, and loaded no library. One
-server works for each command prefix of each thread, and ends with the test process.
+The processes are forked from a server that has imported the Python modules that earlier ones needed, but has loaded
+no PKCS#11 library. There is one server per thread and command prefix, and it exits with the test process.
 """
 
 from __future__ import annotations
@@ -33,10 +33,10 @@ _servers: dict[tuple, subprocess.Popen[str]] = {}
 
 @dataclass(frozen=True)
 class Ended:
-    """A process that has ended.
+    """The result of a process that has exited.
 
     Attributes:
-        seconds: of CPU that it took.
+        seconds: The CPU time that the process used.
     """
 
     returncode: int
@@ -46,7 +46,7 @@ class Ended:
 
 
 def run(prefix: list[str], code: str, stdin: str, environment: dict[str, str]) -> Ended:
-    """Run the code as a program of its own, with this standard input and environment."""
+    """Run Python code in a separate process, with the given standard input and environment."""
     # The process ID keeps a forked test process from using its parent's server.
     server_key = (os.getpid(), threading.get_ident(), *prefix)
     server = _servers.get(server_key)
@@ -65,7 +65,7 @@ def run(prefix: list[str], code: str, stdin: str, environment: dict[str, str]) -
 
 
 def _serve() -> None:
-    """Answer each line with what became of its process."""
+    """Fork a process for each JSON line on standard input, and print its exit status, output and CPU time."""
     for line in iter(sys.stdin.readline, ""):
         code, stdin, environment = json.loads(line)
         with ExitStack() as stack:
@@ -87,7 +87,11 @@ def _serve() -> None:
 
 
 def _become(code: str, environment: dict[str, str], files: list[IO[str]]) -> None:
-    """In the forked process: be the program, and tell the server at its end what to import for the next ones."""
+    """Execute the code in the forked process, and report the modules that the server should import for later ones.
+
+    Args:
+        files: The files for standard input, standard output, standard error and the names of the imported modules.
+    """
     signal.alarm(_LIMIT)
     os.environ.clear()
     os.environ.update(environment)

@@ -2,9 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Real PKCS#11 tokens in a folder, and the flows on them, each call in a process of its own as on a host.
+"""Real PKCS#11 tokens in a directory, and the host side of modules running on them.
 
-A library reads its configuration once per process, from the environment.
+Each call runs in a separate process, as on a host, because a library reads its configuration from the environment
+only once per process.
 """
 
 from __future__ import annotations
@@ -63,14 +64,14 @@ print(json.dumps(answer))
 
 @dataclass
 class Store:
-    """A folder with the tokens of one library.
+    """A directory with the tokens of one PKCS#11 library.
 
     Attributes:
-        library: path of the PKCS#11 library.
-        environment: what the library wants to find in the environment.
-        prefix: the command that runs another one where the library finds its token.
-        stop: ends what the token lives on, as if it had been pulled out.
-        seconds: of CPU that the last call took.
+        library: The path of the PKCS#11 library.
+        environment: The environment variables that the library needs.
+        prefix: The command prefix that runs a program in the namespaces in which the library finds its token.
+        stop: A function that kills the process behind the token, as if the token had been unplugged.
+        seconds: The CPU time that the last call used.
     """
 
     folder: Path
@@ -82,7 +83,7 @@ class Store:
     seconds: float = 0.0
 
     def uri(self, token: str = "", **parts: str) -> str:
-        """The URI of a token of this library."""
+        """Return the PKCS#11 URI of a token of this library. ``parts`` are further path attributes."""
         named = {"token": token, **parts} if token else parts
         path = ";".join(f"{name}={value}" for name, value in named.items())
         return f"pkcs11:{path}?module-path={self.library}"
@@ -90,20 +91,20 @@ class Store:
     def call(
         self, flow: str, check: bool = False, step: str | None = None, relay: object = None, **params: object
     ) -> dict:
-        """What the flow of this module returns, or its error's class and message."""
+        """Run the host side of the module ``flow``, and return its result or its error's class and message."""
         return self.python(_CHILD, module=f"_tasks.{flow}", params=params, check=check, step=step, relay=relay)
 
     def step(self, flow: str, task: list) -> dict:
-        """The members of what one step of a flow returns (FlowResult), or its error's class and message.
+        """Run one host-side step, and return the fields of its FlowResult or its error's class and message.
 
         Args:
-            flow: full name of its module.
-            task: the members of its HostTask, in their order.
+            flow: The full name of the Python module that implements the step.
+            task: The fields of the HostTask, in order.
         """
         return self.python(_STEP, flow=flow, task=task)
 
     def python(self, code: str, **inputs: object) -> dict:
-        """What the code prints as JSON, in a process of its own; it reads ``asked`` from its standard input."""
+        """Run code in a separate process with ``inputs`` as JSON on standard input, and parse its JSON output."""
         result = token_process.run(self.prefix, code, json.dumps(inputs), self._environment())
         self.seconds = result.seconds
         assert result.returncode == 0, (result.returncode, result.stderr)
@@ -112,7 +113,7 @@ class Store:
 
     @contextmanager
     def process(self, command: list[str]) -> Iterator[subprocess.Popen[str]]:
-        """A command with the library's environment, running: the caller writes lines to it and reads from it."""
+        """Start a command in the library's environment, yield the process for line-based I/O, and then kill it."""
         with subprocess.Popen(
             [*self.prefix, *command],
             stdin=subprocess.PIPE,
@@ -131,7 +132,7 @@ class Store:
         return {**os.environ, **self.environment, "PYTHONPATH": paths}
 
     def run(self, command: list[str], stdin: str = "") -> subprocess.CompletedProcess[str]:
-        """A command with the library's environment."""
+        """Run a command in the library's environment."""
         return subprocess.run(
             [*self.prefix, *command],
             input=stdin,
@@ -144,7 +145,7 @@ class Store:
 
 
 def softhsm(folder: Path) -> Store:
-    """SoftHSM without a token."""
+    """Create a SoftHSM configuration that has no token yet."""
     prerequisites.require("softhsm2")
     (folder / "tokens").mkdir(parents=True)
     configuration = folder / "softhsm2.conf"
@@ -153,7 +154,7 @@ def softhsm(folder: Path) -> Store:
 
 
 def nss(folder: Path) -> Store:
-    """NSS's database, which is its token, with a user PIN."""
+    """Create an NSS database, which acts as a token, with a user PIN."""
     prerequisites.require("libnss3", "libnss3-tools")
     folder.mkdir(parents=True)
     pin = secrets.token_hex(8)
@@ -165,10 +166,10 @@ def nss(folder: Path) -> Store:
 
 @contextmanager
 def opencryptoki(folder: Path) -> Iterator[Store]:
-    """openCryptoki's soft token, not initialised, with a ``pkcsslotd`` of its own. Needs root.
+    """Start a private ``pkcsslotd`` and yield openCryptoki's uninitialized soft token. This requires root.
 
-    The daemon and the library have fixed paths and talk through System V shared memory: both get namespaces of their
-    own, in which these paths are folders of the test. Temporary files stay where they are, if in /dev/shm, too.
+    The daemon and the library use fixed paths and System V shared memory. They therefore run in separate namespaces, in
+    which those paths are directories of the test. Temporary files remain visible there, even if they are in /dev/shm.
     """
     prerequisites.require("root", "opencryptoki", "opensc", "procps")
     temporary = tempfile.gettempdir()
@@ -193,14 +194,14 @@ def opencryptoki(folder: Path) -> Iterator[Store]:
         wait_for((folder / "run" / "pkcsslotd.socket").exists, process, folder / "daemon.log")
         inside = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split()[0]
         enter = ["nsenter", "--target", inside, "--mount", "--ipc", "--pid"]
-        # Debian's libitm, which the library uses, takes unset memory for a pointer: there it has to find zeros.
+        # Debian's libitm, which the library uses, reads a pointer from uninitialized memory, which must be zero.
         store = Store(folder, OPENCRYPTOKI, {"MALLOC_PERTURB_": "255"}, prefix=enter)
         store.stop = lambda: _stop_slot_daemon(enter)
         yield store
 
 
 def _stop_slot_daemon(enter: list[str]) -> None:
-    """Within its own PID namespace there is one process of this name."""
+    """Kill ``pkcsslotd`` and wait until it exits. It is the only process of that name in its PID namespace."""
 
     def has_exited() -> bool:
         result = subprocess.run([*enter, "pgrep", "-x", "pkcsslotd"], stdout=subprocess.DEVNULL, check=False)
@@ -212,7 +213,7 @@ def _stop_slot_daemon(enter: list[str]) -> None:
 
 @contextmanager
 def tpm(folder: Path) -> Iterator[Store]:
-    """A TPM 2.0 (swtpm) with tpm2-abrmd on a message bus of its own, and tpm2-pkcs11's store, empty."""
+    """Start a TPM 2.0 (swtpm) and tpm2-abrmd on a private message bus, and yield an empty tpm2-pkcs11 store."""
     prerequisites.require(
         "swtpm", "tpm2-abrmd", "dbus", "libtpm2-pkcs11-1", "libtss2-tcti-swtpm0", "libtss2-tcti-tabrmd0"
     )
@@ -252,6 +253,7 @@ def tpm(folder: Path) -> Iterator[Store]:
 def running(
     command: list[str], log: Path, environment: dict[str, str] | None = None
 ) -> Iterator[subprocess.Popen[bytes]]:
+    """Start a command that writes its output to ``log``, yield the process, and kill it afterwards."""
     with log.open("wb") as output:
         process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env={**os.environ, **(environment or {})}
@@ -266,6 +268,7 @@ def running(
 def wait_for(
     ready: Callable[[], bool], process: subprocess.Popen[bytes] | None = None, log: Path | None = None
 ) -> None:
+    """Wait until ``ready`` returns true. Fail with the log's text if the process exits or ten minutes pass."""
     deadline = time.monotonic() + 600
     while not ready():
         exited = process is not None and process.poll() is not None
@@ -274,14 +277,15 @@ def wait_for(
 
 
 def _answers(port: int) -> bool:
+    """Return whether a loopback TCP port accepts connections."""
     with socket.socket() as connection:
         return connection.connect_ex(("127.0.0.1", port)) == 0
 
 
 def _two_free_ports() -> int:
-    """The first of two ports side by side: swtpm's control channel is expected beside its own."""
+    """Return the first of two consecutive free ports. swtpm's control channel is expected on the second."""
     for _attempt in range(50):
-        # Below those that the system gives to connections.
+        # This range is below the system's ephemeral ports.
         port = secrets.choice(range(10_000, 32_000))
         with (
             suppress(OSError),
@@ -293,5 +297,5 @@ def _two_free_ports() -> int:
 
 
 def new_pins() -> dict[str, str]:
-    """A user PIN and a security officer's; openCryptoki takes at most 8 characters."""
+    """Generate a user PIN and a security officer PIN. openCryptoki accepts at most 8 characters."""
     return {"pin": secrets.token_hex(4), "so_pin": secrets.token_hex(4)}

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The contract of every vault backend (plugins/plugin_utils/_vault/contract.py).
+"""Tests of the contract that every vault backend implements (plugins/plugin_utils/_vault/contract.py).
 
-A test module makes a class of its own from it, and gives the fixture ``vault``: an open, empty vault.
+A test module subclasses ``VaultContract`` and provides the fixture ``vault``, which is an open, empty vault.
 """
 
 from __future__ import annotations
@@ -38,9 +38,9 @@ NO_NAMES = [
 
 
 class VaultContract:
-    """What must hold for every vault."""
+    """The tests that every vault backend must pass."""
 
-    #: Objects of one call: more than one page of any server.
+    #: The number of objects in a bulk call, which exceeds the page size of every server.
     many = 1101
 
     def test_creates_and_reads_back(self, vault):
@@ -87,7 +87,7 @@ class VaultContract:
         assert vault.exists(["sealed/a", "sealed/b"]) == {"sealed/b"}
         assert vault.read(["sealed/a"]) == {}
         assert vault.list("sealed/") == ["sealed/a", "sealed/b"]
-        # The name of what never existed is not taken.
+        # Destroying an object that never existed does not reserve its name.
         assert vault.create({"sealed/a": b"again", "sealed/c": b"new"}) == {"sealed/c"}
         assert vault.exists(["sealed/a"]) == frozenset()
 

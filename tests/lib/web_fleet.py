@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""SSH hosts of tests/fleet with nginx. It serves WEBROOT on port 80, and after ``enable_tls`` KEY on port 443."""
+"""SSH hosts of tests/fleet with nginx, which serves WEBROOT on port 80 and, after ``enable_tls``, TLS on port 443."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ service nginx reload
 
 
 def describe_key(name: str) -> dict:
-    """The item of ``keyops_keys`` for nginx's key."""
+    """Return the item of ``keyops_keys`` for nginx's key, with a CSR for the DNS name ``name``."""
     request = {"subject": f"CN={name}", "subject_alt_name": [f"DNS:{name}"], "extended_key_usage": ["serverAuth"]}
     return {
         "key": KEY,
@@ -52,7 +52,7 @@ def describe_key(name: str) -> dict:
 
 @dataclass(frozen=True)
 class WebFleet:
-    """A fleet of this name; its plays start in ``folder``."""
+    """A named fleet of web servers. Commands and plays run in the directory ``folder``."""
 
     name: str
     folder: Path
@@ -67,9 +67,9 @@ class WebFleet:
         return {host: variables["ansible_host"] for host, variables in hosts.items()}
 
     def run(self, *command: object, code: int = 0) -> str:
-        """Run a command, such as a tool of tests/fleet, to this exit code; returns what it printed."""
+        """Run a command, such as a tool of tests/fleet, assert that it exits with ``code``, and return its output."""
         environment = {**os.environ, "KEYOPS_FLEET": self.name, "ANSIBLE_NOCOLOR": "1", "ANSIBLE_PIPELINING": "1"}
-        # Not a pipe, which SSH's ControlPersist process would keep open.
+        # The output goes to a file, because SSH's ControlPersist process would keep a pipe open.
         output = self.folder / "command.out"
         with output.open("wb") as file:
             result = subprocess.run(
@@ -90,7 +90,7 @@ class WebFleet:
         return self.run("ssh", "-F", self.files / "ssh_config", host, f"sudo sh -ec {shlex.quote(script)}")
 
     def write_inventory(self, variables: dict, hosts: dict[str, dict]) -> None:
-        """Variables of all hosts, and of each."""
+        """Write an inventory with the variables of all hosts and those of each host."""
         common = {"ansible_become": True, "keyops_vault": {"path": str(self.folder / "vault/vault.db")}, **variables}
         (self.folder / "inventory.json").write_text(json.dumps({"all": {"vars": common, "hosts": hosts}}))
 
@@ -100,11 +100,11 @@ class WebFleet:
         return self.run(CHECKOUT / "tests/tools/with-env", "ansible-playbook", *inventories, *arguments, code=code)
 
     def enable_tls(self, host: str) -> None:
-        """Once the host has its key and certificate."""
+        """Configure nginx for TLS on a host that already has its key and certificate."""
         self.shell(host, _ENABLE_TLS)
 
     def await_served(self, host: str, name: str, root: Path) -> str:
-        """Wait until a client that trusts ``root`` gets the certificate that is in the host's file; returns its PEM."""
+        """Wait until a TLS client that trusts ``root`` gets the host's installed certificate, and return its PEM."""
         end = "-----END CERTIFICATE-----\n"
         installed = self.shell(host, f"cat {CERTIFICATE}").partition(end)[0] + end
         context = ssl.create_default_context(cafile=root)
@@ -123,7 +123,7 @@ class WebFleet:
 
 @contextlib.contextmanager
 def start_web_fleet(name: str, count: int, folder: Path) -> Iterator[WebFleet]:
-    """New hosts host1 to hostN, with nginx running."""
+    """Start the hosts host1 to hostN with nginx running, yield the fleet, and remove it afterwards."""
     prerequisites.require(*prerequisites.FLEET)
     fleet = WebFleet(name, folder)
     fleet.run(CHECKOUT / "tests/fleet/down")
