@@ -85,13 +85,13 @@ class Sender:
         return b"Message-ID: <%d@example.org>\nDate: Mon, 2 Nov 2026 10:00:00 +0000\n" % number + sealed, content
 
     def file(self, number: int) -> tuple[bytes, bytes]:
-        """Return an encrypted CMS file (DER for odd numbers, PEM for even ones) and its plaintext."""
+        """Return an encrypted CMS file (DER for odd numbers, otherwise PEM) and its plaintext."""
         content = random.Random(-number).randbytes(50_000)
         form = "DER" if number % 2 else "PEM"
         return openssl("cms", "-encrypt", "-binary", "-outform", form, *self._to(number, False), stdin=content), content
 
     def _to(self, number: int, stranger: bool) -> list:
-        """Return the arguments of ``openssl cms`` that select the cipher, recipients and padding for a message number."""
+        """Return the ``openssl cms`` arguments that select the cipher, recipients and padding of a message."""
         recipient = self.stranger if stranger else self.recipients[number % len(self.recipients)]
         options = ["-recip", recipient]
         if number % 2 and b"rsaEncryption" in recipient.with_suffix(".txt").read_bytes():
