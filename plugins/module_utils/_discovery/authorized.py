@@ -21,20 +21,31 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 
 #: sshd reads no longer line.
 _LONGEST_LINE = 16 * 1024
+#: The key type, followed by the public key in Base64.
 _ENTRY = re.compile(rb"((?:ssh|ecdsa|sk|rsa|webauthn)-[a-z0-9@.-]{1,60})[ \t]+([A-Za-z0-9+/]{8,}={0,2})")
 _OPTIONS = frozenset(
     (
-        *("agent-forwarding", "cert-authority", "command", "environment", "expiry-time", "from", "no-agent-forwarding"),
-        *(
-            "no-port-forwarding",
-            "no-pty",
-            "no-user-rc",
-            "no-x11-forwarding",
-            "permitlisten",
-            "permitopen",
-            "principals",
-        ),
-        *("port-forwarding", "pty", "no-touch-required", "verify-required", "restrict", "tunnel", "user-rc"),
+        "agent-forwarding",
+        "cert-authority",
+        "command",
+        "environment",
+        "expiry-time",
+        "from",
+        "no-agent-forwarding",
+        "no-port-forwarding",
+        "no-pty",
+        "no-user-rc",
+        "no-x11-forwarding",
+        "permitlisten",
+        "permitopen",
+        "principals",
+        "port-forwarding",
+        "pty",
+        "no-touch-required",
+        "verify-required",
+        "restrict",
+        "tunnel",
+        "user-rc",
         "x11-forwarding",
     )
 )
@@ -63,46 +74,53 @@ def read(data: bytes) -> Iterator[Entry]:
         line = line.strip(b" \t")
         if not line or line.startswith(b"#") or len(line) > _LONGEST_LINE:
             continue
-        options: tuple[str, ...] = ()
-        entry = _ENTRY.match(line)
-        if entry is None:
-            words, rest = _split_options(line)
-            entry = _ENTRY.match(rest)
-            options = _names(words)
-        if entry is not None:
-            yield Entry(number, entry.group(1).decode("ascii"), _read_public_key(entry.group(2)), options)
+
+        option_names: tuple[str, ...] = ()
+        match = _ENTRY.match(line)
+        if match is None:
+            options, rest = _split_options(line)
+            match = _ENTRY.match(rest)
+            option_names = _names(options)
+
+        if match is not None:
+            key_type, encoded_key = match.groups()
+            yield Entry(number, key_type.decode("ascii"), _read_public_key(encoded_key), option_names)
 
 
 def _split_options(line: bytes) -> tuple[list[bytes], bytes]:
     """The options of a line, split at commas outside of quotes, and what follows them."""
-    words = []
+    options = []
     start = 0
     quoted = False
-    place = 0
-    while place < len(line):
-        byte = line[place : place + 1]
-        if byte == b"\\" and line[place + 1 : place + 2] == b'"':
-            place += 1
+    offset = 0
+    while offset < len(line):
+        byte = line[offset : offset + 1]
+        if byte == b"\\" and line[offset + 1 : offset + 2] == b'"':
+            offset += 1
         elif byte == b'"':
             quoted = not quoted
         elif not quoted and byte in (b",", b" ", b"\t"):
-            words.append(line[start:place])
-            start = place + 1
+            options.append(line[start:offset])
+            start = offset + 1
             if byte != b",":
-                return words, line[place:].lstrip(b" \t")
-        place += 1
-    return words, b""
+                return options, line[offset:].lstrip(b" \t")
+        offset += 1
+    return options, b""
 
 
-def _names(words: list[bytes]) -> tuple[str, ...]:
-    names = (word.partition(b"=")[0].decode("ascii", "replace").lower() for word in words)
-    return tuple(dict.fromkeys(name for name in names if name in _OPTIONS))
+def _names(options: list[bytes]) -> tuple[str, ...]:
+    names = []
+    for option in options:
+        name = option.partition(b"=")[0].decode("ascii", "replace").lower()
+        if name in _OPTIONS and name not in names:
+            names.append(name)
+    return tuple(names)
 
 
-def _read_public_key(text: bytes) -> bytes | None:
+def _read_public_key(encoded_key: bytes) -> bytes | None:
     try:
-        public_key = openssh.read_public_key(base64.b64decode(text, validate=True))
-        identity.key_id(public_key)
+        public_key = openssh.read_public_key(base64.b64decode(encoded_key, validate=True))
+        identity.key_id(public_key)  # raises FormatError for a malformed key
     except (ValueError, binascii.Error, FormatError):
         return None
     return public_key

@@ -14,13 +14,32 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
 
 _MOST_PROBLEMS = 100
+_MAX_MOUNTINFO_BYTES = 1 << 24
 #: A line of mountinfo: two numbers, the device, a root, the mount point, options, and behind a dash the type.
 _MOUNT = re.compile(r"[0-9]+ [0-9]+ ([0-9]+):([0-9]+) \S+ (\S+) .*? - (\S+) ")
 _KERNELS_OWN = frozenset(
     (
-        *("proc", "sysfs", "cgroup", "cgroup2", "securityfs", "debugfs", "tracefs", "pstore", "bpf", "configfs"),
-        *("efivarfs", "fusectl", "mqueue", "hugetlbfs", "binfmt_misc", "autofs", "rpc_pipefs", "nsfs", "devpts"),
-        *("selinuxfs", "smackfs"),
+        "proc",
+        "sysfs",
+        "cgroup",
+        "cgroup2",
+        "securityfs",
+        "debugfs",
+        "tracefs",
+        "pstore",
+        "bpf",
+        "configfs",
+        "efivarfs",
+        "fusectl",
+        "mqueue",
+        "hugetlbfs",
+        "binfmt_misc",
+        "autofs",
+        "rpc_pipefs",
+        "nsfs",
+        "devpts",
+        "selinuxfs",
+        "smackfs",
     )
 )
 
@@ -29,7 +48,7 @@ class Problems:
     """Sentences about what was not looked at: the first hundred, and how many more there were."""
 
     def __init__(self) -> None:
-        self._sentences: dict[str, None] = {}
+        self._sentences: dict[str, None] = {}  # an ordered set
         self._more = 0
 
     def add(self, text: str) -> None:
@@ -41,7 +60,10 @@ class Problems:
 
     def sentences(self) -> tuple[str, ...]:
         """All sentences."""
-        return (*self._sentences, f"and {self._more} more were not looked at") if self._more else tuple(self._sentences)
+        messages = list(self._sentences)
+        if self._more:
+            messages.append(f"and {self._more} more were not looked at")
+        return tuple(messages)
 
 
 class Exclusions:
@@ -52,20 +74,25 @@ class Exclusions:
     """
 
     def __init__(self, patterns: Iterable[str]) -> None:
-        names: list[str] = []
-        paths: list[str] = []
+        name_expressions = []
+        path_expressions = []
         for pattern in patterns:
-            if "/" in pattern.rstrip("/") and not os.path.isabs(pattern):
+            stripped = pattern.rstrip("/")
+            if os.path.isabs(pattern):
+                path_expressions.append(_make_expression(stripped))
+            elif "/" in stripped:
                 raise OptionError(f"search.exclude: {pattern!r} is neither an absolute path nor a name without a slash")
-            (paths if os.path.isabs(pattern) else names).append(_make_expression(pattern.rstrip("/")))
-        self._name = _match_any(names)
-        self._path = _match_any(paths)
+            else:
+                name_expressions.append(_make_expression(stripped))
 
-    def __call__(self, folder: str, name: str) -> bool:
+        self._name = _match_any(name_expressions)
+        self._path = _match_any(path_expressions)
+
+    def __call__(self, directory: str, name: str) -> bool:
         """Whether the entry of the folder is excluded."""
         if self._name is not None and self._name(name):
             return True
-        return self._path is not None and bool(self._path(os.path.join(folder, name)))
+        return self._path is not None and bool(self._path(os.path.join(directory, name)))
 
 
 def _make_expression(pattern: str) -> str:
@@ -73,18 +100,30 @@ def _make_expression(pattern: str) -> str:
 
 
 def _match_any(expressions: list[str]) -> Callable[[str], re.Match[str] | None] | None:
-    return re.compile("(?:" + "|".join(expressions) + r")\Z", re.S).match if expressions else None
+    if not expressions:
+        return None
+    return re.compile("(?:" + "|".join(expressions) + r")\Z", re.S).match
 
 
 def read_mounts() -> tuple[frozenset[int], dict[str, int]]:
     """Devices of the file systems that are the kernel's own, and the device at each mount point (proc(5))."""
-    own: set[int] = set()
-    points: dict[str, int] = {}
-    listed = [data for dummy, data in reading.read_present(["/proc/self/mountinfo"], 1 << 24, [])]
-    for line in os.fsdecode(b"".join(listed)).splitlines():
-        mount = _MOUNT.match(line)
-        if mount:
-            device = os.makedev(int(mount.group(1)), int(mount.group(2)))
-            points[re.sub(r"\\([0-7]{3})", lambda octal: chr(int(octal.group(1), 8)), mount.group(3))] = device
-            own.update({device} if mount.group(4) in _KERNELS_OWN else ())
-    return frozenset(own), points
+    files = reading.read_present(["/proc/self/mountinfo"], _MAX_MOUNTINFO_BYTES, [])
+    mountinfo = b"".join(content for _path, content in files)
+
+    kernel_devices: set[int] = set()
+    device_by_mount_point: dict[str, int] = {}
+    for line in os.fsdecode(mountinfo).splitlines():
+        match = _MOUNT.match(line)
+        if not match:
+            continue
+        major, minor, mount_point, file_system = match.groups()
+        device = os.makedev(int(major), int(minor))
+        device_by_mount_point[_decode_octal_escapes(mount_point)] = device
+        if file_system in _KERNELS_OWN:
+            kernel_devices.add(device)
+    return frozenset(kernel_devices), device_by_mount_point
+
+
+def _decode_octal_escapes(path: str) -> str:
+    """Decode the octal escapes that mountinfo uses for whitespace and backslashes in a path."""
+    return re.sub(r"\\([0-7]{3})", lambda escape: chr(int(escape.group(1), 8)), path)

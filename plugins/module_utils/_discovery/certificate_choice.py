@@ -29,6 +29,7 @@ _BLOCK = re.compile(rb"^-----BEGIN [A-Z0-9 ]+-----\r?$(?:\n(?!-----)[^\n]*)*\n--
 #: Comments, and what ``openssl pkcs12`` and ``openssl x509 -text`` write before a block.
 _ANNOTATION = re.compile(rb"[\s#]|$|(?:Bag|Key) Attributes|subject=|issuer=|Certificate:")
 _EXTENSIONS = (".pem", ".crt", ".cer")
+_UTF8_BOM = b"\xef\xbb\xbf"
 
 
 @dataclass(frozen=True)
@@ -42,16 +43,21 @@ class CertificateFile:
     @property
     def is_valid(self) -> bool:
         """Whether today is within the validity period."""
-        row = describe.describe_certificate(self.leaf)
-        return (row["not_before"] or "") <= times.write_time(times.now()) <= (row["not_after"] or "")
+        description = describe.describe_certificate(self.leaf)
+        not_before = description["not_before"] or ""
+        not_after = description["not_after"] or ""
+        return not_before <= times.write_time(times.now()) <= not_after
 
 
 def is_plain(content: bytes) -> bool:
     """Whether a file is DER or PEM alone, and not a configuration file with PEM inside, which must not be replaced."""
     if content[:1] == b"\x30" and not pem.looks_like_pem(content):
         return True
-    rest, count = _BLOCK.subn(b"", content.removeprefix(b"\xef\xbb\xbf"))
-    return count > 0 and b"-----BEGIN " not in rest and all(map(_ANNOTATION.match, rest.splitlines()))
+
+    other_text, block_count = _BLOCK.subn(b"", content.removeprefix(_UTF8_BOM))
+    if block_count == 0 or b"-----BEGIN " in other_text:
+        return False
+    return all(_ANNOTATION.match(line) for line in other_text.splitlines())
 
 
 def can_be_named(path: str) -> bool:
@@ -59,44 +65,56 @@ def can_be_named(path: str) -> bool:
     return reading.show(path) == path and "$" not in path
 
 
-def list_candidates(key: Place, own: Sequence[PlacedCertificate], problems: list[str]) -> list[CertificateFile]:
+def list_candidates(
+    key_file: Place, certificates: Sequence[PlacedCertificate], problems: list[str]
+) -> list[CertificateFile]:
     """The files that may be the key's certificate, the most likely first.
 
     Args:
         own: the certificates for this key.
         problems: gets a sentence for each file that cannot be read.
     """
-    found = [
-        CertificateFile(path, placed.facts, certificates[1:])
-        for placed in own
-        for path in placed.paths
-        if (certificates := tuple(facts.der for facts in _read(path, key, problems)))[:1] == (placed.facts.der,)
-    ]
-    return sorted(found, key=lambda file: _rank(file, key.path))
+    candidates = []
+    for certificate in certificates:
+        for path in certificate.paths:
+            in_file = tuple(facts.der for facts in _read(path, key_file, problems))
+            if in_file and in_file[0] == certificate.facts.der:
+                candidates.append(CertificateFile(path, certificate.facts, in_file[1:]))
+    return sorted(candidates, key=lambda file: _rank(file, key_file.path))
 
 
-def _rank(file: CertificateFile, key: str) -> tuple[bool, bool, int, bool, bool, bool, str]:
-    shared = len(os.path.commonpath([file.path, key]))
-    has_other_name = os.path.basename(file.path).split(".")[0] != os.path.basename(key).split(".")[0]
+def _rank(file: CertificateFile, key_path: str) -> tuple[bool, bool, int, bool, bool, bool, str]:
+    common_length = len(os.path.commonpath([file.path, key_path]))
+    has_other_name = os.path.basename(file.path).split(".")[0] != os.path.basename(key_path).split(".")[0]
     is_backup = not file.path.endswith(_EXTENSIONS)
-    return file.path != key, not file.is_valid, -shared, is_backup, not file.chain, has_other_name, file.path
+    return (
+        file.path != key_path,
+        not file.is_valid,
+        -common_length,
+        is_backup,
+        not file.chain,
+        has_other_name,
+        file.path,
+    )
 
 
-def _read(path: str, key: Place, problems: list[str], is_copy: bool = False) -> tuple[CertificateFacts, ...]:
+def _read(path: str, key_file: Place, problems: list[str], is_copy: bool = False) -> tuple[CertificateFacts, ...]:
     """The certificates of a file that may be chosen for this key, in their order; none for any other file.
 
     A copy is replaced as a whole, so it may hold nothing else.
     """
     try:
         file = safe_files.read_existing(path)
-        if file is None or file.uid not in (0, key.uid) or not can_be_named(path) or not is_plain(file.content):
+        if file is None or file.uid not in (0, key_file.uid):
             return ()
-        if path != key.path and pem.names_private_key(file.content):
+        if not can_be_named(path) or not is_plain(file.content):
             return ()
-        if is_copy and any(piece.label not in pem.CERTIFICATE for piece in pem.split(file.content)):
+        if path != key_file.path and pem.names_private_key(file.content):
+            return ()
+        if is_copy and any(block.label not in pem.CERTIFICATE for block in pem.split(file.content)):
             return ()
         return tuple(facts for facts in certificate_reading.parse(file.content, path) if facts.kind == "certificate")
-    except FormatError:  # another format, such as PKCS#7; the proposal names it as a file that is not kept current
+    except FormatError:  # another format, such as PKCS#7; the proposal lists it as a file that is not kept current
         return ()
     except KeyopsError as error:
         problems.append(reading.show(str(error)))
@@ -104,42 +122,63 @@ def _read(path: str, key: Place, problems: list[str], is_copy: bool = False) -> 
 
 
 def find_copies(
-    key: Place, chosen: CertificateFile, others: Sequence[CertificateFile], problems: list[str]
+    key_file: Place, chosen: CertificateFile, others: Sequence[CertificateFile], problems: list[str]
 ) -> CertificatePaths:
     """The paths for ``leaf``, ``chain`` and ``fullchain`` whose content already agrees with the chosen file."""
-    directories = {os.path.dirname(key.path), os.path.dirname(chosen.path)}
-    near = [
-        file
-        for file in others
-        if file.leaf.der == chosen.leaf.der
-        and os.path.dirname(file.path) in directories
-        and file.path.endswith(_EXTENSIONS)
-        and _read(file.path, key, problems, is_copy=True)
-    ]
-    leaves = [file.path for file in near if not file.chain]
-    chains = _list_chains(key, chosen, problems) if chosen.chain or chosen.path != key.path else []
-    full_chains = [file.path for file in near if chosen.chain and file.chain == chosen.chain]
+    directories = {os.path.dirname(key_file.path), os.path.dirname(chosen.path)}
+    leaf_paths = []
+    fullchain_paths = []
+    for file in others:
+        if file.leaf.der != chosen.leaf.der:
+            continue
+        if os.path.dirname(file.path) not in directories or not file.path.endswith(_EXTENSIONS):
+            continue
+        if not _read(file.path, key_file, problems, is_copy=True):
+            continue
+
+        if not file.chain:
+            leaf_paths.append(file.path)
+        elif file.chain == chosen.chain:
+            fullchain_paths.append(file.path)
+
+    chain_paths = []
+    if chosen.chain or chosen.path != key_file.path:
+        chain_paths = _list_chains(key_file, chosen, problems)
+
     copies: CertificatePaths = {}
-    if leaves:
-        copies["leaf"] = leaves[0]
-    if chains:
-        copies["chain"] = chains[0]
-    if full_chains:
-        copies["fullchain"] = full_chains[0]
+    if leaf_paths:
+        copies["leaf"] = leaf_paths[0]
+    if chain_paths:
+        copies["chain"] = chain_paths[0]
+    if fullchain_paths:
+        copies["fullchain"] = fullchain_paths[0]
     return copies
 
 
-def _list_chains(key: Place, chosen: CertificateFile, problems: list[str]) -> list[str]:
+def _list_chains(key_file: Place, chosen: CertificateFile, problems: list[str]) -> list[str]:
     """By name, too: the same content in ca.pem may be what a service trusts, which must not follow the issuer."""
     directory = os.path.dirname(chosen.path)
-    names = [name for name in reading.names(directory, problems) if "chain" in name and name.endswith(_EXTENSIONS)]
-    paths = [path for name in sorted(names) if not os.path.islink(path := os.path.join(directory, name))]
-    return [path for path in paths if path != chosen.path and _is_chain(_read(path, key, problems, True), chosen)]
+    chain_paths = []
+    for name in sorted(reading.names(directory, problems)):
+        if "chain" not in name or not name.endswith(_EXTENSIONS):
+            continue
+        path = os.path.join(directory, name)
+        if os.path.islink(path) or path == chosen.path:
+            continue
+
+        certificates = _read(path, key_file, problems, is_copy=True)
+        if _is_chain(certificates, chosen):
+            chain_paths.append(path)
+    return chain_paths
 
 
 def _is_chain(certificates: Sequence[CertificateFacts], chosen: CertificateFile) -> bool:
     """Whether they are the chain in the chosen file; if that has none, whether the first is the issuer."""
-    if chosen.chain or not certificates:
-        return bool(certificates) and tuple(facts.der for facts in certificates) == chosen.chain
-    first, leaf = map(describe.describe_certificate, (certificates[0], chosen.leaf))
-    return bool(first["subject"] == leaf["issuer"] and not leaf["self_signed"])
+    if not certificates:
+        return False
+    if chosen.chain:
+        return tuple(facts.der for facts in certificates) == chosen.chain
+
+    first = describe.describe_certificate(certificates[0])
+    leaf = describe.describe_certificate(chosen.leaf)
+    return first["subject"] == leaf["issuer"] and not leaf["self_signed"]

@@ -31,17 +31,19 @@ def read(
         return usages.NONSIGNING & frozenset(_algorithms.usages_of(algorithm or ""))
     if usages.is_for_tls(key_usage, purposes):
         return frozenset({"authentication"})
+
     bits = frozenset(key_usage or ())
     authenticates = any(usages.name_extended_key_usage(purpose) in _AUTHENTICATION for purpose in purposes or ())
-    shown = set()
+
+    indicated = set()
     if bits & {"keyCertSign", "cRLSign"}:
-        shown.add("certificate_signing")
+        indicated.add("certificate_signing")
     elif bits & _SIGNING_BITS:
-        shown.add("authentication" if authenticates else "signature")
+        indicated.add("authentication" if authenticates else "signature")
     if bits & _TRANSPORT:
-        shown.add("key_transport")
+        indicated.add("key_transport")
     if bits & _AGREEMENT:
-        shown.add("key_agreement")
+        indicated.add("key_agreement")
     if not bits and authenticates:
-        shown.add("authentication")
-    return frozenset(shown)
+        indicated.add("authentication")
+    return frozenset(indicated)

@@ -61,17 +61,17 @@ _AUTHORITY_KEY_ID = "2.5.29.35"
 
 def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
     """The public facts of a certificate, as the module returns them (without its paths)."""
-    known = certificate_parts.read(facts.der, tolerant=True)
-    serial, dummy, issuer, validity, subject = known.fields[:5]
-    begin, end = _read_validity(validity)
-    extensions = known.extensions or {}
+    parts = certificate_parts.read(facts.der, tolerant=True)
+    serial, _algorithm, issuer, validity, subject = parts.fields[:5]
+    not_before, not_after = _read_validity(validity)
+    extensions = parts.extensions or {}
     return {
-        **_describe_common(facts, known),
+        **_describe_common(facts, parts),
         "subject": _read_name(subject),
         "issuer": _read_name(issuer),
         "serial": serial.body[:64].hex(),
-        "not_before": begin,
-        "not_after": end,
+        "not_before": not_before,
+        "not_after": not_after,
         **_describe_usages(facts),
         "ca": facts.is_authority,
         "self_signed": issuer.whole == subject.whole and _names_own_key(extensions),
@@ -80,22 +80,22 @@ def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
 
 def request(facts: CertificateFacts) -> RequestDescription:
     """The public facts of a certificate request, as the module returns them (without its paths)."""
-    known = certificate_parts.read(facts.der, tolerant=True)
-    return {**_describe_common(facts, known), "subject": _read_name(known.fields[1]), **_describe_usages(facts)}
+    parts = certificate_parts.read(facts.der, tolerant=True)
+    return {**_describe_common(facts, parts), "subject": _read_name(parts.fields[1]), **_describe_usages(facts)}
 
 
 def describe_subject_and_end(facts: CertificateFacts) -> SubjectAndExpiry:
     """The subject, and the end of a certificate (None for a request)."""
     if facts.kind == certificate_parts.REQUEST:
         return {"subject": request(facts)["subject"], "not_after": None}
-    row = describe_certificate(facts)
-    return {"subject": row["subject"], "not_after": row["not_after"]}
+    description = describe_certificate(facts)
+    return {"subject": description["subject"], "not_after": description["not_after"]}
 
 
-def _describe_common(facts: CertificateFacts, known: certificate_parts.Parts) -> CommonDescription:
+def _describe_common(facts: CertificateFacts, parts: certificate_parts.Parts) -> CommonDescription:
     return {
         "key_id": facts.key_id,
-        "algorithm": _find_algorithm(known.public_key),
+        "algorithm": _find_algorithm(parts.public_key),
         "fingerprint": hashlib.sha256(facts.der).hexdigest(),
     }
 
@@ -108,46 +108,53 @@ def _find_algorithm(public_key: bytes) -> str | None:
 
 
 def _describe_usages(facts: CertificateFacts) -> UsageDescription:
-    purposes = facts.extended_key_usage
-    named = (
-        None
-        if purposes is None
-        else [usages.name_extended_key_usage(oid) for oid in list(dict.fromkeys(purposes))[:_MOST_PURPOSES]]
-    )
-    return {"key_usage": None if facts.key_usage is None else list(facts.key_usage), "extended_key_usage": named}
+    description: UsageDescription = {"key_usage": None, "extended_key_usage": None}
+    if facts.key_usage is not None:
+        description["key_usage"] = list(facts.key_usage)
+    if facts.extended_key_usage is not None:
+        oids = list(dict.fromkeys(facts.extended_key_usage))[:_MOST_PURPOSES]
+        description["extended_key_usage"] = [usages.name_extended_key_usage(oid) for oid in oids]
+    return description
 
 
 def _read_validity(element: der.Element) -> tuple[str | None, str | None]:
     try:
         times = element.children()
     except FormatError:
-        times = []
-    return (_read_time(times[0]), _read_time(times[1])) if len(times) == 2 else (None, None)
+        return None, None
+    if len(times) != 2:
+        return None, None
+    return _read_time(times[0]), _read_time(times[1])
 
 
 def _read_time(element: der.Element) -> str | None:
     """A time in the one form that RFC 5280 section 4.1.2.5 allows; None for others."""
     match = _TIME.match(element.body)
-    if match is None or (match.group(1) is None) != (element.tag == _UTC_TIME):
+    if match is None:
         return None
+    lacks_century = match.group(1) is None
+    if lacks_century != (element.tag == _UTC_TIME):
+        return None
+
     century, year, month, day, hour, minute, second = (int(part or 0) for part in match.groups())
-    year += century * 100 if element.tag == _GENERALIZED_TIME else 2000 if year < 50 else 1900
+    if element.tag != _GENERALIZED_TIME:
+        century = 20 if year < 50 else 19
     try:
-        when = datetime.datetime(year, month, day, hour, minute, second)
+        timestamp = datetime.datetime(century * 100 + year, month, day, hour, minute, second)
     except ValueError:
         return None
-    return when.isoformat() + "Z"
+    return timestamp.isoformat() + "Z"
 
 
 def _names_own_key(extensions: dict[str, bytes]) -> bool:
     """Whether the authority's key identifier is the subject's, or is missing."""
     try:
-        authority = der.read_sequence(extensions.get(_AUTHORITY_KEY_ID, b"\x30\x00"))
-        own = der.read(extensions.get(_SUBJECT_KEY_ID, b"\x04\x00")).body
+        fields = der.read_sequence(extensions.get(_AUTHORITY_KEY_ID, b"\x30\x00"))
+        subject_key_id = der.read(extensions.get(_SUBJECT_KEY_ID, b"\x04\x00")).body
     except FormatError:
         return False
-    named = [field.body for field in authority if field.tag == 0x80]
-    return not named or not own or named[0] == own
+    issuer_key_ids = [field.body for field in fields if field.tag == 0x80]
+    return not issuer_key_ids or not subject_key_id or issuer_key_ids[0] == subject_key_id
 
 
 # --- names (RFC 4514) ---------------------------------------------------------------------------------------------
@@ -155,8 +162,11 @@ def _names_own_key(extensions: dict[str, bytes]) -> bool:
 
 def make_printable(text: str) -> str:
     """The text, escaped and cut, for terminals and pages."""
-    text = text[:_LONGEST] + ("..." if len(text) > _LONGEST else "")
-    return text if text.isprintable() else text.encode("unicode_escape").decode("ascii")
+    if len(text) > _LONGEST:
+        text = text[:_LONGEST] + "..."
+    if text.isprintable():
+        return text
+    return text.encode("unicode_escape").decode("ascii")
 
 
 def _read_name(element: der.Element) -> str | None:
@@ -186,4 +196,6 @@ def _read_value(element: der.Element) -> str:
     escaped = re.sub(r'([\\",+;<>])', r"\\\1", text).replace("\0", r"\00")
     if escaped[:1] in ("#", " "):
         escaped = "\\" + escaped
-    return escaped[:-1] + "\\ " if len(escaped) > 2 and escaped.endswith(" ") else escaped
+    if len(escaped) > 2 and escaped.endswith(" "):
+        escaped = escaped[:-1] + "\\ "
+    return escaped

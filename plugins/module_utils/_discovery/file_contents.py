@@ -37,8 +37,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_wal
 
 #: Of the first bytes, those in which text has no NUL.
 TEXT_SIZE = 512
-#: Of one file.
-_MOST_KEYS, _MOST_UNREADABLE = 500, 16
+#: Limits per file.
+_MOST_KEYS = 500
+_MOST_UNREADABLE = 16
+
 _SSH1 = b"SSH PRIVATE KEY FILE FORMAT 1.1\n\0"
 _BEGIN = b"-----BEGIN "
 _UTF_16 = (b"\xff\xfe", b"\xfe\xff")
@@ -48,7 +50,9 @@ _BEGIN_WIDE = _BEGIN.decode("ascii").encode("utf-16-le")[:-1]
 _BEGIN_ENCODED = b"LS0tLS1CRUdJTi"
 _ENCODED = re.compile(rb"LS0tLS1CRUdJTi[A-Za-z0-9+/]{64,}={0,2}")
 
+#: The length octets of a DER or BER element.
 _LENGTH = rb"(?:[\x00-\x80]|\x81.|\x82..|\x83...|\x84....)"
+#: A SEQUENCE that begins with a version number. The groups are the version and the tag of the next element.
 _INTEGER_FIRST = re.compile(rb"\x30" + _LENGTH + rb"\x02\x01([\x00-\x03])([\x02\x04\x30])", re.S)
 #: PrivateKeyInfo up to the algorithm's identifier: nothing else begins so.
 _PKCS8 = re.compile(rb"\x30" + _LENGTH + rb"\x02\x01[\x00\x01]\x30" + _LENGTH + rb"\x06[\x03-\x0b]", re.S)
@@ -67,31 +71,44 @@ _REAL_BODY = re.compile(rb"\s+(?:[ \t]*[A-Za-z][A-Za-z-]{0,40}:[^\n]{0,200}\n){0
 
 def is_candidate(head: bytes) -> bool:
     """Whether a file that begins so, with HEAD_SIZE bytes or all of its own, may hold anything of this kind."""
-    # A quarter of a search's time goes in here, so little is looked up for each file.
-    if head.startswith(_MARKS) and (head[0] != 0x30 or any(kind.match(head) for kind in _DER)):
+    # A search spends a quarter of its time here, so the work per file is kept small.
+    if head.startswith(_MARKS) and (head[0] != 0x30 or any(pattern.match(head) for pattern in _DER)):
         return True
-    if head.find(0, 0, TEXT_SIZE) >= 0:
+    if head.find(0, 0, TEXT_SIZE) >= 0:  # a binary file, or UTF-16
         return _BEGIN in head or _BEGIN_WIDE in head
-    # A search for one byte is many times faster than one for a word, and most files do not have the byte.
-    return len(head) == HEAD_SIZE or (b"G" in head and _BEGIN in head) or (b"J" in head and _BEGIN_ENCODED in head)
+    if len(head) == HEAD_SIZE:  # a longer text file may have a PEM block further on
+        return True
+    # Searching for one byte is many times faster than searching for a string, and most files do not have the byte.
+    return (b"G" in head and _BEGIN in head) or (b"J" in head and _BEGIN_ENCODED in head)
 
 
 def read(data: bytes) -> Contents:
     """What is in a file with this content."""
     if data.startswith(_UTF_16) or _BEGIN_WIDE in data:
         data = data.replace(b"\0", b"")
-    is_pem = _BEGIN in data
-    is_encoded = _BEGIN_ENCODED in data
+    has_pem = _BEGIN in data
+    has_base64_pem = _BEGIN_ENCODED in data
     is_binary = data[:1] == b"\x30" or data[:4] in keystore.CONTAINERS
-    keys, beyond = _bound(list(_find_keys(data, is_pem, is_encoded)))
-    # Most files have none of this, and are not searched any further.
-    pieces = embedded.find(data) if is_pem or is_encoded or is_binary else ()
-    damaged = (piece.what for piece in pieces if isinstance(piece, embedded.Damaged))
-    locked = any(isinstance(piece, embedded.Locked) for piece in pieces)
-    return Contents(keys, tuple(piece for piece in pieces if isinstance(piece, bytes)), (*damaged, *beyond), locked)
+
+    all_keys = list(_find_keys(data, has_pem, has_base64_pem))
+    keys, limit_messages = _bound(all_keys)
+
+    certificates = []
+    problems = []
+    locked = False
+    # Most files have none of these, and are not searched for certificates.
+    if has_pem or has_base64_pem or is_binary:
+        for found in embedded.find(data):
+            if isinstance(found, bytes):
+                certificates.append(found)
+            elif isinstance(found, embedded.Damaged):
+                problems.append(found.what)
+            elif isinstance(found, embedded.Locked):
+                locked = True
+    return Contents(keys, tuple(certificates), (*problems, *limit_messages), locked)
 
 
-def _find_keys(data: bytes, is_pem: bool, is_encoded: bool) -> Iterator[FoundKey]:
+def _find_keys(data: bytes, has_pem: bool, has_base64_pem: bool) -> Iterator[FoundKey]:
     if data[:4] in keystore.CONTAINERS:
         yield from keystores.read_java_keystore(data)
     elif data.startswith(putty.MAGIC):
@@ -100,44 +117,55 @@ def _find_keys(data: bytes, is_pem: bool, is_encoded: bool) -> Iterator[FoundKey
         yield make_unopened("ssh1")
     elif data[:1] == b"\x30":
         yield from _read_der(data)
-    if is_pem:
+
+    if has_pem:
         yield from _in_pem(data)
-    if is_encoded:
+    if has_base64_pem:
         for match in _ENCODED.finditer(data):
             yield from _in_pem(_decode(match.group()))
 
 
 def _bound(keys: list[FoundKey]) -> tuple[tuple[FoundKey, ...], tuple[str, ...]]:
     """No one file fills the result, and least with what only looks like keys."""
-    unreadable = [key for key in keys if key.error is not None][_MOST_UNREADABLE:]
-    dropped = {id(key) for key in unreadable}
-    kept = tuple(key for key in keys if id(key) not in dropped)
-    beyond = len(keys) - len(kept[:_MOST_KEYS])
-    return kept[:_MOST_KEYS], (f"{beyond} more blocks that look like private keys",) if beyond else ()
+    kept = []
+    unreadable_count = 0
+    for key in keys:
+        if key.error is not None:
+            unreadable_count += 1
+            if unreadable_count > _MOST_UNREADABLE:
+                continue
+        kept.append(key)
+    kept = kept[:_MOST_KEYS]
+
+    omitted = len(keys) - len(kept)
+    if omitted:
+        return tuple(kept), (f"{omitted} more blocks that look like private keys",)
+    return tuple(kept), ()
 
 
 # --- PEM ----------------------------------------------------------------------------------------------------------
 
 
 def _in_pem(data: bytes) -> Iterator[FoundKey]:
-    for piece in pem.split(data):
-        if piece.label == "PGP PRIVATE KEY BLOCK" and piece.whole:
+    for block in pem.split(data):
+        if block.label == "PGP PRIVATE KEY BLOCK" and block.whole:
             yield make_unopened("openpgp")
-        elif piece.label.endswith("PRIVATE KEY") and _REAL_BODY.match(piece.body):
-            yield _read_pem_key(piece)
+        elif block.label.endswith("PRIVATE KEY") and _REAL_BODY.match(block.body):
+            yield _read_pem_key(block)
 
 
-def _read_pem_key(piece: pem.Piece) -> FoundKey:
-    if not piece.whole:
-        return FoundKey(None, None, None, KeyUnreadable("not a readable private key: a PEM block is truncated"))
-    mark = piece.label.encode("ascii") + b"-----\n"
-    return read_key(b"-----BEGIN " + mark + piece.body.strip() + b"\n-----END " + mark)
+def _read_pem_key(block: pem.Piece) -> FoundKey:
+    if not block.whole:
+        return FoundKey(None, None, error=KeyUnreadable("not a readable private key: a PEM block is truncated"))
+    label_suffix = block.label.encode("ascii") + b"-----\n"
+    return read_key(b"-----BEGIN " + label_suffix + block.body.strip() + b"\n-----END " + label_suffix)
 
 
 def _decode(text: bytes) -> bytes:
-    whole = text.rstrip(b"=")
+    unpadded = text.rstrip(b"=")
+    padding = b"=" * (-len(unpadded) % 4)
     try:
-        return base64.b64decode(whole + b"=" * (-len(whole) % 4))
+        return base64.b64decode(unpadded + padding)
     except (ValueError, binascii.Error):
         return b""
 
@@ -150,11 +178,12 @@ def _read_der(data: bytes) -> Iterator[FoundKey]:
         if _is_pair(data):
             yield read_key(_trim(data))
         return
-    first = _INTEGER_FIRST.match(data)
-    if first is None:
+
+    match = _INTEGER_FIRST.match(data)
+    if match is None:
         return
-    version, following = first.groups()
-    if version == b"\x03" and following == b"\x30":
+    version, next_tag = match.groups()
+    if version == b"\x03" and next_tag == b"\x30":
         yield from keystores.read_pkcs12_file(data)
     elif version in b"\x00\x01" and (_PKCS8.match(data) or _is_traditional(data)):
         yield read_key(_trim(data))
@@ -171,9 +200,10 @@ def _trim(data: bytes) -> bytes:
 def _is_pair(data: bytes) -> bool:
     """Whether it is an algorithm and an OCTET STRING, and not a public key or a damaged anything."""
     try:
-        return [element.tag for element in der.read_first(data).children()] == [der.SEQUENCE, der.OCTET_STRING]
+        tags = [element.tag for element in der.read_first(data).children()]
     except FormatError:
         return False
+    return tags == [der.SEQUENCE, der.OCTET_STRING]
 
 
 def _is_traditional(data: bytes) -> bool:
@@ -182,7 +212,11 @@ def _is_traditional(data: bytes) -> bool:
         tags = [element.tag for element in der.read_first(data).children()]
     except FormatError:
         return False
-    if tags[1:2] == [der.OCTET_STRING]:
+
+    if tags[1:2] == [der.OCTET_STRING]:  # EC, with optional parameters and public key
         return set(tags[2:]) <= {0xA0, 0xA1}
-    numbers = [der.INTEGER] * len(tags)
-    return (tags == numbers and len(tags) in (6, 9)) or (len(tags) == 10 and tags == [*numbers[:9], der.SEQUENCE])
+
+    dsa_tags = [der.INTEGER] * 6
+    rsa_tags = [der.INTEGER] * 9
+    multi_prime_rsa_tags = [*rsa_tags, der.SEQUENCE]
+    return tags in (dsa_tags, rsa_tags, multi_prime_rsa_tags)

@@ -70,14 +70,16 @@ def read_key(data: bytes, container: str | None = None) -> FoundKey:
     try:
         facts = key_file.facts_of(data)
     except WrongPassphrase as error:
-        return FoundKey(container or _name_container(data), True, None, error, data)
+        return FoundKey(container or _name_container(data), encrypted=True, error=error, sealed=data)
     except KeyUnreadable as error:
-        return FoundKey(container, None, None, error)
+        return FoundKey(container, encrypted=None, error=error)
+
     container = container or facts.container
     if len(facts.public_key) > LARGEST_PUBLIC_KEY:
-        return FoundKey(container, None, None, KeyUnreadable("its public key is too large"))
-    # OpenSSH keeps the public half in clear; of the others facts without a passphrase mean that there is none.
-    encrypted = key_file.is_encrypted(data) if facts.container == "openssh" else False
+        return FoundKey(container, encrypted=None, error=KeyUnreadable("its public key is too large"))
+
+    # OpenSSH never encrypts the public key. In other formats, a key that was read without a passphrase has none.
+    encrypted = facts.container == "openssh" and key_file.is_encrypted(data)
     return FoundKey(container, encrypted, replace(facts, container=container))
 
 
@@ -88,7 +90,7 @@ def _name_container(data: bytes) -> str:
 def make_unopened(
     kind: str, container: str | None = None, encrypted: bool | None = None, sealed: bytes = b""
 ) -> FoundKey:
-    return FoundKey(container or kind, encrypted, None, KeyUnreadable(_NOT_OPENED[kind]), sealed)
+    return FoundKey(container or kind, encrypted, error=KeyUnreadable(_NOT_OPENED[kind]), sealed=sealed)
 
 
 def read_public_facts(public_key: bytes, container: str) -> KeyFacts:

@@ -27,16 +27,21 @@ _PATHS = {
 
 def read_tracked(problems: list[str]) -> frozenset[str]:
     """The real paths of the keys that certmonger tracks; ``problems`` gets a sentence for what cannot be read."""
-    paths = [os.path.join(CERTMONGER_REQUESTS, name) for name in reading.names(CERTMONGER_REQUESTS, problems)]
-    return frozenset(
-        os.path.realpath(os.fsdecode(location))
-        for _path, content in reading.read_present(paths, reading.MAX_SIZE, problems)
-        for location in _TRACKED.findall(content)
-    )
+    names = reading.names(CERTMONGER_REQUESTS, problems)
+    request_paths = [os.path.join(CERTMONGER_REQUESTS, name) for name in names]
+
+    key_paths = set()
+    for _path, content in reading.read_present(request_paths, reading.MAX_SIZE, problems):
+        for location in _TRACKED.findall(content):
+            key_paths.add(os.path.realpath(os.fsdecode(location)))
+    return frozenset(key_paths)
 
 
-def find(path: str, tracked: frozenset[str]) -> str | None:
+def find(path: str, certmonger_keys: frozenset[str]) -> str | None:
     """The name of the tool that manages the key file, or None."""
-    if os.path.realpath(path) in tracked:
+    if os.path.realpath(path) in certmonger_keys:
         return "certmonger"
-    return next((name for name, pattern in _PATHS.items() if re.search(pattern, path)), None)
+    for tool, pattern in _PATHS.items():
+        if re.search(pattern, path):
+            return tool
+    return None

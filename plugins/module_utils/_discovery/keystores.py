@@ -21,28 +21,34 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 
 def read_pkcs12_file(data: bytes) -> list[FoundKey]:
     try:
-        inside = pkcs12.read(data)
+        contents = pkcs12.read(data)
     except FormatError:
         return [make_unopened("pkcs12")]
-    keys = [replace(read_key(key, "pkcs12"), encrypted=False) for key in inside.keys]
-    return keys + ([make_unopened("pkcs12", encrypted=True, sealed=data)] if inside.closed else [])
+
+    keys = [replace(read_key(key_der, "pkcs12"), encrypted=False) for key_der in contents.keys]
+    if contents.closed:
+        keys.append(make_unopened("pkcs12", encrypted=True, sealed=data))
+    return keys
 
 
 def read_java_keystore(data: bytes) -> list[FoundKey]:
     container = keystore.CONTAINERS[data[:4]]
-    inside = keystore.read(data)
-    keys = [_make_from_certificate(chain[:1], container) for chain in inside.keys]
-    return keys + ([] if inside.whole else [make_unopened("keystore", container)])
+    contents = keystore.read(data)
+    keys = [_make_from_certificate(chain[:1], container) for chain in contents.keys]
+    if not contents.whole:
+        keys.append(make_unopened("keystore", container))
+    return keys
 
 
 def _make_from_certificate(chain: tuple[bytes, ...], container: str) -> FoundKey:
     """A key that is only known by its certificate."""
     try:
-        facts = read_public_facts(identity.make_canonical(identity.public_key_of_certificate(chain[0])), container)
+        public_key = identity.public_key_of_certificate(chain[0])
+        facts = read_public_facts(identity.make_canonical(public_key), container)
     except (FormatError, IndexError):
         error = KeyUnreadable("a key in a Java keystore whose certificate cannot be read")
-        return FoundKey(container, True, None, error)
-    return FoundKey(container, True, facts)
+        return FoundKey(container, encrypted=True, error=error)
+    return FoundKey(container, encrypted=True, facts=facts)
 
 
 def read_putty_key(data: bytes) -> FoundKey:
@@ -50,5 +56,5 @@ def read_putty_key(data: bytes) -> FoundKey:
     try:
         facts = read_public_facts(putty.read_public_half(data), "putty")
     except FormatError as error:
-        return FoundKey("putty", encrypted, None, KeyUnreadable(str(error)))
+        return FoundKey("putty", encrypted, error=KeyUnreadable(str(error)))
     return FoundKey("putty", encrypted, facts)

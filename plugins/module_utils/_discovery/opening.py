@@ -30,7 +30,10 @@ def open_closed_key(key: FoundKey, passphrases: Sequence[str], deadline: float) 
     for passphrase in passphrases:
         if time.monotonic() >= deadline:
             break
-        contents = _open_bundle(key, passphrase, deadline) if key.container == "pkcs12" else _open_key(key, passphrase)
+        if key.container == "pkcs12":
+            contents = _open_bundle(key, passphrase, deadline)
+        else:
+            contents = _open_key(key, passphrase)
         if contents is not None:
             return contents
     return Contents((key,))
@@ -38,29 +41,38 @@ def open_closed_key(key: FoundKey, passphrases: Sequence[str], deadline: float) 
 
 def _open_bundle(key: FoundKey, passphrase: str, deadline: float) -> Contents | None:
     try:
-        closed = pkcs12.read(key.sealed)
-        inside = pkcs12.read(key.sealed, passphrase, lambda: time.monotonic() < deadline)
+        without_passphrase = pkcs12.read(key.sealed)
+        with_passphrase = pkcs12.read(key.sealed, passphrase, lambda: time.monotonic() < deadline)
     except FormatError:
         return None
-    if inside.closed == closed.closed:
+    if with_passphrase.closed == without_passphrase.closed:
         return None
-    # The keys that were never encrypted have their rows already.
-    keys = [replace(read_key(key, "pkcs12"), encrypted=True) for key in inside.keys if key not in closed.keys]
-    rest = [replace(key, sealed=b"")] if inside.closed else []
-    return Contents((*keys, *rest), tuple(key for key in inside.certificates if key not in closed.certificates))
+
+    # The search has already recorded the keys and certificates that are not encrypted.
+    keys = []
+    for key_der in with_passphrase.keys:
+        if key_der not in without_passphrase.keys:
+            keys.append(replace(read_key(key_der, "pkcs12"), encrypted=True))
+    if with_passphrase.closed:
+        keys.append(replace(key, sealed=b""))
+
+    certificates = [der for der in with_passphrase.certificates if der not in without_passphrase.certificates]
+    return Contents(tuple(keys), tuple(certificates))
 
 
 def _open_key(key: FoundKey, passphrase: str) -> Contents | None:
     try:
         if key.container == "encrypted-pkcs8":
-            is_pem = pem.looks_like_pem(key.sealed)
-            sealed = pem.read_private_key_block(key.sealed).content if is_pem else key.sealed
-            facts = key_file.facts_of(pkcs12.decrypt(sealed, passphrase))
+            encrypted_der = key.sealed
+            if pem.looks_like_pem(key.sealed):
+                encrypted_der = pem.read_private_key_block(key.sealed).content
+            facts = key_file.facts_of(pkcs12.decrypt(encrypted_der, passphrase))
         else:
             # The old encryption of PEM derives its key by one round of MD5.
             facts = key_file.facts_of(key.sealed, passphrase)
     except (FormatError, WrongPassphrase, KeyUnreadable, ValueError, TypeError, LookupError):
         return None
-    return Contents(
-        (replace(key, facts=replace(facts, container=key.container or facts.container), error=None, sealed=b""),)
-    )
+
+    facts = replace(facts, container=key.container or facts.container)
+    decrypted_key = replace(key, facts=facts, error=None, sealed=b"")
+    return Contents((decrypted_key,))

@@ -132,17 +132,18 @@ class Inventory:
     complete: bool = True
 
 
-def run(wanted: Wanted) -> Inventory:
+def run(spec: Wanted) -> Inventory:
     """See the module's docstring.
 
     Raises:
         OptionError: an exclusion is no path and no name.
     """
-    return _Search(wanted).run()
+    return _Search(spec).run()
 
 
 @dataclass
 class _Certificate:
+
     facts: CertificateFacts | None
     paths: list[str]
     more: int = 0
@@ -152,6 +153,7 @@ class _Certificate:
         """Another place (twice in one file is one place); how many bytes that takes."""
         if path in (self.last, self.paths[0]):
             return 0
+
         self.last = path
         if keep and len(self.paths) < _MOST_PATHS:
             self.paths.append(path)
@@ -161,123 +163,153 @@ class _Certificate:
 
 
 class _Search:
-    def __init__(self, wanted: Wanted) -> None:
-        self._wanted = wanted
-        excludes = Exclusions(wanted.exclude) if wanted.exclude else None
-        self._walk = Walk(wanted.bounds, _may_hold, excludes=excludes, mounts=read_mounts())
+
+    def __init__(self, spec: Wanted) -> None:
+        self._wanted = spec
+        excludes = Exclusions(spec.exclude) if spec.exclude else None
+        self._walk = Walk(spec.bounds, _may_hold, excludes=excludes, mounts=read_mounts())
         self._problems = Problems()
         self._keys: list[PlacedKey] = []
-        self._certificates: dict[bytes, _Certificate] = {}
-        self._entries: dict[tuple[int, int, int], PlacedEntry] = {}
+        self._certificates: dict[bytes, _Certificate] = {}  # by SHA-256 digest
+        self._entries: dict[tuple[int, int, int], PlacedEntry] = {}  # by device, inode and line number
         self._per_key: dict[str, int] = {}
-        self._bytes = self._beyond = 0
+        self._bytes = 0
+        self._beyond = 0
         self._complete = True
 
     def run(self) -> Inventory:
-        read_folders = self._search_folders()
-        self._search_ssh()
-        self._try_passphrases()
+        fully_read = self._search_folders()  # 1
+        self._search_ssh()  # 2
+        self._try_passphrases()  # 3
         if self._beyond:
             self._complete = False
             self._problems.add(f"{self._beyond} more keys, certificates or entries: not looked at, search.max_results")
-        placed = [
-            PlacedCertificate(certificate.facts, sorted(certificate.paths), certificate.more)
-            for certificate in self._certificates.values()
-            if certificate.facts
-        ]
-        placed.sort(key=lambda certificate: (certificate.paths[0], certificate.facts.der))
+
+        keys = sorted(self._keys, key=lambda found: (found.place.path, found.part or 0))
+        entries = sorted(self._entries.values(), key=lambda found: (found.place.path, found.entry.line))
+        parsed = self._list_parsed_certificates()
         return Inventory(
-            tuple(sorted(self._keys, key=lambda key: (key.place.path, key.part or 0))),
-            tuple(certificate for certificate in placed if certificate.facts.kind == certificate_parts.CERTIFICATE),
-            tuple(request for request in placed if request.facts.kind == certificate_parts.REQUEST),
-            tuple(sorted(self._entries.values(), key=lambda entry: (entry.place.path, entry.entry.line))),
-            read_folders,
-            self._problems.sentences(),
-            self._walk.files,
-            self._walk.folders,
-            self._complete and self._walk.complete,
+            keys=tuple(keys),
+            certificates=tuple(found for found in parsed if found.facts.kind == certificate_parts.CERTIFICATE),
+            requests=tuple(found for found in parsed if found.facts.kind == certificate_parts.REQUEST),
+            entries=tuple(entries),
+            read_folders=fully_read,
+            not_looked_at=self._problems.sentences(),
+            files=self._walk.files,
+            folders=self._walk.folders,
+            complete=self._complete and self._walk.complete,
         )
 
-    # --- the folders --------------------------------------------------------------------------------------------------
+    def _list_parsed_certificates(self) -> list[PlacedCertificate]:
+        """Return the well-formed certificates and CSRs that were found, sorted by their first path."""
+        parsed = []
+        for certificate in self._certificates.values():
+            if certificate.facts:
+                parsed.append(PlacedCertificate(certificate.facts, sorted(certificate.paths), certificate.more))
+        parsed.sort(key=lambda found: (found.paths[0], found.facts.der))
+        return parsed
+
+    # --- directories --------------------------------------------------------------------------------------------------
 
     def _search_folders(self) -> frozenset[str]:
         """The folders with keys that were read plainly (see Inventory)."""
-        plain = set()
-        has_keys = False
-        has_trouble = False
-        links = elsewhere = cut = 0
-        flat, deep = ((), self._wanted.paths) if self._wanted.recursive else (self._wanted.paths, ())
-        for step in self._walk.run(flat, deep):
-            if isinstance(step, Missed):
-                self._problems.add(step.text)
-            elif isinstance(step, FolderEnd):
-                if has_keys and step.plain and not has_trouble:
-                    plain.add(step.folder)
-                has_keys = has_trouble = False
-                links += step.links
-                elsewhere += step.elsewhere
+        if self._wanted.recursive:
+            walk_items = self._walk.run(deep=self._wanted.paths)
+        else:
+            walk_items = self._walk.run(flat=self._wanted.paths)
+
+        fully_read = set()
+        directory_has_keys = False
+        directory_has_unread_data = False
+        skipped_links = 0
+        skipped_mount_points = 0
+        truncated_files = 0
+        for item in walk_items:
+            if isinstance(item, Missed):
+                self._problems.add(item.text)
+            elif isinstance(item, FolderEnd):
+                if directory_has_keys and item.plain and not directory_has_unread_data:
+                    fully_read.add(item.folder)
+                directory_has_keys = False
+                directory_has_unread_data = False
+                skipped_links += item.links
+                skipped_mount_points += item.elsewhere
             else:
-                cut += step.is_cut
-                keys, trouble = self._take(step)
-                has_keys = has_keys or keys
-                has_trouble = has_trouble or trouble
-        for count, text in (
-            (links, "symbolic links were not followed"),
-            (elsewhere, "directories on other file systems were skipped"),
-            (cut, "files over 1 MiB were examined only up to that size"),
-        ):
-            if count:
-                self._problems.add(f"{count} {text}")
-        return frozenset(plain)
+                if item.is_cut:
+                    truncated_files += 1
+                has_keys, has_unread_data = self._take(item)
+                directory_has_keys |= has_keys
+                directory_has_unread_data |= has_unread_data
+
+        if skipped_links:
+            self._problems.add(f"{skipped_links} symbolic links were not followed")
+        if skipped_mount_points:
+            self._problems.add(f"{skipped_mount_points} directories on other file systems were skipped")
+        if truncated_files:
+            self._problems.add(f"{truncated_files} files over 1 MiB were examined only up to that size")
+        return frozenset(fully_read)
 
     def _take(self, file: File) -> tuple[bool, bool]:
         """Whether there are keys in it, and whether something in it, but for keys, could not be read."""
-        place = _make_place(file.path, file.status)
-        if file.path.rpartition("/")[2].startswith(_AUTHORIZED_KEYS):
-            self._take_entries(place, file.status, file.content)
+        file_info = _make_place(file.path, file.status)
+        name = file.path.rpartition("/")[2]
+        if name.startswith(_AUTHORIZED_KEYS):
+            self._take_entries(file_info, file.status, file.content)
+
         contents = file_contents.read(file.content)
-        problems = self._take_contents(place, contents)
+        problems = self._take_contents(file_info, contents)
         for text in problems:
             self._problems.add(f"{reading.show(file.path)}: not looked at, {text}")
-        return bool(self._keys) and self._keys[-1].place is place, bool(problems) or contents.locked
 
-    def _take_contents(self, place: Place, contents: Contents) -> list[str]:
+        has_keys = bool(self._keys) and self._keys[-1].place is file_info
+        has_unread_data = bool(problems) or contents.locked
+        return has_keys, has_unread_data
+
+    def _take_contents(self, file_info: Place, contents: Contents) -> list[str]:
         """Keeps what is in a file; returns what could not be read."""
-        several = len(contents.keys) > 1
+        has_several_keys = len(contents.keys) > 1
         for number, key in enumerate(contents.keys, 1):
-            self._keep_key(PlacedKey(place, number if several else None, key))
+            part = number if has_several_keys else None
+            self._keep_key(PlacedKey(file_info, part, key))
+
         problems = list(contents.broken)
         for data in contents.certificates:
-            problems += self._keep_certificate(place.path, data)
+            problems += self._keep_certificate(file_info.path, data)
         return list(dict.fromkeys(problems))
 
-    def _keep_key(self, key: PlacedKey) -> None:
+    def _keep_key(self, found: PlacedKey) -> None:
         if len(self._keys) >= self._wanted.most:
             self._beyond += 1
             return
-        sealed = key.key.sealed
-        if sealed and not (self._wanted.passphrases and self._bytes + len(sealed) <= _MOST_BYTES):
-            key = replace(key, key=replace(key.key, sealed=b""))
-        self._bytes += len(key.key.sealed)
-        self._keys.append(key)
+
+        encrypted_data = found.key.sealed
+        exceeds_memory_limit = self._bytes + len(encrypted_data) > _MOST_BYTES
+        if encrypted_data and (not self._wanted.passphrases or exceeds_memory_limit):
+            found = replace(found, key=replace(found.key, sealed=b""))
+        self._bytes += len(found.key.sealed)
+        self._keys.append(found)
 
     def _keep_certificate(self, path: str, data: bytes) -> tuple[str, ...]:
-        name = hashlib.sha256(data).digest()
-        known = self._certificates.get(name)
-        if known is not None:
-            self._bytes += known.add(path, keep=self._bytes < _MOST_BYTES)
+        digest = hashlib.sha256(data).digest()
+        existing = self._certificates.get(digest)
+        if existing is not None:
+            added_bytes = existing.add(path, keep=self._bytes < _MOST_BYTES)
+            self._bytes += added_bytes
             return ()
+
         if len(self._certificates) >= _MOST_CERTIFICATES or self._bytes + len(data) > _MOST_BYTES:
             self._beyond += 1
             return ()
+
         facts, problems = _read_facts(data, path)
         if facts:
-            of_key = self._per_key.get(facts.key_id, 0)
-            if of_key >= _MOST_PER_KEY:
+            count_for_key = self._per_key.get(facts.key_id, 0)
+            if count_for_key >= _MOST_PER_KEY:
                 self._beyond += 1
                 return ()
-            self._per_key[facts.key_id] = of_key + 1
-        self._certificates[name] = _Certificate(facts, [path])
+            self._per_key[facts.key_id] = count_for_key + 1
+
+        self._certificates[digest] = _Certificate(facts, [path])
         self._bytes += len(data)
         return problems
 
@@ -287,42 +319,53 @@ class _Search:
         problems: list[str] = []
         paths = [*ssh.list_authorized_files(self._wanted.ssh, problems), *self._wanted.ssh.extra]
         for path, data in reading.read_present(paths, reading.MAX_SIZE, problems):
-            with contextlib.suppress(OSError):  # removed since
+            with contextlib.suppress(OSError):  # the file may have been removed since it was read
                 status = os.stat(path)
                 self._take_entries(_make_place(path, status), status, data)
+
         for text in problems:
             self._problems.add(text)
 
-    def _take_entries(self, place: Place, status: os.stat_result, data: bytes) -> None:
+    def _take_entries(self, file_info: Place, status: os.stat_result, data: bytes) -> None:
         for entry in authorized.read(data):
             if len(self._entries) >= self._wanted.most:
                 self._beyond += 1
             else:
-                self._entries.setdefault((status.st_dev, status.st_ino, entry.line), PlacedEntry(place, entry))
+                entry_id = (status.st_dev, status.st_ino, entry.line)
+                self._entries.setdefault(entry_id, PlacedEntry(file_info, entry))
 
     # --- passphrases --------------------------------------------------------------------------------------------------
 
     def _try_passphrases(self) -> None:
         if not self._wanted.passphrases:
             return
+
         deadline = self._wanted.bounds.deadline
-        closed = self._keys
+        found_keys = self._keys
         self._keys = []
         untried = 0
-        for placed in closed:
-            if not placed.key.sealed or time.monotonic() >= deadline:
-                untried += bool(placed.key.sealed)
-                self._keep_key(placed)
-                continue
-            contents = opening.open_closed_key(placed.key, self._wanted.passphrases, deadline)
-            several = len(contents.keys) > 1 or placed.part is not None
-            for number, key in enumerate(contents.keys, placed.part or 1):
-                self._keep_key(PlacedKey(placed.place, number if several else None, key))
-            for data in contents.certificates:
-                self._keep_certificate(placed.place.path, data)
+        for found in found_keys:
+            if not found.key.sealed:
+                self._keep_key(found)
+            elif time.monotonic() >= deadline:
+                untried += 1
+                self._keep_key(found)
+            else:
+                contents = opening.open_closed_key(found.key, self._wanted.passphrases, deadline)
+                self._record_decrypted(found, contents)
+
         if untried:
             self._complete = False
             self._problems.add(f"{untried} encrypted keys: no passphrase was tried, because of search.max_seconds")
+
+    def _record_decrypted(self, encrypted: PlacedKey, contents: Contents) -> None:
+        """Record the keys and certificates that resulted from trying the passphrases on one encrypted key."""
+        has_several_keys = len(contents.keys) > 1 or encrypted.part is not None
+        for number, key in enumerate(contents.keys, encrypted.part or 1):
+            part = number if has_several_keys else None
+            self._keep_key(PlacedKey(encrypted.place, part, key))
+        for data in contents.certificates:
+            self._keep_certificate(encrypted.place.path, data)
 
 
 def _may_hold(head: bytes, name: str) -> bool:

@@ -60,7 +60,7 @@ class Searched:
     seconds: float
 
 
-def run(options: protocol.SearchOptions | None, places: ssh.SshPlaces) -> Searched | None:
+def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPlaces) -> Searched | None:
     """Search as the option ``search`` says; None without it.
 
     Raises:
@@ -68,26 +68,32 @@ def run(options: protocol.SearchOptions | None, places: ssh.SshPlaces) -> Search
     """
     if options is None:
         return None
-    for bound in ("max_files", "max_seconds", "max_results"):
-        if options[bound] < 1:
-            raise OptionError(f"search.{bound}: must be at least 1")
-    folders, missing = _sort_folders(options)
+    for limit in ("max_files", "max_seconds", "max_results"):
+        if options[limit] < 1:
+            raise OptionError(f"search.{limit}: must be at least 1")
+
+    directories, missing_messages = _sort_folders(options)
     passphrases = [entry["passphrase"] for entry in options["passphrases"]]
+    if options.get("propose"):
+        passphrases.append(JAVA_PASSPHRASE)
+
     start = time.monotonic()
-    inventory = search.run(
-        search.Wanted(
-            tuple(folders),
-            Bounds(options["one_file_system"], options["max_files"], start + options["max_seconds"]),
-            options["max_results"],
-            (*passphrases, JAVA_PASSPHRASE) if options.get("propose") else tuple(passphrases),
-            places,
-            options["recursive"],
-            tuple(options["exclude"]),
-        )
+    deadline = start + options["max_seconds"]
+    spec = search.Wanted(
+        paths=tuple(directories),
+        bounds=Bounds(options["one_file_system"], options["max_files"], deadline),
+        most=options["max_results"],
+        passphrases=tuple(passphrases),
+        ssh=ssh_paths,
+        recursive=options["recursive"],
+        exclude=tuple(options["exclude"]),
     )
+    inventory = search.run(spec)
+
+    certificates_and_csrs = inventory.certificates + inventory.requests
     findings = folder_certificates.Findings(
-        tuple(certificate.facts for certificate in (*inventory.certificates, *inventory.requests)),
-        not_looked_at=(*missing, *inventory.not_looked_at),
+        tuple(found.facts for found in certificates_and_csrs),
+        not_looked_at=(*missing_messages, *inventory.not_looked_at),
         read_folders=inventory.read_folders,
     )
     return Searched(inventory, findings, options["max_results"], options["contents"], time.monotonic() - start)
@@ -97,11 +103,18 @@ def _sort_folders(options: protocol.SearchOptions) -> tuple[list[str], list[str]
     """The existing folders, and a sentence for each other path."""
     paths = options["paths"]
     missing_paths = options["missing_paths"]
-    folders = [path for path in paths if missing_paths == "fail" or os.path.isdir(path)]
-    folder_certificates.check_folders([*folders, *(path for path in paths if not os.path.isabs(path))], "search.paths")
-    # What exists and is no folder, such as a link to nowhere, is never passed over.
-    missing = [path for path in paths if path not in folders and (missing_paths == "tell" or os.path.lexists(path))]
-    return folders, [f"{reading.show(path)}: {folder_certificates.NO_FOLDER}" for path in missing]
+    directories = [path for path in paths if missing_paths == "fail" or os.path.isdir(path)]
+    relative_paths = [path for path in paths if not os.path.isabs(path)]
+    folder_certificates.check_folders(directories + relative_paths, "search.paths")
+
+    messages = []
+    for path in paths:
+        if path in directories:
+            continue
+        # A path that exists but is not a directory, such as a dangling link, is always reported.
+        if missing_paths == "tell" or os.path.lexists(path):
+            messages.append(f"{reading.show(path)}: {folder_certificates.NO_FOLDER}")
+    return directories, messages
 
 
 def build_found_item(key: str) -> protocol.KeyItem:
@@ -113,65 +126,80 @@ def make_return_values(searched: Searched | None) -> protocol.ReturnValues:
     """The module's return values beside ``results`` and ``not_looked_at``."""
     if searched is None:
         return {}
+
     inventory = searched.inventory
-    keys = {placed.key.facts.key_id for placed in inventory.keys if placed.key.facts}
-    certified, beyond = _choose_first(inventory.certificates, keys, searched.most)
-    requested, more = _choose_first(inventory.requests, keys, searched.most)
-    public_keys: dict[str, str] = {}
+    found_key_ids = {found.key.facts.key_id for found in inventory.keys if found.key.facts}
+    certificates, omitted_certificates = _choose_first(inventory.certificates, found_key_ids, searched.most)
+    csrs, omitted_csrs = _choose_first(inventory.requests, found_key_ids, searched.most)
+
+    public_keys: dict[str, str] = {}  # filled while the rows are built
+    certificate_rows = [
+        _make_certificate_row(found, public_keys, found_key_ids, searched.contents) for found in certificates
+    ]
+    csr_rows = [_build_request_row(found, public_keys, found_key_ids, searched.contents) for found in csrs]
+    entry_rows = [_make_entry_row(found, public_keys, found_key_ids) for found in inventory.entries]
     return {
-        "certificates": [_make_certificate_row(placed, public_keys, keys, searched.contents) for placed in certified],
-        "certificate_requests": [
-            _build_request_row(placed, public_keys, keys, searched.contents) for placed in requested
-        ],
-        "authorized_keys": [_make_entry_row(placed, public_keys, keys) for placed in inventory.entries],
+        "certificates": certificate_rows,
+        "certificate_requests": csr_rows,
+        "authorized_keys": entry_rows,
         "public_keys": public_keys,
         "searched": {
             "files": inventory.files,
             "folders": inventory.folders,
             "seconds": round(searched.seconds, 2),
-            "complete": inventory.complete and not (beyond or more),
+            "complete": inventory.complete and not omitted_certificates and not omitted_csrs,
         },
     }
 
 
 def explain_not_returned(searched: Searched) -> list[str]:
     """A sentence when there are more certificates or requests than rows."""
-    inventory = searched.inventory
-    beyond = max(len(inventory.certificates) - searched.most, 0) + max(len(inventory.requests) - searched.most, 0)
-    return [f"{beyond} more certificates and CSRs: not returned, because of search.max_results"] if beyond else []
+    omitted_certificates = max(len(searched.inventory.certificates) - searched.most, 0)
+    omitted_csrs = max(len(searched.inventory.requests) - searched.most, 0)
+    omitted = omitted_certificates + omitted_csrs
+    if not omitted:
+        return []
+    return [f"{omitted} more certificates and CSRs: not returned, because of search.max_results"]
 
 
 def _choose_first(
-    placed: Sequence[PlacedCertificate], keys: set[str], most: int
+    certificates: Sequence[PlacedCertificate], found_key_ids: set[str], limit: int
 ) -> tuple[Sequence[PlacedCertificate], int]:
     """So many of them, those for keys that were found first; and how many are left out."""
-    beyond = max(len(placed) - most, 0)
-    ordered = sorted(placed, key=lambda certificate: certificate.facts.key_id not in keys) if beyond else placed
-    return ordered[:most], beyond
+    omitted = max(len(certificates) - limit, 0)
+    if omitted:
+        certificates = sorted(certificates, key=lambda found: found.facts.key_id not in found_key_ids)
+    return certificates[:limit], omitted
 
 
 def _make_certificate_row(
-    placed: PlacedCertificate, public_keys: dict[str, str], keys: set[str], with_content: bool
+    found: PlacedCertificate, public_keys: dict[str, str], found_key_ids: set[str], with_content: bool
 ) -> protocol.CertificateRow:
-    facts = placed.facts
-    row = describe.describe_certificate(facts)
-    _keep_public_key(certificate_parts.read(facts.der, tolerant=True).public_key, facts.key_id, public_keys, keys)
-    paths = [reading.show(path) for path in placed.paths]
-    # Roots are most of what every host has, and nobody needs them: a chain ends at what the controller trusts.
-    is_root = row["ca"] and row["self_signed"]
-    content = _encode_content(facts) if with_content and not is_root else None
-    return {"paths": paths, "more_paths": placed.more_paths, **row, "content": content}
+    facts = found.facts
+    description = describe.describe_certificate(facts)
+    public_key = certificate_parts.read(facts.der, tolerant=True).public_key
+    _keep_public_key(public_key, facts.key_id, public_keys, found_key_ids)
+
+    paths = [reading.show(path) for path in found.paths]
+    # Most certificates on a host are roots. Their content is not needed: a chain ends at a root on the controller.
+    is_root = description["ca"] and description["self_signed"]
+    content = None
+    if with_content and not is_root:
+        content = _encode_content(facts)
+    return {"paths": paths, "more_paths": found.more_paths, **description, "content": content}
 
 
 def _build_request_row(
-    placed: PlacedCertificate, public_keys: dict[str, str], keys: set[str], with_content: bool
+    found: PlacedCertificate, public_keys: dict[str, str], found_key_ids: set[str], with_content: bool
 ) -> protocol.RequestRow:
-    facts = placed.facts
-    row = describe.request(facts)
-    _keep_public_key(certificate_parts.read(facts.der, tolerant=True).public_key, facts.key_id, public_keys, keys)
-    paths = [reading.show(path) for path in placed.paths]
+    facts = found.facts
+    description = describe.request(facts)
+    public_key = certificate_parts.read(facts.der, tolerant=True).public_key
+    _keep_public_key(public_key, facts.key_id, public_keys, found_key_ids)
+
+    paths = [reading.show(path) for path in found.paths]
     content = _encode_content(facts) if with_content else None
-    return {"paths": paths, "more_paths": placed.more_paths, **row, "content": content}
+    return {"paths": paths, "more_paths": found.more_paths, **description, "content": content}
 
 
 def _encode_content(facts: CertificateFacts) -> str | None:
@@ -181,28 +209,31 @@ def _encode_content(facts: CertificateFacts) -> str | None:
     return base64.b64encode(facts.der).decode("ascii")
 
 
-def _keep_public_key(public_key: bytes, key_id: str, public_keys: dict[str, str], keys: set[str]) -> None:
-    if key_id not in keys and key_id not in public_keys and len(public_key) <= LARGEST_PUBLIC_KEY:
+def _keep_public_key(public_key: bytes, key_id: str, public_keys: dict[str, str], found_key_ids: set[str]) -> None:
+    if key_id not in found_key_ids and key_id not in public_keys and len(public_key) <= LARGEST_PUBLIC_KEY:
         public_keys[key_id] = base64.b64encode(public_key).decode("ascii")
 
 
-def _make_entry_row(placed: PlacedEntry, public_keys: dict[str, str], keys: set[str]) -> protocol.AuthorizedKeyRow:
-    entry = placed.entry
-    place = placed.place
-    key_id = algorithm = None
+def _make_entry_row(
+    found: PlacedEntry, public_keys: dict[str, str], found_key_ids: set[str]
+) -> protocol.AuthorizedKeyRow:
+    entry = found.entry
+    key_id = None
+    algorithm = None
     if entry.public_key is not None:
         key_id, algorithm = _identify(entry.public_key)
         if key_id is not None:
-            _keep_public_key(entry.public_key, key_id, public_keys, keys)
+            _keep_public_key(entry.public_key, key_id, public_keys, found_key_ids)
+
     return {
-        "path": reading.show(place.path),
+        "path": reading.show(found.place.path),
         "line": entry.line,
         "type": entry.kind,
         "key_id": key_id,
         "algorithm": algorithm,
         "options": list(entry.options),
-        "mode": mode_of(place),
-        "owner": owner_of(place),
+        "mode": mode_of(found.place),
+        "owner": owner_of(found.place),
     }
 
 
@@ -213,45 +244,45 @@ def _identify(public_key: bytes) -> tuple[str | None, str | None]:
         return None, None
 
 
-# --- places -------------------------------------------------------------------------------------------------------
+# --- file metadata ------------------------------------------------------------------------------------------------
 
 
-def mode_of(place: Place) -> str:
+def mode_of(file: Place) -> str:
     """The mode in octal."""
-    return f"{place.mode:04o}"
+    return f"{file.mode:04o}"
 
 
-def owner_of(place: Place) -> str:
+def owner_of(file: Place) -> str:
     """The owner's name, or its number when it has none."""
-    return _name_user(place.uid)
+    return _name_user(file.uid)
 
 
-def group_of(place: Place) -> str:
+def group_of(file: Place) -> str:
     """The group's name, or its number when it has none."""
-    return identify_group(place.gid)
+    return identify_group(file.gid)
 
 
-def modified_of(place: Place) -> str | None:
+def modified_of(file: Place) -> str | None:
     """When the file was written last; None for times that no calendar has."""
     try:
-        when = datetime.datetime.fromtimestamp(int(place.modified), datetime.timezone.utc)
-        return when.strftime("%Y-%m-%dT%H:%M:%SZ")
+        modified = datetime.datetime.fromtimestamp(int(file.modified), datetime.timezone.utc)
+        return modified.strftime("%Y-%m-%dT%H:%M:%SZ")
     except (ValueError, OverflowError, OSError):
         return None
 
 
+# Names are cached, because on hosts with a directory service each look-up goes over the network.
 @functools.lru_cache(maxsize=1024)
-def _name_user(number: int) -> str:
-    # Asked once per number: on hosts with a directory service each question goes over the network.
+def _name_user(uid: int) -> str:
     try:
-        return pwd.getpwuid(number).pw_name
+        return pwd.getpwuid(uid).pw_name
     except KeyError:
-        return str(number)
+        return str(uid)
 
 
 @functools.lru_cache(maxsize=1024)
-def identify_group(number: int) -> str:
+def identify_group(gid: int) -> str:
     try:
-        return grp.getgrgid(number).gr_name
+        return grp.getgrgid(gid).gr_name
     except KeyError:
-        return str(number)
+        return str(gid)

@@ -41,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering, reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
+#: The attributes of a PKCS#11 URI that select a token.
 _TOKEN_PARTS = ("token", "manufacturer", "model", "serial")
 
 
@@ -72,24 +73,30 @@ class KeyOnToken:
 
     def row(self) -> TokenRow | None:
         """What the module returns of its place, or None without a token."""
-        token = self.token
-        private = self.private
-        if token is None:
+        if self.token is None:
             return None
-        return {
-            "label": token.label,
-            "serial": token.serial,
-            "manufacturer": token.manufacturer,
-            "model": token.model,
-            "object": reading.show(private.label) if private else None,
-            "id": private.object_id if private else None,
-            "key_type": private.key_type if private else None,
-            "attributes": dict(private.attributes) if private else {},
+
+        token_row: TokenRow = {
+            "label": self.token.label,
+            "serial": self.token.serial,
+            "manufacturer": self.token.manufacturer,
+            "model": self.token.model,
+            "object": None,
+            "id": None,
+            "key_type": None,
+            "attributes": {},
         }
+        if self.private:
+            token_row["object"] = reading.show(self.private.label)
+            token_row["id"] = self.private.object_id
+            token_row["key_type"] = self.private.key_type
+            token_row["attributes"] = dict(self.private.attributes)
+        return token_row
 
 
 @dataclass(frozen=True)
 class _Surveyed:
+
     library: str
     facts: TokenFacts
     logged_in: bool
@@ -129,119 +136,157 @@ def look(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> Looked:
     Raises:
         OptionError, WrongPin: with the item's name in front.
     """
-    known: _SurveyedTokens = {}
+    cache: _SurveyedTokens = {}
     problems: list[str] = []
-    # Searched first: these have the PIN that the items may leave out.
-    searched = [token for number, item in enumerate(tokens) for token in _search(number, item, known, problems)]
-    named = tuple(_look_at_named(item, known) for item in items)
-    names = {_read_name(key.token, key.private) for key in named if key.token and key.private}
-    others = tuple(
-        _describe_key(token, key)
-        for token in searched
-        for key in _list_private(token.objects)
-        if _read_name(token.facts, key) not in names
+
+    # The searched tokens come first, because they have the PIN that the items may omit.
+    searched_tokens: list[_Surveyed] = []
+    for index, token_item in enumerate(tokens):
+        searched_tokens += _search(index, token_item, cache, problems)
+
+    named_keys = tuple(_look_at_named(item, cache) for item in items)
+    other_keys = _list_other_keys(searched_tokens, named_keys)
+
+    all_objects: list[TokenObject] = []
+    certificates: list[CertificateFacts] = []
+    for token in cache.values():
+        problems += token.not_looked_at
+        all_objects += token.objects
+        certificates += token.certificates
+
+    pool = token_facts.Pool(all_objects)
+    return Looked(
+        named=_pool_all_usages(named_keys, pool),
+        others=_pool_all_usages(other_keys, pool),
+        certificates=tuple(certificates),
+        not_looked_at=tuple(problems),
     )
-    surveyed = known.values()
-    problems += [problem for token in surveyed for problem in token.not_looked_at]
-    pool = token_facts.Pool(key for token in surveyed for key in token.objects)
-    certificates = tuple(certificate for token in surveyed for certificate in token.certificates)
-    return Looked(_pool_all_usages(named, pool), _pool_all_usages(others, pool), certificates, tuple(problems))
+
+
+def _list_other_keys(tokens: Sequence[_Surveyed], named_keys: Sequence[KeyOnToken]) -> tuple[KeyOnToken, ...]:
+    """Return the private keys on these tokens that are not among ``named_keys``."""
+    named_identifiers = {_read_name(key.token, key.private) for key in named_keys if key.token and key.private}
+    other_keys = []
+    for token in tokens:
+        for private_key in _list_private(token.objects):
+            if _read_name(token.facts, private_key) not in named_identifiers:
+                other_keys.append(_describe_key(token, private_key))
+    return tuple(other_keys)
 
 
 def _pool_all_usages(keys: tuple[KeyOnToken, ...], pool: token_facts.Pool) -> tuple[KeyOnToken, ...]:
-    return tuple(replace(key, facts=pool.facts(key.facts)) if key.facts else key for key in keys)
+    merged = []
+    for key in keys:
+        if key.facts:
+            merged.append(replace(key, facts=pool.facts(key.facts)))
+        else:
+            merged.append(key)
+    return tuple(merged)
 
 
-def _search(number: int, item: TokenItem, known: _SurveyedTokens, problems: list[str]) -> list[_Surveyed]:
+def _search(index: int, item: TokenItem, cache: _SurveyedTokens, problems: list[str]) -> list[_Surveyed]:
     try:
-        named, pin = read_token(item)
+        token_uri, pin = read_token(item)
         try:
-            return _survey(named, pin, known)
+            return _survey(token_uri, pin, cache)
         except WrongPin:
             raise
         except TokenError as error:
             problems.append(str(error))
             return []
     except KeyopsError as error:
-        raise type(error)(f"tokens[{number}]: {error}") from error
+        raise type(error)(f"tokens[{index}]: {error}") from error
 
 
-def _survey(named: TokenUri, pin: str | None, known: _SurveyedTokens) -> list[_Surveyed]:
+def _survey(token_uri: TokenUri, pin: str | None, cache: _SurveyedTokens) -> list[_Surveyed]:
     """The tokens that the URI names, each surveyed once per task, and once more when only now there is a PIN."""
-    path = str(named.module_path)
-    library = libraries.load(path)
-    parts = {part: getattr(named, part) for part in _TOKEN_PARTS}
-    pairs = [libraries.find(library, parts)] if any(parts.values()) else libraries.list_tokens(library)
-    initialized = [(facts, token) for facts, token in pairs if facts.initialized]
-    for facts, token in initialized:
-        before = known.get((path, facts.slot_id))
-        if before is None or (pin is not None and not before.logged_in):
-            known[path, facts.slot_id] = _read(path, facts, token, pin)
-    return [known[path, facts.slot_id] for facts, dummy in initialized]
+    library_path = str(token_uri.module_path)
+    library = libraries.load(library_path)
+    selectors = {name: getattr(token_uri, name) for name in _TOKEN_PARTS}
+    if any(selectors.values()):
+        tokens = [libraries.find(library, selectors)]
+    else:
+        tokens = libraries.list_tokens(library)
+
+    cache_keys = []
+    for facts, token in tokens:
+        if not facts.initialized:
+            continue
+        cache_key = (library_path, facts.slot_id)
+        cached = cache.get(cache_key)
+        if cached is None or (pin is not None and not cached.logged_in):
+            cache[cache_key] = _read(library_path, facts, token, pin)
+        cache_keys.append(cache_key)
+    return [cache[cache_key] for cache_key in cache_keys]
 
 
-def _read(path: str, facts: TokenFacts, token: Any, pin: str | None) -> _Surveyed:
-    # Writable: that shows which claims of a card are true (claims.py).
-    with session.opened(token, pin, writable=pin is not None) as opened:
-        token_objects = [token_halves.judge_as_seen(token_object) for token_object in objects.survey(opened)]
-        return _Surveyed(path, facts, pin is not None, token_objects, *token_certificates.read(token_objects, facts))
+def _read(library_path: str, facts: TokenFacts, token: Any, pin: str | None) -> _Surveyed:
+    has_pin = pin is not None
+    # A writable session shows which of the attributes that a smart card reports are true (claims.py).
+    with session.opened(token, pin, writable=has_pin) as token_session:
+        token_objects = [token_halves.judge_as_seen(token_object) for token_object in objects.survey(token_session)]
+        certificates, problems = token_certificates.read(token_objects, facts)
+        return _Surveyed(library_path, facts, has_pin, token_objects, certificates, problems)
 
 
-def _look_at_named(item: KeyItem, known: _SurveyedTokens) -> KeyOnToken:
+def _look_at_named(item: KeyItem, cache: _SurveyedTokens) -> KeyOnToken:
     if item.get("passphrase") is not None:
         raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
-    named = reference.parse(item["key"]).uri
-    pin = _read_pin(item, named)
+
+    key_uri = reference.parse(item["key"]).uri
+    pin = _read_pin(item, key_uri)
     try:
-        surveyed = _survey(named, pin, known)
+        tokens = _survey(key_uri, pin, cache)
     except WrongPin:
         raise
     except TokenError as error:
         return KeyOnToken(item, error=error)
-    return _select(item, named, surveyed[0])
+    return _select(item, key_uri, tokens[0])
 
 
-def _read_pin(item: KeyItem, named: TokenUri) -> str | None:
-    if item.get("pin") is not None and named.pin_file is not None:
+def _read_pin(item: KeyItem, key_uri: TokenUri) -> str | None:
+    if item.get("pin") is not None and key_uri.pin_file is not None:
         raise OptionError("pin: is given although the URI has a pin-source; give one of them")
-    return session.read_pin_file(named.pin_file) if named.pin_file else item.get("pin")
+    if key_uri.pin_file:
+        return session.read_pin_file(key_uri.pin_file)
+    return item.get("pin")
 
 
-def _select(item: KeyItem, named: TokenUri, token: _Surveyed) -> KeyOnToken:
-    wanted_id = None if named.object_id is None else named.object_id.hex()
-    mine = [key for key in _list_private(token.objects) if named.label in (None, key.label)]
-    fitting = [key for key in mine if wanted_id in (None, key.object_id)]
-    if not fitting and not token.logged_in:
-        return KeyOnToken(
-            item, token=token.facts, error=KeyUnreadable("the token lists private keys only after a login: give pin")
-        )
-    if not fitting:
+def _select(item: KeyItem, key_uri: TokenUri, token: _Surveyed) -> KeyOnToken:
+    object_id = None if key_uri.object_id is None else key_uri.object_id.hex()
+    with_label = [key for key in _list_private(token.objects) if key_uri.label in (None, key.label)]
+    matches = [key for key in with_label if object_id in (None, key.object_id)]
+
+    if not matches and not token.logged_in:
+        needs_login = KeyUnreadable("the token lists private keys only after a login: give pin")
+        return KeyOnToken(item, token=token.facts, error=needs_login)
+    if not matches:
         return KeyOnToken(item, token=token.facts)
-    if len(fitting) > 1:
-        return KeyOnToken(
-            item,
-            token=token.facts,
-            error=TokenAmbiguous(f"{len(fitting)} private keys on the token have this label; name one by id="),
-        )
-    return _add_facts(KeyOnToken(item, token=token.facts, private=fitting[0]))
+    if len(matches) > 1:
+        ambiguous = TokenAmbiguous(f"{len(matches)} private keys on the token have this label; name one by id=")
+        return KeyOnToken(item, token=token.facts, error=ambiguous)
+    return _add_facts(KeyOnToken(item, token=token.facts, private=matches[0]))
 
 
 def _add_facts(key: KeyOnToken) -> KeyOnToken:
     facts: KeyFacts | None = None
-    named: tuple[CertificateFacts, ...] = ()
+    named_certificates: tuple[CertificateFacts, ...] = ()
     problem: KeyopsError | None = None
     try:
         if key.private is not None:
             facts = token_facts.facts_of(key.private)
-            named = evidence_gathering.read_named(key.item.get("certificates", ()))
+            named_certificates = evidence_gathering.read_named(key.item.get("certificates", ()))
     except KeyopsError as error:
         problem = error
-    return KeyOnToken(key.item, key.by_search, key.token, key.private, facts, named, problem)
+    return replace(key, facts=facts, named=named_certificates, error=problem)
 
 
-def _describe_key(token: _Surveyed, key: TokenObject) -> KeyOnToken:
-    text = uri.text_of(token.library, token.facts.serial, token.facts.label, key.label, key.object_id)
-    return _add_facts(KeyOnToken(host_search.build_found_item(text), True, token.facts, key))
+def _describe_key(token: _Surveyed, private_key: TokenObject) -> KeyOnToken:
+    key_uri = uri.text_of(
+        token.library, token.facts.serial, token.facts.label, private_key.label, private_key.object_id
+    )
+    item = host_search.build_found_item(key_uri)
+    return _add_facts(KeyOnToken(item, by_search=True, token=token.facts, private=private_key))
 
 
 def _read_name(token: TokenFacts, key: TokenObject) -> tuple[str, str, str, str]:

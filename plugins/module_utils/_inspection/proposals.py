@@ -42,6 +42,7 @@ _UNSUPPORTED = {
     "openpgp": "OpenPGP keys are unsupported; leave it to GnuPG",
 }
 _SSH = ("openssh", "putty", "ssh1")
+#: The suffix that key rotation gives to the next key and to previous keys.
 _ROTATED = re.compile(r"\.(?:next|[0-9a-f]{16})$")
 #: haproxy loads site.pem.key together with site.pem.
 _HAPROXY_KEY = (".pem.key", ".crt.key")
@@ -88,23 +89,42 @@ def propose(
         evidence: by key ID.
         problems: gets a sentence for each file that cannot be read.
     """
-    paths: dict[str, list[str]] = {}
+    host = _build_host_context(inventory, state_dir, problems)
+    proposals = []
     for found in inventory.keys:
         if found.key.facts:
-            paths.setdefault(found.key.facts.key_id, []).append(found.place.path)
-    certificates: dict[str, list[PlacedCertificate]] = {}
-    for placed in inventory.certificates:
-        certificates.setdefault(placed.facts.key_id, []).append(placed)
-    rests = {found.place.path for found in inventory.keys if _is_closed_rest(found)}
-    partly_closed = frozenset(rests.intersection(path for same in paths.values() for path in same))
-    host = _Host(paths, certificates, partly_closed, key_managers.read_tracked(problems), state_dir, problems)
-    proposals = [
-        _propose(found, evidence.get(found.key.facts.key_id) if found.key.facts else None, host)
-        for found in inventory.keys
-        if found.key.facts or found.place.path not in partly_closed
-    ]
+            proposals.append(_propose(found, evidence.get(found.key.facts.key_id), host))
+        elif found.place.path not in host.partly_closed:
+            proposals.append(_propose(found, None, host))
+
     _separate(proposals)
     return [_build_row(proposal) for proposal in proposals]
+
+
+def _build_host_context(inventory: Inventory, state_dir: str, problems: list[str]) -> _Host:
+    """Index the key files and certificates that the search found, and read which keys certmonger tracks."""
+    paths_by_key_id: dict[str, list[str]] = {}
+    paths_with_readable_key = set()
+    undecrypted_paths = set()
+    for found in inventory.keys:
+        if found.key.facts:
+            paths_by_key_id.setdefault(found.key.facts.key_id, []).append(found.place.path)
+            paths_with_readable_key.add(found.place.path)
+        if _is_closed_rest(found):
+            undecrypted_paths.add(found.place.path)
+
+    certificates_by_key_id: dict[str, list[PlacedCertificate]] = {}
+    for certificate in inventory.certificates:
+        certificates_by_key_id.setdefault(certificate.facts.key_id, []).append(certificate)
+
+    return _Host(
+        paths=paths_by_key_id,
+        certificates=certificates_by_key_id,
+        partly_closed=frozenset(undecrypted_paths & paths_with_readable_key),
+        tracked=key_managers.read_tracked(problems),
+        state_dir=state_dir,
+        problems=problems,
+    )
 
 
 def _build_row(proposal: _Proposal) -> ProposalRow:
@@ -119,14 +139,24 @@ def _is_closed_rest(found: PlacedKey) -> bool:
 
 def _propose(found: PlacedKey, evidence: Evidence | None, host: _Host) -> _Proposal:
     proposal = _Proposal({"key": reading.show(found.place.path)})
-    obstacle = _explain_foreign(found, evidence, host) or _explain_unsupported(found, host) or _open(found, proposal)
-    if obstacle or evidence is None:
-        proposal.obstacles += [obstacle] if obstacle else []
+    obstacle = _explain_foreign(found, evidence, host)
+    if not obstacle:
+        obstacle = _explain_unsupported(found, host)
+    if not obstacle:
+        obstacle = _open(found, proposal)
+    if obstacle:
+        proposal.obstacles.append(obstacle)
         return proposal
-    if copies := [path for path in host.paths[evidence.facts.key_id] if path != found.place.path]:
+    if evidence is None:
+        return proposal
+
+    key_id = evidence.facts.key_id
+    copies = [path for path in host.paths[key_id] if path != found.place.path]
+    if copies:
         proposal.obstacles.append(f"the same key is also in {_list_some(copies)}; keep one file and remove the others")
+
     _add_file(proposal, found, evidence.facts.algorithm)
-    chosen = _add_certificate(proposal, found, host.certificates.get(evidence.facts.key_id, ()), host.problems)
+    chosen = _add_certificate(proposal, found, host.certificates.get(key_id, ()), host.problems)
     try:
         _add_usage(proposal, evidence, chosen)
     except KeyopsError as error:
@@ -137,12 +167,22 @@ def _propose(found: PlacedKey, evidence: Evidence | None, host: _Host) -> _Propo
 def _explain_foreign(found: PlacedKey, evidence: Evidence | None, host: _Host) -> str | None:
     path = found.place.path
     if found.key.container in _SSH or (evidence and evidence.ssh_uses):
-        return f"{'sshd' if os.path.basename(path).startswith('ssh_host_') else 'SSH'} uses this key; leave it out"
-    if manager := key_managers.find(path, host.tracked):
+        program = "sshd" if os.path.basename(path).startswith("ssh_host_") else "SSH"
+        return f"{program} uses this key; leave it out"
+
+    manager = key_managers.find(path, host.tracked)
+    if manager:
         return f"{manager} manages this key; leave it out, because two tools must not renew one key"
-    if _ROTATED.search(path) or path.startswith(os.path.join(os.path.realpath(host.state_dir), "")):
+
+    if _ROTATED.search(path) or _is_below(path, host.state_dir):
         return "this collection keeps this key for a rotation or a recovery; leave it out"
     return None
+
+
+def _is_below(path: str, directory: str) -> bool:
+    """Return whether a path is inside a directory, after symbolic links in the directory's path are resolved."""
+    prefix = os.path.join(os.path.realpath(directory), "")
+    return path.startswith(prefix)
 
 
 def _explain_unsupported(found: PlacedKey, host: _Host) -> str | None:
@@ -151,8 +191,8 @@ def _explain_unsupported(found: PlacedKey, host: _Host) -> str | None:
     if found.place.path in host.partly_closed:
         return "a part of it uses another password or an unsupported cipher; rewrite it with openssl pkcs12"
     if found.part is not None:
-        how = " (keytool -importkeystore -srcalias)" if found.key.container == "pkcs12" else ""
-        return f"this is key {found.part} in a file with several, which is unsupported; use one file per key{how}"
+        hint = " (keytool -importkeystore -srcalias)" if found.key.container == "pkcs12" else ""
+        return f"this is key {found.part} in a file with several, which is unsupported; use one file per key{hint}"
     if not certificate_choice.can_be_named(found.place.path):
         return "its path contains $ or characters that are not printable; rename it"
     if found.key.facts is None and not found.key.encrypted:
@@ -166,6 +206,7 @@ def _open(found: PlacedKey, proposal: _Proposal) -> str | None:
         content = key_files.read_content(found.place.path)
         if found.key.container != "pkcs12" and not certificate_choice.is_plain(content):
             return "the key is embedded in other text, which a rotation would replace; move it to a file of its own"
+
         # A key that the search could not decrypt within its limits is never given to a reader without limits.
         if found.key.facts and found.key.container == "pkcs12":
             key_bundles.read_facts(content, host_search.JAVA_PASSPHRASE)
@@ -183,60 +224,90 @@ def _open(found: PlacedKey, proposal: _Proposal) -> str | None:
 
 def _ask_for_passphrase(found: PlacedKey, proposal: _Proposal) -> None:
     proposal.protection = "passphrase"
-    remedy = "set passphrase" if found.key.facts else "add its passphrase to keyops_audit_search and run adopt again"
+    if found.key.facts:
+        remedy = "set passphrase"
+    else:
+        remedy = "add its passphrase to keyops_audit_search and run adopt again"
     proposal.obstacles.append(f"it is encrypted; {remedy}")
 
 
 def _add_file(proposal: _Proposal, found: PlacedKey, algorithm: str) -> None:
-    place = found.place
+    key_file = found.place
     item = proposal.item
     if algorithm in _algorithms.ALGORITHMS:
         item["algorithm"] = algorithm
     else:
         proposal.notes.append(f"algorithm is omitted, because new keys cannot be {algorithm}")
+
+    mode = host_search.mode_of(key_file)
     try:
-        item["mode"] = f"{key_files.read_mode(host_search.mode_of(place)):04o}"
+        item["mode"] = f"{key_files.read_mode(mode):04o}"
     except OptionError:
-        proposal.notes.append(f'its mode {host_search.mode_of(place)} is not allowed for a key; set mode: "0600"')
-    item["owner"] = host_search.owner_of(place)
-    item["group"] = host_search.group_of(place)
-    if place.links > 1:
+        proposal.notes.append(f'its mode {mode} is not allowed for a key; set mode: "0600"')
+    item["owner"] = host_search.owner_of(key_file)
+    item["group"] = host_search.group_of(key_file)
+
+    if key_file.links > 1:
         proposal.obstacles.append("the file has other hard links, which would keep the old key; remove them")
 
 
 def _add_certificate(
-    proposal: _Proposal, found: PlacedKey, own: Sequence[PlacedCertificate], problems: list[str]
+    proposal: _Proposal, found: PlacedKey, certificates: Sequence[PlacedCertificate], problems: list[str]
 ) -> CertificateFile | None:
-    place = found.place
-    files = certificate_choice.list_candidates(place, own, problems)
-    inside = [placed.facts for placed in own if place.path in placed.paths]
-    if inside and found.key.container == "pkcs12":
-        files.insert(0, CertificateFile(place.path, inside[0]))
-    elif inside and not (files and files[0].path == place.path):
+    key_file = found.place
+    candidates = certificate_choice.list_candidates(key_file, certificates, problems)
+    in_key_file = [certificate.facts for certificate in certificates if key_file.path in certificate.paths]
+    if in_key_file and found.key.container == "pkcs12":
+        candidates.insert(0, CertificateFile(key_file.path, in_key_file[0]))
+    elif in_key_file and (not candidates or candidates[0].path != key_file.path):
         proposal.obstacles.append("its certificate is not the first one in its file; move it before the chain")
+
+    chosen = None
     paths: CertificatePaths = {}
-    if files:
-        paths = {"certificate": files[0].path, **certificate_choice.find_copies(place, files[0], files[1:], problems)}
-        if rivals := [file.path for file in files if file.is_valid and file.leaf.der != files[0].leaf.der]:
-            proposal.obstacles.append(f"it has another valid certificate in {_list_some(rivals)}; name the one in use")
+    if candidates:
+        chosen = candidates[0]
+        paths["certificate"] = chosen.path
+        paths.update(certificate_choice.find_copies(key_file, chosen, candidates[1:], problems))
+        competing = [file.path for file in candidates if file.is_valid and file.leaf.der != chosen.leaf.der]
+        if competing:
+            proposal.obstacles.append(
+                f"it has another valid certificate in {_list_some(competing)}; name the one in use"
+            )
+
     proposal.item.update(paths)
-    if others := sorted({path for placed in own for path in placed.paths}.difference(paths.values())):
-        more = sum(placed.more_paths for placed in own)
-        proposal.notes.append(
-            f"also has a certificate of this key, and is not kept current: {_list_some(others, more)}"
-        )
-    return files[0] if files else None
+    _note_unmanaged_certificate_files(proposal, certificates, paths)
+    return chosen
+
+
+def _note_unmanaged_certificate_files(
+    proposal: _Proposal, certificates: Sequence[PlacedCertificate], managed_paths: CertificatePaths
+) -> None:
+    """Add a note that lists the files with a certificate of this key that the proposed item would not update."""
+    all_paths: set[str] = set()
+    unlisted_count = 0
+    for certificate in certificates:
+        all_paths.update(certificate.paths)
+        unlisted_count += certificate.more_paths
+
+    unmanaged_paths = sorted(all_paths.difference(managed_paths.values()))
+    if unmanaged_paths:
+        listed = _list_some(unmanaged_paths, unlisted_count)
+        proposal.notes.append(f"also has a certificate of this key, and is not kept current: {listed}")
 
 
 def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile | None) -> None:
-    item = proposal.item
-    item["usage"], source, doubt = proposed_usage.find_usage(evidence, chosen)
-    proposal.notes.insert(0, source)
-    proposal.obstacles += [doubt] if doubt else []
-    if item["usage"] in _algorithms.NONSIGNING and evidence.facts.container == "pkcs12":
-        proposal.obstacles.append("a key that decrypts cannot be kept in a keystore; archive it with import_keys")
-    elif item["usage"] in _algorithms.NONSIGNING:
-        proposal.notes.append("provision archives this key, which requires keyops_vault and keyops_recovery_groups")
+    usage, explanation, doubt = proposed_usage.find_usage(evidence, chosen)
+    proposal.item["usage"] = usage
+    proposal.notes.insert(0, explanation)
+    if doubt:
+        proposal.obstacles.append(doubt)
+
+    if usage in _algorithms.NONSIGNING:
+        if evidence.facts.container == "pkcs12":
+            proposal.obstacles.append("a key that decrypts cannot be kept in a keystore; archive it with import_keys")
+        else:
+            proposal.notes.append("provision archives this key, which requires keyops_vault and keyops_recovery_groups")
+
     if chosen is not None:
         _add_request(proposal, evidence, chosen)
 
@@ -244,20 +315,30 @@ def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile 
 def _add_request(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile) -> None:
     item = proposal.item
     algorithm = evidence.facts.algorithm
-    if _algorithms.can_only_agree(algorithm) or (algorithm.startswith("rsa-") and int(algorithm[4:]) < 2048):
+    if _algorithms.can_only_agree(algorithm) or _is_rsa_below_2048_bits(algorithm):
         proposal.notes.append(f"no CSR is written for a key of the type {algorithm}, so the item has no request")
         return
+
     if not chosen.is_valid or item["usage"] == "certificate_signing":
         item["issuer"] = False
-        why = "a CA certificate" if chosen.is_valid else "expired or not yet valid"
-        proposal.notes.append(f"the certificate is {why}; remove issuer: false to let keyops_issuer replace it")
+        reason = "a CA certificate" if chosen.is_valid else "expired or not yet valid"
+        proposal.notes.append(f"the certificate is {reason}; remove issuer: false to let keyops_issuer replace it")
+
     directory, name = os.path.split(item["key"])
-    # haproxy's "crt DIRECTORY" loads every file in the directory, and skips subdirectories.
-    if (chosen.path == item["key"] and evidence.facts.container != "pkcs12") or name.endswith(_HAPROXY_KEY):
-        directory = item["rotation_dir"] = os.path.join(directory, "keyops")
-    # The suffix keeps provisioning from replacing a CSR that is already there.
-    path = os.path.join(directory, f"{name}.keyops.csr")
-    item["request"] = {"path": path, **proposed_usage.read_request(chosen.leaf, item["usage"], evidence.facts)}
+    is_combined_pem = chosen.path == item["key"] and evidence.facts.container != "pkcs12"
+    if is_combined_pem or name.endswith(_HAPROXY_KEY):
+        # haproxy's "crt DIRECTORY" loads every file in the directory, and skips subdirectories.
+        directory = os.path.join(directory, "keyops")
+        item["rotation_dir"] = directory
+
+    # The suffix keeps provisioning from replacing an existing CSR.
+    csr_path = os.path.join(directory, f"{name}.keyops.csr")
+    csr_options = proposed_usage.read_request(chosen.leaf, item["usage"], evidence.facts)
+    item["request"] = {"path": csr_path, **csr_options}
+
+
+def _is_rsa_below_2048_bits(algorithm: str) -> bool:
+    return algorithm.startswith("rsa-") and int(algorithm.removeprefix("rsa-")) < 2048
 
 
 def _separate(proposals: Sequence[_Proposal]) -> None:
@@ -265,9 +346,13 @@ def _separate(proposals: Sequence[_Proposal]) -> None:
     counts = Counter(proposal.item.get("chain") for proposal in proposals)
     for proposal in proposals:
         if "chain" in proposal.item and counts[proposal.item["chain"]] > 1:
-            proposal.notes.append(f"is shared with other keys, and is not kept current: {proposal.item.pop('chain')}")
+            chain_path = proposal.item.pop("chain")
+            proposal.notes.append(f"is shared with other keys, and is not kept current: {chain_path}")
 
 
-def _list_some(paths: Sequence[str], more: int = 0) -> str:
-    more += len(paths[_NAMED:])
-    return ", ".join(map(reading.show, paths[:_NAMED])) + (f" and {more} more" if more else "")
+def _list_some(paths: Sequence[str], unlisted_count: int = 0) -> str:
+    text = ", ".join(reading.show(path) for path in paths[:_NAMED])
+    omitted = unlisted_count + len(paths[_NAMED:])
+    if omitted:
+        text += f" and {omitted} more"
+    return text

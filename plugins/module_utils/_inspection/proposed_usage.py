@@ -50,17 +50,23 @@ def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str,
         AlgorithmError: a key of this type cannot have the usage.
     """
     stated = _find_stated(evidence)
-    usage, source = stated or _find_certified(evidence, chosen)
+    if stated:
+        usage, source = stated
+    else:
+        usage, source = _find_certified(evidence, chosen)
+
     # Certificates do not reliably distinguish the signing usages.
     compatible = usages.SIGNING if usage in usages.SIGNING else {usage}
     for certificate in evidence.own:
-        if not _read(certificate, evidence) <= compatible:
+        if not _read(certificate, evidence).issubset(compatible):
             raise UsageConflictRefused(
                 f"the key is dual-use: {certificate.source} has {_show(certificate)}; {_SECOND_KEY}"
             )
+
     _algorithms.check_usage(usage, evidence.facts.algorithm)
     if usage in usages.NONSIGNING:
         eligibility.judge(replace(evidence, declared_usage=usage))
+
     if chosen and not stated:
         leaf = chosen.leaf
         if not usages.agrees(usage, leaf.key_usage, leaf.extended_key_usage, leaf.is_authority):
@@ -86,7 +92,8 @@ def _find_certified(evidence: Evidence, chosen: CertificateFile | None) -> tuple
         raise UnknownUsageRefused(
             "no file owned by root or the key's owner begins with its certificate; set certificate and usage"
         )
-    return min(_read(chosen.leaf, evidence), default="authentication"), f"the certificate has {_show(chosen.leaf)}"
+    usage = min(_read(chosen.leaf, evidence), default="authentication")
+    return usage, f"the certificate has {_show(chosen.leaf)}"
 
 
 def _read(certificate: CertificateFacts, evidence: Evidence) -> frozenset[str]:
@@ -102,7 +109,8 @@ def _show(certificate: CertificateFacts) -> str:
 
 
 def _name_purposes(certificate: CertificateFacts) -> list[str]:
-    return [usages.name_extended_key_usage(oid) for oid in dict.fromkeys(certificate.extended_key_usage or ())]
+    unique_oids = dict.fromkeys(certificate.extended_key_usage or ())
+    return [usages.name_extended_key_usage(oid) for oid in unique_oids]
 
 
 def read_request(certificate: CertificateFacts, usage: str, key: KeyFacts) -> ProposedRequest:
@@ -113,31 +121,39 @@ def read_request(certificate: CertificateFacts, usage: str, key: KeyFacts) -> Pr
     """
     subject = describe.describe_certificate(certificate)["subject"] or ""
     subject = subject.replace(_EMAIL_ADDRESS, "emailAddress=")
-    request: PartialContentOptions = {
+    options: PartialContentOptions = {
         "subject": subject,
         "subject_alt_name": [],
         "extended_key_usage": _name_purposes(certificate),
         "certificate_authority": usage == "certificate_signing",
     }
+
     try:
         with warnings.catch_warnings():
-            warnings.simplefilter("ignore")  # about nonconforming certificates; the comparison below decides
+            # cryptography warns about nonconforming certificates; the comparison below decides.
+            warnings.simplefilter("ignore")
             parsed = x509.load_der_x509_certificate(certificate.der)
-            request["subject_alt_name"] = list(request_profiles.alternatives_of(parsed))
-            if request_profiles.read_wanted(request, usage, key.key_id, key.algorithm).subject != parsed.subject:
+            options["subject_alt_name"] = list(request_profiles.alternatives_of(parsed))
+            csr_spec = request_profiles.read_wanted(options, usage, key.key_id, key.algorithm)
+            if csr_spec.subject != parsed.subject:
                 raise OptionError("subject: it cannot be written as text")
     except (
-        *(OptionError, ValueError, TypeError),
-        *(x509.InvalidVersion, x509.DuplicateExtension, x509.UnsupportedGeneralNameType),
+        OptionError,
+        ValueError,
+        TypeError,
+        x509.InvalidVersion,
+        x509.DuplicateExtension,
+        x509.UnsupportedGeneralNameType,
     ) as error:
         raise OptionError(f"a CSR cannot be derived from its certificate ({error}); write request by hand") from error
+
     proposed: ProposedRequest = {}
     if subject:
         proposed["subject"] = subject
-    if request["extended_key_usage"]:
-        proposed["extended_key_usage"] = request["extended_key_usage"]
-    if request["certificate_authority"]:
+    if options["extended_key_usage"]:
+        proposed["extended_key_usage"] = options["extended_key_usage"]
+    if options["certificate_authority"]:
         proposed["certificate_authority"] = True
-    if request["subject_alt_name"]:
-        proposed["subject_alt_name"] = request["subject_alt_name"]
+    if options["subject_alt_name"]:
+        proposed["subject_alt_name"] = options["subject_alt_name"]
     return proposed

@@ -18,6 +18,7 @@ from __future__ import annotations
 import base64
 import os
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
@@ -86,36 +87,77 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """See the module's docstring."""
     params = task.params
     state_dir = _receipts.choose_state_dir(params["state_dir"])
-    places = ssh.SshPlaces(extra=tuple(params["authorized_keys"]))
+    ssh_paths = ssh.SshPlaces(extra=tuple(params["authorized_keys"]))
+
+    # 1
     search_options = params["search"]
-    searched = host_search.run(search_options, places)
+    searched = host_search.run(search_options, ssh_paths)
+
+    # 2
     tokens = _look_at_tokens(task)
-    on_tokens = iter(tokens.named if tokens else ())
-    files = KeyReader()
-    named = [
-        _look_at_token(next(on_tokens)) if reference.is_token(item["key"]) else _look(item, files)
-        for item in params["keys"]
-    ]
-    others_on_tokens = [_look_at_token(key) for key in tokens.others] if tokens else []
-    looked = [*named, *_list_searched_keys(searched, {key.path for key in named}), *others_on_tokens]
-    gathered = evidence_gathering.gather(
-        [_make_subject(key) for key in looked if key.facts],
-        state_dir,
-        places=places,
-        findings=_gather_findings(searched, tokens, files),
-    )
-    known = iter(zip(gathered.evidence, gathered.receipts))
-    results = [_make_row(key, *next(known)) if key.facts else _make_row(key) for key in looked]
-    left_out = [*searched.findings.not_looked_at, *host_search.explain_not_returned(searched)] if searched else []
-    receipts, unreadable = _receipts.read_all(state_dir) if searched else ([], [])
-    left_out += tokens.not_looked_at if tokens else ()
+    reader = KeyReader()
+    named_keys = _inspect_named_keys(params["keys"], tokens, reader)
+    named_paths = {key.path for key in named_keys}
+    keys = named_keys + _list_searched_keys(searched, named_paths)
+    if tokens:
+        keys += [_look_at_token(key) for key in tokens.others]
+
+    # 3
+    subjects = [_make_subject(key) for key in keys if key.facts]
+    findings = _gather_findings(searched, tokens, reader)
+    gathered = evidence_gathering.gather(subjects, state_dir, places=ssh_paths, findings=findings)
+    results = _build_key_rows(keys, gathered)
+
+    problems: list[str] = []
+    receipts: Sequence[Receipt] = ()
+    receipt_problems: Sequence[str] = ()
+    if searched:
+        problems += searched.findings.not_looked_at
+        problems += host_search.explain_not_returned(searched)
+        receipts, receipt_problems = _receipts.read_all(state_dir)
+    if tokens:
+        problems += tokens.not_looked_at
+
     extra = host_search.make_return_values(searched)
     if searched:
         extra["receipts"] = [_build_receipt_row(receipt) for receipt in receipts]
+
+    # 4
     if searched and search_options and search_options.get("propose"):
-        extra["proposals"] = _propose(searched, gathered, state_dir, left_out)
-    extra["not_looked_at"] = list(dict.fromkeys([*left_out, *unreadable, *gathered.not_looked_at]))
+        extra["proposals"] = _propose(searched, gathered, state_dir, problems)
+
+    problems += receipt_problems
+    problems += gathered.not_looked_at
+    extra["not_looked_at"] = list(dict.fromkeys(problems))
     return FlowResult(False, results, extra=extra)
+
+
+def _inspect_named_keys(
+    items: Sequence[protocol.KeyItem], tokens: inspected_tokens.Looked | None, reader: KeyReader
+) -> list[_Looked]:
+    """Return the state of each key in the option ``keys``, in order. Keys on tokens are taken from ``tokens``."""
+    keys_on_tokens = iter(tokens.named if tokens else ())
+    keys = []
+    for item in items:
+        if reference.is_token(item["key"]):
+            key_on_token = next(keys_on_tokens)
+            keys.append(_look_at_token(key_on_token))
+        else:
+            keys.append(_look(item, reader))
+    return keys
+
+
+def _build_key_rows(keys: Sequence[_Looked], gathered: evidence_gathering.Gathered) -> list[protocol.Row]:
+    """Return a result row for each key. ``gathered`` has the usage evidence of the readable keys, in the same order."""
+    evidence_and_receipts = zip(gathered.evidence, gathered.receipts)
+    rows = []
+    for key in keys:
+        if key.facts:
+            evidence, receipt = next(evidence_and_receipts)
+            rows.append(_make_row(key, evidence, receipt))
+        else:
+            rows.append(_make_row(key))
+    return rows
 
 
 def _build_receipt_row(receipt: Receipt) -> protocol.ReceiptRow:
@@ -134,30 +176,32 @@ def _propose(
     # Not at the top: audits need none of it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import proposals
 
-    evidence = {known.facts.key_id: known for known in gathered.evidence}
-    return proposals.propose(searched.inventory, evidence, state_dir, problems)
+    evidence_by_key_id = {evidence.facts.key_id: evidence for evidence in gathered.evidence}
+    return proposals.propose(searched.inventory, evidence_by_key_id, state_dir, problems)
 
 
 def _look_at_tokens(task: HostTask[protocol.Options]) -> inspected_tokens.Looked | None:
     """Read the keys on tokens; return None if the task names no token."""
-    items = [item for item in task.params["keys"] if reference.is_token(item["key"])]
-    searched = task.params.get("tokens") or []
-    if not items and not searched:
+    key_items = [item for item in task.params["keys"] if reference.is_token(item["key"])]
+    token_items = task.params.get("tokens") or []
+    if not key_items and not token_items:
         return None
-    # Not at the top: what looks at files loads nothing of tokens.
+
+    # Imported here, so that a task that inspects only files loads no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import inspected_tokens
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import hsm_info
 
-    pins = [*((key["key"], key.get("pin")) for key in items), *((key["uri"], key["pin"]) for key in searched)]
-    with hsm_info.locked_for_logins(pins, task):
-        return inspected_tokens.look(items, searched)
+    logins = [(item["key"], item.get("pin")) for item in key_items]
+    logins += [(token["uri"], token["pin"]) for token in token_items]
+    with hsm_info.locked_for_logins(logins, task):
+        return inspected_tokens.look(key_items, token_items)
 
 
 def _look_at_token(key: inspected_tokens.KeyOnToken) -> _Looked:
     container = key.facts.container if key.facts else None
     return _Looked(
         key.item,
-        "",
+        path="",
         container=container,
         facts=key.facts,
         named=key.named,
@@ -168,53 +212,66 @@ def _look_at_token(key: inspected_tokens.KeyOnToken) -> _Looked:
 
 
 def _gather_findings(
-    searched: host_search.Searched | None, tokens: inspected_tokens.Looked | None, files: KeyReader
+    searched: host_search.Searched | None, tokens: inspected_tokens.Looked | None, reader: KeyReader
 ) -> folder_certificates.Findings:
     """What the search found, with the certificates on tokens and in PKCS#12 files."""
-    before = searched.findings if searched else folder_certificates.Findings()
-    more = (*(tokens.certificates if tokens else ()), *files.certificates)
-    return replace(before, certificates=(*before.certificates, *more), opened=frozenset(files.opened))
+    findings = searched.findings if searched else folder_certificates.Findings()
+    certificates = list(findings.certificates)
+    if tokens:
+        certificates += tokens.certificates
+    certificates += reader.certificates
+    return replace(findings, certificates=tuple(certificates), opened=frozenset(reader.opened))
 
 
-def _look(item: protocol.KeyItem, files: KeyReader) -> _Looked:
-    path, dummy = reference.parse_stored(item["key"])
+def _look(item: protocol.KeyItem, reader: KeyReader) -> _Looked:
+    path, _key_name = reference.parse_stored(item["key"])
     if not os.path.lexists(path):
         return _Looked(item, path)
-    place = encrypted = facts = None
+
+    file_info = None
+    encrypted = None
+    facts = None
+    named_certificates: tuple[CertificateFacts, ...] = ()
     problem: KeyopsError | None = None
-    named: tuple[CertificateFacts, ...] = ()
     try:
         file = safe_files.read_key_file(path, KEY_FILE_LIMIT)
         if file is not None:
-            place = Place(path, file.mode, file.uid, file.gid, os.lstat(path).st_mtime, file.links)
+            file_info = Place(path, file.mode, file.uid, file.gid, os.lstat(path).st_mtime, file.links)
             encrypted = _is_encrypted(file)
-            facts = files.facts_in(file.content, item["key"], item.get("passphrase"))
-            named = evidence_gathering.read_named(item.get("certificates", ()))
+            facts = reader.facts_in(file.content, item["key"], item.get("passphrase"))
+            named_certificates = evidence_gathering.read_named(item.get("certificates", ()))
     except OSError as error:
         problem = explain_error(error, path)
     except KeyopsError as error:
         problem = error
-    return _Looked(item, path, place, encrypted, facts.container if facts else None, facts, named, problem)
+
+    container = facts.container if facts else None
+    return _Looked(item, path, file_info, encrypted, container, facts, named_certificates, problem)
 
 
-def _list_searched_keys(searched: host_search.Searched | None, named: set[str]) -> list[_Looked]:
+def _list_searched_keys(searched: host_search.Searched | None, named_paths: set[str]) -> list[_Looked]:
     """What the search has found, without the keys that were named."""
-    keys = searched.inventory.keys if searched else ()
-    return [
-        _Looked(
-            host_search.build_found_item(key.place.path),
-            key.place.path,
-            key.place,
-            key.key.encrypted,
-            key.key.container,
-            key.key.facts,
-            error=key.key.error,
+    if not searched:
+        return []
+
+    keys = []
+    for found in searched.inventory.keys:
+        path = found.place.path
+        if path in named_paths:
+            continue
+        key = _Looked(
+            item=host_search.build_found_item(path),
+            path=path,
+            place=found.place,
+            encrypted=found.key.encrypted,
+            container=found.key.container,
+            facts=found.key.facts,
+            error=found.key.error,
             by_search=True,
-            part=key.part,
+            part=found.part,
         )
-        for key in keys
-        if key.place.path not in named
-    ]
+        keys.append(key)
+    return keys
 
 
 def _make_subject(key: _Looked) -> evidence_gathering.Subject:
@@ -223,32 +280,54 @@ def _make_subject(key: _Looked) -> evidence_gathering.Subject:
     return evidence_gathering.Subject(key.facts, key.path, key.item.get("usage"), key.named)
 
 
-def _make_row(key: _Looked, known: Evidence | None = None, receipt: Receipt | None = None) -> protocol.Row:
-    facts = key.facts
-    place = key.place
-    return {
+def _make_row(key: _Looked, evidence: Evidence | None = None, receipt: Receipt | None = None) -> protocol.Row:
+    row: protocol.Row = {
         "key": reading.show(key.item["key"]),
         "found": key.by_search,
         "part": key.part,
-        "exists": key.by_search or (key.on_token.exists if key.on_token else os.path.lexists(key.path)),
-        "key_id": facts.key_id if facts else None,
-        "algorithm": facts.algorithm if facts else None,
-        "usage": facts.bound_usage if facts else None,
+        "exists": _key_exists(key),
+        "key_id": None,
+        "algorithm": None,
+        "usage": None,
         "container": key.container,
         "encrypted": key.encrypted,
-        "public_key": _write_pem(facts.public_key) if facts else None,
-        "mode": host_search.mode_of(place) if place else None,
-        "owner": host_search.owner_of(place) if place else None,
-        "group": host_search.group_of(place) if place else None,
-        "uid": place.uid if place else None,
-        "gid": place.gid if place else None,
-        "modified": host_search.modified_of(place) if place else None,
-        "hard_links": place.links if place else None,
+        "public_key": None,
+        "mode": None,
+        "owner": None,
+        "group": None,
+        "uid": None,
+        "gid": None,
+        "modified": None,
+        "hard_links": None,
         "token": key.on_token.row() if key.on_token else None,
-        "evidence": _make_evidence_row(key.item, known, receipt) if known else None,
+        "evidence": _make_evidence_row(key.item, evidence, receipt) if evidence else None,
         "error": _make_error_row(key.error),
-        **_judge(key, known),
+        **_judge(key, evidence),
     }
+
+    if key.facts:
+        row["key_id"] = key.facts.key_id
+        row["algorithm"] = key.facts.algorithm
+        row["usage"] = key.facts.bound_usage
+        row["public_key"] = _write_pem(key.facts.public_key)
+
+    if key.place:
+        row["mode"] = host_search.mode_of(key.place)
+        row["owner"] = host_search.owner_of(key.place)
+        row["group"] = host_search.group_of(key.place)
+        row["uid"] = key.place.uid
+        row["gid"] = key.place.gid
+        row["modified"] = host_search.modified_of(key.place)
+        row["hard_links"] = key.place.links
+    return row
+
+
+def _key_exists(key: _Looked) -> bool:
+    if key.by_search:
+        return True
+    if key.on_token:
+        return key.on_token.exists
+    return os.path.lexists(key.path)
 
 
 def _is_encrypted(file: safe_files.ExistingFile) -> bool | None:
@@ -264,40 +343,50 @@ def _write_pem(public_key: bytes) -> str:
     return f"-----BEGIN PUBLIC KEY-----\n{lines}\n-----END PUBLIC KEY-----\n"
 
 
-def _judge(key: _Looked, known: Evidence | None) -> protocol.Eligibility:
+def _judge(key: _Looked, evidence: Evidence | None) -> protocol.Eligibility:
     """What archiving would say; a key of which something could not be read is not archivable, and not refused."""
-    if known is None or key.error:
+    if evidence is None or key.error:
         return {"archivable": False, "refusal": None}
     try:
-        eligibility.judge(known)
+        eligibility.judge(evidence)
     except ArchiveRefusal as refusal:
         return {"archivable": False, "refusal": _make_error_row(refusal)}
     return {"archivable": True, "refusal": None}
 
 
 def _make_error_row(error: KeyopsError | None) -> protocol.ErrorRow | None:
-    return {"class": type(error).__name__, "message": str(error)} if error else None
+    if not error:
+        return None
+    return {"class": type(error).__name__, "message": str(error)}
 
 
-def _find_reason_to_keep(item: protocol.KeyItem, known: Evidence) -> str | None:
+def _find_reason_to_keep(item: protocol.KeyItem, evidence: Evidence) -> str | None:
     """Return why the key may have encrypted data. The item's ``certificate`` counts as it does for private_key."""
     path = item.get("certificate")
-    if not path or not encryption_evidence.depends_on_certificates(known.facts, item.get("usage")):
-        return encryption_evidence.may_have_encrypted(known)
+    if not path or not encryption_evidence.depends_on_certificates(evidence.facts, item.get("usage")):
+        return encryption_evidence.may_have_encrypted(evidence)
+
     try:
-        own = certificate_files.read_own(path, known.facts.key_id, item.get("passphrase"))
+        certificates = certificate_files.read_own(path, evidence.facts.key_id, item.get("passphrase"))
     except KeyopsError as error:
         return f"its certificate cannot be read, and may allow encryption: {error}"
-    return encryption_evidence.may_have_encrypted(replace(known, named=(*known.named, *own)))
+    extended_evidence = replace(evidence, named=(*evidence.named, *certificates))
+    return encryption_evidence.may_have_encrypted(extended_evidence)
 
 
-def _make_evidence_row(item: protocol.KeyItem, known: Evidence, receipt: Receipt | None) -> protocol.EvidenceRow:
-    certificates = [(key, True) for key in known.named] + [(key, False) for key in known.nearby[:_MOST_REPORTED]]
+def _make_evidence_row(item: protocol.KeyItem, evidence: Evidence, receipt: Receipt | None) -> protocol.EvidenceRow:
+    key_id = evidence.facts.key_id
+    certificate_rows = []
+    for certificate in evidence.named:
+        certificate_rows.append(_make_certificate_row(certificate, named=True, key_id=key_id))
+    for certificate in evidence.nearby[:_MOST_REPORTED]:
+        certificate_rows.append(_make_certificate_row(certificate, named=False, key_id=key_id))
+
     return {
-        "certificates": [_make_certificate_row(key, named, known.facts.key_id) for key, named in certificates],
-        "certified_usages": _list_certified_usages(known),
-        "may_have_encrypted": _find_reason_to_keep(item, known),
-        "ssh_uses": list(known.ssh_uses[:_MOST_REPORTED]),
+        "certificates": certificate_rows,
+        "certified_usages": _list_certified_usages(evidence),
+        "may_have_encrypted": _find_reason_to_keep(item, evidence),
+        "ssh_uses": list(evidence.ssh_uses[:_MOST_REPORTED]),
         "receipt": _build_evidence_receipt(receipt) if receipt else None,
     }
 
@@ -306,32 +395,40 @@ def _build_evidence_receipt(receipt: Receipt) -> protocol.EvidenceReceipt:
     return {"usage": receipt.usage, "sealed_key": receipt.sealed_key, "log_number": receipt.log_number}
 
 
-def _list_certified_usages(known: Evidence) -> list[str]:
-    shown = (
-        certified_usages.read(own.key_usage, own.extended_key_usage, known.facts.algorithm, own.is_for_efs)
-        for own in known.own
-    )
-    return sorted(frozenset().union(*shown))
+def _list_certified_usages(evidence: Evidence) -> list[str]:
+    indicated: set[str] = set()
+    for certificate in evidence.own:
+        indicated |= certified_usages.read(
+            certificate.key_usage, certificate.extended_key_usage, evidence.facts.algorithm, certificate.is_for_efs
+        )
+    return sorted(indicated)
 
 
-def _make_certificate_row(key: CertificateFacts, named: bool, key_id: str) -> protocol.EvidenceCertificate:
-    purposes = key.extended_key_usage
-    if key.kind == "certificate":
-        described = describe.describe_certificate(key)
-        subject = described["subject"]
-        not_before = described["not_before"]
-        not_after = described["not_after"]
+def _make_certificate_row(certificate: CertificateFacts, named: bool, key_id: str) -> protocol.EvidenceCertificate:
+    if certificate.kind == "certificate":
+        description = describe.describe_certificate(certificate)
+        subject = description["subject"]
+        not_before = description["not_before"]
+        not_after = description["not_after"]
     else:
-        subject = describe.request(key)["subject"]
+        subject = describe.request(certificate)["subject"]
         not_before = None
         not_after = None
+
+    key_usage = None
+    if certificate.key_usage is not None:
+        key_usage = list(certificate.key_usage)
+    extended_key_usage = None
+    if certificate.extended_key_usage is not None:
+        extended_key_usage = [usages.name_extended_key_usage(oid) for oid in certificate.extended_key_usage]
+
     return {
-        "source": key.source,
-        "kind": key.kind,
+        "source": certificate.source,
+        "kind": certificate.kind,
         "named": named,
-        "for_this_key": key.key_id == key_id,
-        "key_usage": None if key.key_usage is None else list(key.key_usage),
-        "extended_key_usage": None if purposes is None else [usages.name_extended_key_usage(oid) for oid in purposes],
+        "for_this_key": certificate.key_id == key_id,
+        "key_usage": key_usage,
+        "extended_key_usage": extended_key_usage,
         "subject": subject,
         "not_before": not_before,
         "not_after": not_after,

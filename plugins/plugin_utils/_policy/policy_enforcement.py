@@ -39,12 +39,19 @@ def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[str]:
     Raises:
         PolicyRefused: lists everything that the policy forbids.
     """
-    unique = list(dict.fromkeys(violations))
-    refused = [f"{place}: {violation.message()}" for place, violation in unique if violation.enforced]
-    if refused:
-        number = f"{len(refused)} times: " if refused[1:] else ""
-        raise PolicyRefused(f"refused by the policy, and nothing was changed: {number}{'. '.join(refused)}")
-    return [f"{place}: {violation.message()}" for place, violation in unique]
+    refusals = []
+    warnings = []
+    for location, violation in dict.fromkeys(violations):  # without duplicates
+        message = f"{location}: {violation.message()}"
+        if violation.enforced:
+            refusals.append(message)
+        else:
+            warnings.append(message)
+
+    if refusals:
+        count = f"{len(refusals)} times: " if len(refusals) > 1 else ""
+        raise PolicyRefused(f"refused by the policy, and nothing was changed: {count}{'. '.join(refusals)}")
+    return warnings
 
 
 # --- private_key -------------------------------------------------------------------------------------------------
@@ -55,8 +62,14 @@ def check_private_key(
 ) -> list[str]:
     """Return warnings for the keys of a private_key task, as wanted and as predicted, or raise PolicyRefused."""
     policy = policy_loading.load_policy(option)
-    violations = [(item["key"], violation) for item in items for violation in _judge_wished(policy, item)]
-    warnings = refuse_violations([*violations, *(_judge_predicted(policy, items, predicted) if predicted else ())])
+    violations: PlacedViolations = []
+    for item in items:
+        for violation in _judge_wished(policy, item):
+            violations.append((item["key"], violation))
+    if predicted:
+        violations += _judge_predicted(policy, items, predicted)
+
+    warnings = refuse_violations(violations)
     _demand_archivable(policy, items)
     return warnings
 
@@ -73,38 +86,36 @@ def warn_of_kept_modes(option: object, items: Sequence[private_key.KeyItem], rep
     Only the host knows these modes. Nothing about the files has changed, so they do not stop the other keys.
     """
     policy = policy_loading.load_policy(option)
-    pairs = zip(items, reply.results)
-    rows = [row for item, row in pairs if row["state"] == "present" and row["key_id"] and item["mode"] is None]
-    broken = [
-        (row["key"], violation)
-        for row in rows
-        for violation in policy_judge.judge_file(policy, row["usage"], mode=_read_mode(row["mode"]))
-    ]
-    return refuse_violations(
-        (key, replace(violation, enforced=False, remedy="name the mode in the task")) for key, violation in broken
-    )
+    violations: PlacedViolations = []
+    for item, row in zip(items, reply.results):
+        if row["state"] != "present" or not row["key_id"] or item["mode"] is not None:
+            continue
+        for violation in policy_judge.judge_file(policy, row["usage"], mode=_read_mode(row["mode"])):
+            advisory = replace(violation, enforced=False, remedy="name the mode in the task")
+            violations.append((row["key"], advisory))
+    return refuse_violations(violations)
 
 
 def _judge_wished(policy: Policy, item: private_key.KeyItem) -> list[Violation]:
     usage = item["usage"]
-    violations = list(_judge_kept_unarchived(policy, item)) if item["destroy_unarchived"] else []
+    violations: list[Violation] = []
+    if item["destroy_unarchived"]:
+        violations += _judge_kept_unarchived(policy, item)
     if item["state"] == "absent":
         return violations
+
     violations += policy_judge.judge_algorithm(policy, usage, item["algorithm"])
     if _is_on_token(item["key"]):
-        return [
-            *violations,
-            *policy_judge.judge_protection(policy, usage, "token"),
-            *_judge_wished_on_token(policy, item),
-        ]
-    encrypted = item["passphrase"] is not None
+        violations += policy_judge.judge_protection(policy, usage, "token")
+        violations += _judge_wished_on_token(policy, item)
+        return violations
+
     violations += policy_judge.judge_protection(policy, usage, "file")
-    # A new file gets 0600 where the task names no mode.
     violations += policy_judge.judge_file(
         policy,
         usage,
-        mode=_read_mode(item["mode"] or "0600"),
-        encrypted=encrypted,
+        mode=_read_mode(item["mode"] or "0600"),  # the default for a new file
+        encrypted=item["passphrase"] is not None,
         owner=_read_name(item["owner"]),
         group=_read_name(item["group"]),
     )
@@ -114,13 +125,14 @@ def _judge_wished(policy: Policy, item: private_key.KeyItem) -> list[Violation]:
 def _judge_wished_on_token(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
     """What is wrong with the options of a key on a token: its archive, and the request made with it."""
     usage = item["usage"]
-    request = item.get("request")
     if item.get("archive") == "never":
         remedy = "set archive: required, or omit the option"
-        for broken in policy_judge.judge_archive(policy, usage, False):
-            yield replace(broken, text="archive: never generates a key that cannot be archived", remedy=remedy)
-    if usage and request:
-        purposes = request.get("extended_key_usage") or ()
+        for violation in policy_judge.judge_archive(policy, usage, archived=False):
+            yield replace(violation, text="archive: never generates a key that cannot be archived", remedy=remedy)
+
+    csr_options = item.get("request")
+    if usage and csr_options:
+        purposes = csr_options.get("extended_key_usage") or ()
         yield from policy_judge.judge_certificate(
             policy, usage, key_usage=usages.list_key_usage_bits(usage), extended_key_usage=purposes
         )
@@ -136,44 +148,59 @@ def _demand_archivable(policy: Policy, items: Iterable[private_key.KeyItem]) -> 
 
 
 def _judge_kept_unarchived(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
-    for usage in [item["usage"]] if item["usage"] else _NONSIGNING:
-        for broken in policy_judge.judge_archive(policy, usage, False):
+    possible_usages = [item["usage"]] if item["usage"] else _NONSIGNING
+    for usage in possible_usages:
+        for violation in policy_judge.judge_archive(policy, usage, archived=False):
             text = "destroy_unarchived: true would lose a key without its archive"
-            yield replace(broken, text=text, remedy="omit the option, and archive the key first")
+            yield replace(violation, text=text, remedy="omit the option, and archive the key first")
 
 
 def _is_up_to_host(policy: Policy, item: private_key.KeyItem) -> bool:
     """Whether only the host knows what the key will be: it may keep another key, or use a default of its own."""
     if item["state"] == "absent":
         return False
+
     rules = policy.rule_for(item["usage"])
-    kept = item["regenerate"] in ("never", "partial_idempotence")
-    named = not _is_on_token(item["key"]) and (
-        ("owners" in rules and item["owner"] is None) or ("groups" in rules and item["group"] is None)
-    )
-    return kept or named or item["algorithm"] is None
+    may_keep_existing_key = item["regenerate"] in ("never", "partial_idempotence")
+    if not _is_on_token(item["key"]):
+        if "owners" in rules and item["owner"] is None:
+            return True
+        if "groups" in rules and item["group"] is None:
+            return True
+    return may_keep_existing_key or item["algorithm"] is None
 
 
 def _judge_predicted(policy: Policy, items: Sequence[private_key.KeyItem], reply: _PrivateKeyReply) -> PlacedViolations:
     """What is wrong with the keys as they will be. A key that waits for the vault's word is skipped."""
     unconfirmed = reply.relay.get("unconfirmed", []) if reply.relay else []
-    going = {item["key"] for item in unconfirmed}
+    unconfirmed_locations = {item["key"] for item in unconfirmed}
+
     violations: PlacedViolations = []
     for item, row in zip(items, reply.results):
-        if row["state"] == "present" and row["action"] != "lost" and row["key"] not in going:
-            broken = list(policy_judge.judge_algorithm(policy, row["usage"], row["algorithm"]))
-            if not _is_on_token(row["key"]):
-                broken += policy_judge.judge_file(
-                    policy,
-                    row["usage"],
-                    mode=_read_mode(row["mode"]),
-                    owner=row["owner"],
-                    group=row["group"],
-                    encrypted=row["encrypted"],
-                )
-                if item["mode"] is None:  # see kept_modes
-                    broken = [violation for violation in broken if not violation.rule.endswith(".maximum_mode")]
-            violations += [(row["key"], violation) for violation in broken]
+        if row["state"] != "present" or row["action"] == "lost" or row["key"] in unconfirmed_locations:
+            continue
+        for violation in _evaluate_predicted_key(policy, item, row):
+            violations.append((row["key"], violation))
+    return violations
+
+
+def _evaluate_predicted_key(policy: Policy, item: private_key.KeyItem, row: private_key.Row) -> list[Violation]:
+    """Return the policy violations in the algorithm and file attributes that the host predicts for one key."""
+    violations = list(policy_judge.judge_algorithm(policy, row["usage"], row["algorithm"]))
+    if _is_on_token(row["key"]):
+        return violations
+
+    violations += policy_judge.judge_file(
+        policy,
+        row["usage"],
+        mode=_read_mode(row["mode"]),
+        owner=row["owner"],
+        group=row["group"],
+        encrypted=row["encrypted"],
+    )
+    if item["mode"] is None:
+        # The task leaves the mode as it is, which ``warn_of_kept_modes`` reports.
+        return [violation for violation in violations if not violation.rule.endswith(".maximum_mode")]
     return violations
 
 
@@ -184,27 +211,33 @@ def check_requests(option: object, items: Sequence[csr.KeyItem], facts: Sequence
     """Return warnings for CSRs, or raise PolicyRefused; ``facts`` are the items themselves, or the host's rows."""
     policy = policy_loading.load_policy(option)
     violations: PlacedViolations = []
-    for item, known in zip(items, facts):
-        usage = known["usage"]
-        purposes = known.get("extended_key_usage")
-        algorithm, key_usage = _read_host_facts(known)
-        broken = list(policy_judge.judge_algorithm(policy, usage, algorithm))
-        if usage:
-            broken += policy_judge.judge_certificate(policy, usage, key_usage=key_usage, extended_key_usage=purposes)
-            if not item["require_receipt"]:
-                text = "require_receipt: false would have a key certified without its archive"
-                remedy = "omit the option, and archive the key first"
-                broken += [
-                    replace(violation, text=text, remedy=remedy)
-                    for violation in policy_judge.judge_archive(policy, usage, False)
-                ]
-        violations += [(item["key"], violation) for violation in broken]
+    for item, item_facts in zip(items, facts):
+        for violation in _evaluate_csr(policy, item, item_facts):
+            violations.append((item["key"], violation))
     return refuse_violations(violations)
 
 
-def _read_host_facts(known: csr.KeyItem | csr.Row) -> tuple[str | None, list[str] | None]:
+def _evaluate_csr(policy: Policy, item: csr.KeyItem, facts: csr.KeyItem | csr.Row) -> list[Violation]:
+    """Return the policy violations of one CSR: its algorithm, its usage extensions, and a waived archive check."""
+    usage = facts["usage"]
+    purposes = facts.get("extended_key_usage")
+    algorithm, key_usage = _read_host_facts(facts)
+    violations = list(policy_judge.judge_algorithm(policy, usage, algorithm))
+    if not usage:
+        return violations
+
+    violations += policy_judge.judge_certificate(policy, usage, key_usage=key_usage, extended_key_usage=purposes)
+    if not item["require_receipt"]:
+        text = "require_receipt: false would have a key certified without its archive"
+        remedy = "omit the option, and archive the key first"
+        for violation in policy_judge.judge_archive(policy, usage, archived=False):
+            violations.append(replace(violation, text=text, remedy=remedy))
+    return violations
+
+
+def _read_host_facts(facts: csr.KeyItem | csr.Row) -> tuple[str | None, list[str] | None]:
     """Return the algorithm and the key usage from a host's row. An item has neither, so both are None."""
-    row = cast(csr.Row, known)
+    row = cast(csr.Row, facts)
     return row.get("algorithm"), row.get("key_usage")
 
 
@@ -214,7 +247,7 @@ def _read_host_facts(known: csr.KeyItem | csr.Row) -> tuple[str | None, list[str
 def check_groups(
     option: object,
     recovery_groups: Sequence[GroupOption],
-    named: Iterable[str | None],
+    key_usages: Iterable[str | None],
     groups: Iterable[RecoveryGroup],
     without_layer: Sequence[str] = (),
 ) -> list[str]:
@@ -226,55 +259,55 @@ def check_groups(
         without_layer: why this controller adds no post-quantum layer, where it does not.
     """
     policy = policy_loading.load_policy(option)
-    sizes = [(group.name, group.threshold, len(group.agents)) for group in groups]
-    without = [
-        (
-            group["name"],
-            group["threshold"],
-            sum(not agent.get("post_quantum_certificate") for agent in group["agents"]),
-        )
-        for group in recovery_groups
-    ]
-    return refuse_violations(
-        ("recovery_groups", broken)
-        for usage in sorted({usage for usage in named if usage})
-        for broken in (
-            *policy_judge.judge_recovery_groups(policy, usage, sizes),
-            *policy_judge.judge_layers(policy, usage, without, without_layer),
-        )
-    )
+    group_sizes = [(group.name, group.threshold, len(group.agents)) for group in groups]
+
+    classical_agent_counts = []
+    for group in recovery_groups:
+        classical_agents = [agent for agent in group["agents"] if not agent.get("post_quantum_certificate")]
+        classical_agent_counts.append((group["name"], group["threshold"], len(classical_agents)))
+
+    known_usages = {usage for usage in key_usages if usage}
+    violations: list[Violation] = []
+    for usage in sorted(known_usages):
+        violations += policy_judge.judge_recovery_groups(policy, usage, group_sizes)
+        violations += policy_judge.judge_layers(policy, usage, classical_agent_counts, without_layer)
+    return refuse_violations(("recovery_groups", violation) for violation in violations)
 
 
 def make_archive_check(option: object) -> Callable[[str | None], Refusal | None]:
     """Make a function that returns the refusal for keys of a usage that the policy forbids to archive, or None."""
     policy = policy_loading.load_policy(option)
 
-    def refusal(usage: str | None) -> Refusal | None:
-        broken = (
-            [violation for violation in policy_judge.judge_archive(policy, usage, True) if violation.enforced]
-            if usage
-            else []
-        )
-        return {"class": "PolicyRefused", "message": broken[0].message()} if broken else None
+    def find_refusal(usage: str | None) -> Refusal | None:
+        if not usage:
+            return None
+        for violation in policy_judge.judge_archive(policy, usage, archived=True):
+            if violation.enforced:
+                return {"class": "PolicyRefused", "message": violation.message()}
+        return None
 
-    return refusal
-
-
-# --- all ---------------------------------------------------------------------------------------------------------
+    return find_refusal
 
 
-def _is_on_token(key: str) -> bool:
-    return key.lower().startswith("pkcs11:")
+# --- helpers -----------------------------------------------------------------------------------------------------
+
+
+def _is_on_token(key_location: str) -> bool:
+    return key_location.lower().startswith("pkcs11:")
 
 
 def _read_mode(text: str | None) -> int | None:
     """The mode's number; None for a text that the host will reject."""
+    if text is None:
+        return None
     try:
-        return None if text is None else int(text, 8)
+        return int(text, 8)
     except ValueError:
         return None
 
 
 def _read_name(value: str | None) -> str | None:
     """Return the name of an owner or group; None for a numeric ID, which only the host can resolve."""
-    return None if value is None or value.isdecimal() else value
+    if value is None or value.isdecimal():
+        return None
+    return value

@@ -28,30 +28,48 @@ Violations = tuple[Violation, ...]
 _OIDS = {**EXTENDED_KEY_USAGES, "anyExtendedKeyUsage": ANY_EXTENDED_KEY_USAGE}
 _NAMES = {oid: name for name, oid in _OIDS.items()}
 
+#: For each cryptoperiod: the name of its rule, what the key may no longer do after it, and the remedy.
+_CRYPTOPERIODS = (
+    ("originator_usage_period", "protect new data", "replace it with a new key, and let its certificates expire"),
+    (
+        "recipient_usage_period",
+        "be used on this host",
+        "archive it where that is allowed, and remove it from here; without an archive, this is its only copy",
+    ),
+)
 
-def judge_algorithm(policy: Policy, usage: str | None, word: str | None) -> Violations:
+
+def judge_algorithm(policy: Policy, usage: str | None, algorithm: str | None) -> Violations:
     """A key's algorithm, as one word like ``rsa-3072``: ``algorithms`` and ``deprecated_algorithms``."""
     rules = policy.rule_for(usage)
-    allowed = rules.get("algorithms")
-    deprecated = rules.get("deprecated_algorithms")
-    if word is None:
+    if algorithm is None:
         return ()
-    if allowed and not _fits(word, allowed):
+
+    allowed = rules.get("algorithms")
+    if allowed and not _fits(algorithm, allowed):
         remedy = "generate a new key with an allowed algorithm" if allowed.value else "no key may have this usage"
-        return (_make_violation(allowed, usage, f"the algorithm {word} is not allowed", remedy),)
-    if deprecated and _fits(word, deprecated):
+        return (_make_violation(allowed, usage, f"the algorithm {algorithm} is not allowed", remedy),)
+
+    deprecated = rules.get("deprecated_algorithms")
+    if deprecated and _fits(algorithm, deprecated):
         remedy = "plan the migration to another algorithm"
-        return (_make_violation(deprecated, usage, f"the algorithm {word} is deprecated", remedy, "deprecates"),)
+        return (_make_violation(deprecated, usage, f"the algorithm {algorithm} is deprecated", remedy, "deprecates"),)
     return ()
 
 
-def judge_protection(policy: Policy, usage: str | None, place: str | None) -> Violations:
+def judge_protection(policy: Policy, usage: str | None, storage: str | None) -> Violations:
     """Where the key lives, ``file`` or ``token``: ``protection``."""
     rule = policy.rule_for(usage).get("protection")
-    if rule is None or place is None or place in _list_words(rule):
+    allowed = _list_words(rule)
+    if rule is None or storage is None or storage in allowed:
         return ()
-    remedy = f"generate a new key on a {_list_words(rule)[0]}" if place == "file" else "generate a new key in a file"
-    return (_make_violation(rule, usage, f"the key is stored {'on' if place == 'token' else 'in'} a {place}", remedy),)
+
+    if storage == "file":
+        remedy = f"generate a new key on a {allowed[0]}"
+    else:
+        remedy = "generate a new key in a file"
+    preposition = "on" if storage == "token" else "in"
+    return (_make_violation(rule, usage, f"the key is stored {preposition} a {storage}", remedy),)
 
 
 def judge_file(
@@ -69,23 +87,28 @@ def judge_file(
     """
     rules = policy.rule_for(usage)
     violations = []
-    most = rules.get("maximum_mode")
-    if most and mode is not None and mode & 0o7777 & ~int(most.value, 8):
-        violations.append(
-            _make_violation(most, usage, f"the file's mode is {mode & 0o7777:04o}", f"chmod it to {most.value}")
-        )
-    trusted_group = group if mode is not None and mode & 0o070 else None
-    for name, value in (("owners", owner), ("groups", trusted_group)):
-        rule = rules.get(name)
-        if rule and value is not None and value not in _list_words(rule):
-            word = name[:-1]
-            tool = "chown" if name == "owners" else "chgrp"
-            violations.append(
-                _make_violation(rule, usage, f"the file's {word} is {value}", f"{tool} it to one that is allowed")
-            )
-    rule = rules.get("encrypted_file")
-    if rule and encrypted is not None:
-        violations += _judge_encryption(rule, usage, encrypted)
+
+    mode_rule = rules.get("maximum_mode")
+    if mode_rule and mode is not None:
+        permissions = mode & 0o7777
+        if permissions & ~int(mode_rule.value, 8):
+            text = f"the file's mode is {permissions:04o}"
+            violations.append(_make_violation(mode_rule, usage, text, f"chmod it to {mode_rule.value}"))
+
+    owner_rule = rules.get("owners")
+    if owner_rule and owner is not None and owner not in _list_words(owner_rule):
+        text = f"the file's owner is {owner}"
+        violations.append(_make_violation(owner_rule, usage, text, "chown it to one that is allowed"))
+
+    group_rule = rules.get("groups")
+    group_has_access = mode is not None and mode & 0o070 != 0
+    if group_rule and group_has_access and group is not None and group not in _list_words(group_rule):
+        text = f"the file's group is {group}"
+        violations.append(_make_violation(group_rule, usage, text, "chgrp it to one that is allowed"))
+
+    encryption_rule = rules.get("encrypted_file")
+    if encryption_rule and encrypted is not None:
+        violations += _judge_encryption(encryption_rule, usage, encrypted)
     return tuple(violations)
 
 
@@ -102,6 +125,7 @@ def judge_archive(policy: Policy, usage: str | None, archived: bool | None) -> V
     rule = policy.rule_for(usage).get("archive")
     if rule is None or archived is None:
         return ()
+
     if rule.value == "never" and archived:
         remedy = "do not archive keys of this usage; if it is archived already, revoke its certificates and replace it"
         return (_make_violation(rule, usage, "keys of this usage must not be archived", remedy),)
@@ -116,27 +140,33 @@ def judge_recovery_groups(policy: Policy, usage: str | None, groups: Iterable[tu
     The rules ``required_recovery_groups``, ``allowed_recovery_groups``, ``minimum_threshold``, ``minimum_agents``.
     """
     rules = policy.rule_for(usage)
-    sizes = list(groups)
+    group_sizes = list(groups)
+    names = [name for name, _threshold, _agent_count in group_sizes]
     violations = []
-    names = [name for name, dummy, dummy2 in sizes]
+
     required = rules.get("required_recovery_groups")
+    for name in _list_words(required):
+        if name not in names:
+            text = f"the recovery group {name} is missing"
+            violations.append(_make_violation(required, usage, text, "add it to recovery_groups"))
+
     allowed = rules.get("allowed_recovery_groups")
-    for missing in [name for name in _list_words(required) if name not in names]:
-        violations.append(
-            _make_violation(required, usage, f"the recovery group {missing} is missing", "add it to recovery_groups")
-        )
-    for surplus in [name for name in names if allowed and name not in _list_words(allowed)]:
-        remedy = "remove it from recovery_groups"
-        violations.append(_make_violation(allowed, usage, f"the recovery group {surplus} is not allowed", remedy))
-    for rule_name, index, what, remedy in (
-        ("minimum_threshold", 1, "threshold", "raise it"),
-        ("minimum_agents", 2, "number of agents", "add agents"),
-    ):
-        rule = rules.get(rule_name)
-        for size in sizes if rule else ():
-            if rule and int(size[index]) < rule.value:
-                text = f"the {what} of the recovery group {size[0]} is {size[index]}"
-                violations.append(_make_violation(rule, usage, text, remedy, "at least"))
+    for name in names:
+        if allowed and name not in _list_words(allowed):
+            text = f"the recovery group {name} is not allowed"
+            violations.append(_make_violation(allowed, usage, text, "remove it from recovery_groups"))
+
+    minimum_threshold = rules.get("minimum_threshold")
+    for name, threshold, _agent_count in group_sizes:
+        if minimum_threshold and int(threshold) < minimum_threshold.value:
+            text = f"the threshold of the recovery group {name} is {threshold}"
+            violations.append(_make_violation(minimum_threshold, usage, text, "raise it", "at least"))
+
+    minimum_agents = rules.get("minimum_agents")
+    for name, _threshold, agent_count in group_sizes:
+        if minimum_agents and int(agent_count) < minimum_agents.value:
+            text = f"the number of agents of the recovery group {name} is {agent_count}"
+            violations.append(_make_violation(minimum_agents, usage, text, "add agents", "at least"))
     return tuple(violations)
 
 
@@ -148,38 +178,39 @@ def judge_layers(
     rule = policy.rule_for(usage).get("post_quantum_layer")
     if rule is None or rule.value != "required":
         return ()
-    unable = [_make_violation(rule, usage, reason, "run this with such a library") for reason in without_layer]
-    return tuple(unable) or tuple(
-        _make_violation(
-            rule,
-            usage,
-            f"{without} agents of the recovery group {name} have no post-quantum key, and {threshold} can recover a "
-            "key",
-            "have them run the playbook enrol again, and put their new agent.yml into recovery_groups",
-        )
-        for name, threshold, without in groups
-        if without >= threshold
-    )
+
+    violations = [_make_violation(rule, usage, reason, "run this with such a library") for reason in without_layer]
+    if violations:
+        return tuple(violations)
+
+    for name, threshold, classical_agent_count in groups:
+        if classical_agent_count >= threshold:
+            text = (
+                f"{classical_agent_count} agents of the recovery group {name} have no post-quantum key, and "
+                f"{threshold} can recover a key"
+            )
+            remedy = "have them run the playbook enrol again, and put their new agent.yml into recovery_groups"
+            violations.append(_make_violation(rule, usage, text, remedy))
+    return tuple(violations)
 
 
-def judge_cryptoperiod(policy: Policy, usage: str | None, made: datetime | None, now: datetime) -> Violations:
+def judge_cryptoperiod(policy: Policy, usage: str | None, generated: datetime | None, now: datetime) -> Violations:
     """A key's age: ``originator_usage_period`` and, for keys that do not sign, ``recipient_usage_period``.
 
     After the first, no new certificate may name the key. After the second, no host may have the private key.
     """
+    rules = policy.rule_for(usage)
     violations = []
-    for name, what, remedy in (
-        ("originator_usage_period", "protect new data", "replace it with a new key, and let its certificates expire"),
-        (
-            "recipient_usage_period",
-            "be used on this host",
-            "archive it where that is allowed, and remove it from here; without an archive, this is its only copy",
-        ),
-    ):
-        rule = policy.rule_for(usage).get(name)
-        if rule and made is not None and now >= times.find_period_end(made, rule.value):
-            over = times.find_period_end(made, rule.value).date().isoformat()
-            text = f"the key was generated on {made.date().isoformat()} and may not {what} since {over}"
+    for rule_name, activity, remedy in _CRYPTOPERIODS:
+        rule = rules.get(rule_name)
+        if not rule or generated is None:
+            continue
+
+        period_end = times.find_period_end(generated, rule.value)
+        if now >= period_end:
+            start_date = generated.date().isoformat()
+            end_date = period_end.date().isoformat()
+            text = f"the key was generated on {start_date} and may not {activity} since {end_date}"
             violations.append(_make_violation(rule, usage, text, remedy, "for"))
     return tuple(violations)
 
@@ -199,9 +230,10 @@ def judge_certificate(
     """
     rules = policy.rule_for(usage)
     violations = _judge_validity(rules, usage, not_before, not_after)
-    for kind, have in (("key_usage", key_usage), ("extended_key_usage", extended_key_usage)):
-        if have is not None:
-            violations += _judge_purposes(rules, usage, kind, have)
+    if key_usage is not None:
+        violations += _judge_purposes(rules, usage, "key_usage", key_usage)
+    if extended_key_usage is not None:
+        violations += _judge_purposes(rules, usage, "extended_key_usage", extended_key_usage)
     if key_usage is not None and is_for_tls(key_usage or None, extended_key_usage):
         violations += _judge_tls(rules, usage, key_usage)
     return tuple(violations)
@@ -209,11 +241,12 @@ def judge_certificate(
 
 def _judge_tls(rules: Mapping[str, Rule], usage: str | None, key_usage: Sequence[str]) -> list[Violation]:
     rule = rules.get("certificate_tls_key_exchange")
-    # Without a key usage, a certificate allows both.
-    allowed = sorted(TLS_EXCHANGE_BITS.intersection(key_usage or TLS_EXCHANGE_BITS))
-    if rule is None or rule.value != "never" or not allowed:
+    # A certificate without keyUsage allows both kinds of key exchange.
+    exchange_bits = sorted(TLS_EXCHANGE_BITS.intersection(key_usage or TLS_EXCHANGE_BITS))
+    if rule is None or rule.value != "never" or not exchange_bits:
         return []
-    text = f"the TLS certificate allows {' and '.join(allowed)}"
+
+    text = f"the TLS certificate allows {' and '.join(exchange_bits)}"
     return [_make_violation(rule, usage, text, "have one issued whose only key usage is digitalSignature", "set to")]
 
 
@@ -223,57 +256,72 @@ def _judge_validity(
     rule = rules.get("certificate_max_validity")
     if rule is None or not_before is None or not_after is None:
         return []
-    # Both ends belong to the validity period (RFC 5280 section 4.1.2.5).
-    if not_after <= times.find_period_end(not_before, rule.value) - timedelta(seconds=1):
+
+    # The validity period includes both notBefore and notAfter (RFC 5280 section 4.1.2.5).
+    latest_not_after = times.find_period_end(not_before, rule.value) - timedelta(seconds=1)
+    if not_after <= latest_not_after:
         return []
+
     days = (not_after - not_before).total_seconds() / 86400
     text = f"the certificate is valid for {days:.0f} days"
     return [_make_violation(rule, usage, text, "have a new one issued with a shorter validity", "at most")]
 
 
-def _judge_purposes(rules: Mapping[str, Rule], usage: str | None, kind: str, have: Sequence[str]) -> list[Violation]:
-    present = {_OIDS.get(purpose, purpose) for purpose in have}
-    required = rules.get(f"certificate_required_{kind}")
-    forbidden = rules.get(f"certificate_forbidden_{kind}")
-    title = kind.replace("_", " ")
-    return [
-        _make_violation(
-            required, usage, f"the {title} lacks {_NAMES.get(purpose, purpose)}", "have a certificate with it issued"
-        )
-        for purpose in [_OIDS.get(purpose, purpose) for purpose in _list_words(required)]
-        if purpose not in present
-    ] + [
-        _make_violation(
-            forbidden, usage, f"the {title} has {_NAMES.get(purpose, purpose)}", "have one without it issued", "never"
-        )
-        for purpose in [_OIDS.get(purpose, purpose) for purpose in _list_words(forbidden)]
-        if purpose in present
-    ]
+def _judge_purposes(
+    rules: Mapping[str, Rule], usage: str | None, extension: str, values: Sequence[str]
+) -> list[Violation]:
+    present = {_OIDS.get(value, value) for value in values}
+    title = extension.replace("_", " ")
+    violations = []
+
+    required = rules.get(f"certificate_required_{extension}")
+    for value in _list_words(required):
+        purpose = _OIDS.get(value, value)
+        if purpose not in present:
+            text = f"the {title} lacks {_NAMES.get(purpose, purpose)}"
+            violations.append(_make_violation(required, usage, text, "have a certificate with it issued"))
+
+    forbidden = rules.get(f"certificate_forbidden_{extension}")
+    for value in _list_words(forbidden):
+        purpose = _OIDS.get(value, value)
+        if purpose in present:
+            text = f"the {title} has {_NAMES.get(purpose, purpose)}"
+            violations.append(_make_violation(forbidden, usage, text, "have one without it issued", "never"))
+    return violations
 
 
-def _fits(word: str, rule: Rule) -> bool:
-    return any(_matches(word, entry) for entry in _list_words(rule))
+def _fits(algorithm: str, rule: Rule) -> bool:
+    return any(_matches(algorithm, entry) for entry in _list_words(rule))
 
 
-def _matches(word: str, entry: str) -> bool:
+def _matches(algorithm: str, entry: str) -> bool:
     """Whether the entry allows the algorithm; ``rsa-3072+`` is RSA of that size or larger."""
     if not entry.endswith("+"):
-        return word == entry
-    size = word.removeprefix("rsa-")
-    return word.startswith("rsa-") and size.isdecimal() and int(size) >= int(entry[4:-1])
+        return algorithm == entry
+
+    bits = algorithm.removeprefix("rsa-")
+    if not algorithm.startswith("rsa-") or not bits.isdecimal():
+        return False
+    minimum_bits = int(entry[len("rsa-") : -1])
+    return int(bits) >= minimum_bits
 
 
 def _list_words(rule: Rule | None) -> tuple[str, ...]:
-    return rule.value if rule is not None and isinstance(rule.value, tuple) else ()
+    if rule is not None and isinstance(rule.value, tuple):
+        return rule.value
+    return ()
 
 
 def _make_violation(rule: Rule | None, usage: str | None, text: str, remedy: str, verb: str = "allows") -> Violation:
     if rule is None:
         raise AssertionError("a missing rule cannot be broken")
-    value = rule.value if not isinstance(rule.value, tuple) else ", ".join(rule.value) or "nothing"
-    place = "all_usages" if usage in (None, "conflict") else f"usages.{usage}"
+
+    value = rule.value
+    if isinstance(value, tuple):
+        value = ", ".join(value) or "nothing"
+    section = "all_usages" if usage in (None, "conflict") else f"usages.{usage}"
     return Violation(
-        rule=f"{place}.{rule.name}",
+        rule=f"{section}.{rule.name}",
         allowed=f"{verb} {value}",
         text=text,
         source=rule.source,

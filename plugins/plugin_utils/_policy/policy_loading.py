@@ -69,10 +69,11 @@ def load_policy(value: object, option: str = "policy") -> Policy:
         if _is_path(value):
             raise PolicyError(_explain_not_read(value, option))
         value = {"extends": value}
-    mistakes = policy_schema.find_mistakes(value)
-    if mistakes:
-        raise PolicyError(_list_mistakes(option, mistakes))
-    return _resolve(cast("Mapping[str, Any]", value))  # the schema has seen that it is a dictionary
+
+    errors = policy_schema.find_mistakes(value)
+    if errors:
+        raise PolicyError(_list_mistakes(option, errors))
+    return _resolve(cast("Mapping[str, Any]", value))  # the schema accepts only a dictionary
 
 
 def _is_path(text: str) -> bool:
@@ -88,9 +89,16 @@ def _explain_not_read(path: str, option: str) -> str:
     )
 
 
-def _list_mistakes(option: str, mistakes: list[policy_schema.Mistake]) -> str:
-    listed = "; ".join(f"{option}{'.' if place else ''}{place}: {text}" for place, text in mistakes)
-    return f"{len(mistakes)} errors: {listed}" if mistakes[1:] else listed
+def _list_mistakes(option: str, errors: list[policy_schema.Mistake]) -> str:
+    messages = []
+    for path, text in errors:
+        full_path = f"{option}.{path}" if path else option
+        messages.append(f"{full_path}: {text}")
+
+    joined = "; ".join(messages)
+    if len(errors) > 1:
+        return f"{len(errors)} errors: {joined}"
+    return joined
 
 
 @cache
@@ -102,53 +110,71 @@ def load_profile(name: str) -> Policy:
 def read_profile(name: str) -> dict[str, Any]:
     """The document of a built-in profile, as it is written."""
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-    return yaml.load((_FOLDER / f"{name}.yml").read_text("utf-8"), Loader=loader)  # noqa: S506  # both are safe loaders
+    text = (_FOLDER / f"{name}.yml").read_text("utf-8")
+    return yaml.load(text, Loader=loader)  # noqa: S506  # both are safe loaders
 
 
 def _resolve(document: Mapping[str, Any]) -> Policy:
-    base = load_profile(document["extends"]) if "extends" in document else None
+    base = None
+    if "extends" in document:
+        base = load_profile(document["extends"])
     name = str(document.get("name") or _NAMELESS)
-    own = list(_read_own_rules(document, name))
-    rules = {usage: dict(base.rules[usage]) if base else {} for usage in (None, *USAGES)}
-    for usage, rule_name, rule in own:
+    own_rules = list(_read_own_rules(document, name))
+
+    rules: dict[str | None, dict[str, Rule]] = {}
+    for usage in (None, *USAGES):
+        rules[usage] = dict(base.rules[usage]) if base else {}
+    for usage, rule_name, rule in own_rules:
         if rule is None:
             rules[usage].pop(rule_name, None)
         else:
             rules[usage][rule_name] = rule
     for usage in _SIGNING:
         rules[usage].setdefault("archive", _RULE_1)
-    full_name = document.get("name") or (f"{base.name}, with rules of its own" if base and own else base and base.name)
-    origins = (*(base.origins if base else ()), *([name] if own or not base else []))
-    return Policy(
-        str(full_name or name),
-        origins,
-        MappingProxyType({usage: MappingProxyType(each) for usage, each in rules.items()}),
-    )
+
+    display_name = name
+    if base and not document.get("name"):
+        display_name = f"{base.name}, with rules of its own" if own_rules else base.name
+
+    origins: list[str] = []
+    if base:
+        origins += base.origins
+    if own_rules or not base:
+        origins.append(name)
+
+    frozen_rules = {usage: MappingProxyType(usage_rules) for usage, usage_rules in rules.items()}
+    return Policy(display_name, tuple(origins), MappingProxyType(frozen_rules))
 
 
 def _read_own_rules(document: Mapping[str, Any], name: str) -> Iterator[tuple[str | None, str, Rule | None]]:
     """The rules of one document by usage, those of ``all_usages`` first."""
-    default = str(document.get("source", name if name == _NAMELESS else f"policy {name}"))
-    for rule_name, written in document.get("all_usages", {}).items():
+    fallback_source = name if name == _NAMELESS else f"policy {name}"
+    source = str(document.get("source", fallback_source))
+
+    for rule_name, definition in document.get("all_usages", {}).items():
         for usage in (None, *USAGES):
-            yield usage, rule_name, _read_rule(rule_name, written, default, name)
-    for usage, written_rules in document.get("usages", {}).items():
-        for rule_name, written in written_rules.items():
-            yield usage, rule_name, _read_rule(rule_name, written, default, name)
+            yield usage, rule_name, _read_rule(rule_name, definition, source, name)
+    for usage, definitions in document.get("usages", {}).items():
+        for rule_name, definition in definitions.items():
+            yield usage, rule_name, _read_rule(rule_name, definition, source, name)
 
 
-def _read_rule(name: str, written: object, source: str, origin: str) -> Rule | None:
+def _read_rule(name: str, definition: object, default_source: str, origin: str) -> Rule | None:
     """A rule as it is written, a value or a dictionary; None when its value is null."""
-    cited = written if isinstance(written, Mapping) else {"value": written}
-    value = cited["value"]
+    members = definition if isinstance(definition, Mapping) else {"value": definition}
+    value = members["value"]
     if value is None:
         return None
+    if isinstance(value, list):
+        value = tuple(value)
+
+    default_severity = _SEVERITY.get(name, "medium")
     return Rule(
         name=name,
-        value=tuple(value) if isinstance(value, list) else value,
-        source=str(cited.get("source", source)),
-        severity=str(cited.get("severity", _SEVERITY.get(name, "medium"))),
-        enforced=bool(cited.get("enforce", True)) and name not in _NEVER_ENFORCED,
+        value=value,
+        source=str(members.get("source", default_source)),
+        severity=str(members.get("severity", default_severity)),
+        enforced=bool(members.get("enforce", True)) and name not in _NEVER_ENFORCED,
         origin=origin,
-        note=str(cited.get("note", "")),
+        note=str(members.get("note", "")),
     )

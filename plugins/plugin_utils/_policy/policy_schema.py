@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 _SCHEMA = Path(__file__).with_name("policy.schema.json")
 
 _ANNOTATIONS = {"$schema", "$id", "$defs", "$comment", "title", "description", "errorMessage", "default", "examples"}
+_JSON_TYPES = {str: "string", float: "number", list: "array", Mapping: "object"}
 
 #: Place in the document, and what is wrong there.
 Mistake = tuple[str, str]
@@ -39,10 +40,10 @@ def read_schema() -> Schema:
 def find_mistakes(document: object) -> list[Mistake]:
     """Everything that is wrong, the first mistake at each place only, in the order of the document."""
     root = read_schema()
-    first: dict[str, str] = {}
-    for place, text in _Checker(root).check(root, document, ""):
-        first.setdefault(place, text)
-    return list(first.items())
+    first_error_by_path: dict[str, str] = {}
+    for path, text in _Checker(root).check(root, document, ""):
+        first_error_by_path.setdefault(path, text)
+    return list(first_error_by_path.items())
 
 
 class _Checker:
@@ -70,99 +71,113 @@ class _Checker:
             "else": self._nothing,
         }
 
-    def check(self, schema: Schema, value: object, place: str) -> Iterator[Mistake]:
+    def check(self, schema: Schema, value: object, path: str) -> Iterator[Mistake]:
         unknown = set(schema) - set(self._keywords) - _ANNOTATIONS
         if unknown:
             raise NotImplementedError(f"policy.schema.json uses {', '.join(sorted(unknown))}")
+
         for keyword, check in self._keywords.items():
             if keyword in schema:
-                yield from check(schema[keyword], value, place, schema)
+                yield from check(schema[keyword], value, path, schema)
 
-    def _ref(self, target: str, value: object, place: str, dummy: Schema) -> Iterator[Mistake]:
+    def _is_valid(self, schema: Schema, value: object, path: str) -> bool:
+        first_error = next(self.check(schema, value, path), None)
+        return first_error is None
+
+    def _ref(self, target: str, value: object, path: str, _schema: Schema) -> Iterator[Mistake]:
         target_schema = self._root
         for part in target.removeprefix("#/").split("/"):
             target_schema = target_schema[part]
-        yield from self.check(target_schema, value, place)
+        yield from self.check(target_schema, value, path)
 
-    def _type(self, wanted: str | list[str], value: object, place: str, schema: Schema) -> Iterator[Mistake]:
-        names = [wanted] if isinstance(wanted, str) else wanted
-        if _type_of(value) not in names and not (_type_of(value) == "integer" and "number" in names):
-            yield place, _explain(schema, f"must be {' or '.join(names)}, not {_type_of(value)}")
+    def _type(self, expected: str | list[str], value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+        names = [expected] if isinstance(expected, str) else expected
+        actual = _type_of(value)
+        if actual not in names and not (actual == "integer" and "number" in names):
+            yield path, _explain(schema, f"must be {' or '.join(names)}, not {actual}")
 
-    def _const(self, wanted: object, value: object, place: str, schema: Schema) -> Iterator[Mistake]:
-        if not _is_same(value, wanted):
-            yield place, _explain(schema, f"must be {wanted!r}")
+    def _const(self, expected: object, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+        if not _is_same(value, expected):
+            yield path, _explain(schema, f"must be {expected!r}")
 
-    def _enum(self, wanted: list[object], value: object, place: str, schema: Schema) -> Iterator[Mistake]:
-        if not any(_is_same(value, choice) for choice in wanted):
-            names = [str(choice) for choice in wanted if choice is not None]
-            yield place, _explain(schema, f"{_show(value)} is not one of {', '.join(names)}") + suggest(value, names)
+    def _enum(self, choices: list[object], value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+        if not any(_is_same(value, choice) for choice in choices):
+            names = [str(choice) for choice in choices if choice is not None]
+            message = _explain(schema, f"{_show(value)} is not one of {', '.join(names)}")
+            yield path, message + suggest(value, names)
 
-    def _pattern(self, pattern: str, value: object, place: str, schema: Schema) -> Iterator[Mistake]:
+    def _pattern(self, pattern: str, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
         if isinstance(value, str) and not re.search(pattern, value):
-            yield place, f"{_show(value)} {_explain(schema, f'does not match {pattern}')}"
+            message = _explain(schema, f"does not match {pattern}")
+            yield path, f"{_show(value)} {message}"
 
     def _at_least(self, measure: Callable[[Any], float], *types: type) -> _KeywordCheck:
-        def check(least: int, value: object, place: str, schema: Schema) -> Iterator[Mistake]:
-            if isinstance(value, types) and not isinstance(value, bool) and measure(value) < least:
-                yield place, _explain(schema, f"must be at least {least}" if types[0] is int else "must not be empty")
+
+        def check(minimum: int, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+            if isinstance(value, types) and not isinstance(value, bool) and measure(value) < minimum:
+                message = f"must be at least {minimum}" if types[0] is int else "must not be empty"
+                yield path, _explain(schema, message)
 
         return check
 
-    def _unique(self, wanted: bool, value: object, place: str, dummy: Schema) -> Iterator[Mistake]:
-        if wanted and isinstance(value, list):
+    def _unique(self, is_required: bool, value: object, path: str, _schema: Schema) -> Iterator[Mistake]:
+        if is_required and isinstance(value, list):
             for index, item in enumerate(value):
                 if any(_is_same(item, other) for other in value[:index]):
-                    yield f"{place}[{index}]", f"{_show(item)} occurs twice in the list"
+                    yield f"{path}[{index}]", f"{_show(item)} occurs twice in the list"
 
-    def _items(self, schema: Schema, value: object, place: str, dummy: Schema) -> Iterator[Mistake]:
-        for index, item in enumerate(value if isinstance(value, list) else ()):
-            yield from self.check(schema, item, f"{place}[{index}]")
+    def _items(self, item_schema: Schema, value: object, path: str, _schema: Schema) -> Iterator[Mistake]:
+        if isinstance(value, list):
+            for index, item in enumerate(value):
+                yield from self.check(item_schema, item, f"{path}[{index}]")
 
-    def _required(self, names: list[str], value: object, place: str, schema: Schema) -> Iterator[Mistake]:
-        present = set(value) if isinstance(value, Mapping) else set(names)
-        for name in [name for name in names if name not in present]:
-            yield place, f"{name} is missing"
+    def _required(self, names: list[str], value: object, path: str, _schema: Schema) -> Iterator[Mistake]:
+        if isinstance(value, Mapping):
+            for name in names:
+                if name not in value:
+                    yield path, f"{name} is missing"
 
-    def _properties(self, schemas: dict[str, Schema], value: object, place: str, dummy: Schema) -> Iterator[Mistake]:
-        for name, item in value.items() if isinstance(value, Mapping) else ():
-            if name in schemas:
-                yield from self.check(schemas[name], item, _extend_path(place, name))
+    def _properties(self, schemas: dict[str, Schema], value: object, path: str, _schema: Schema) -> Iterator[Mistake]:
+        if isinstance(value, Mapping):
+            for name, item in value.items():
+                if name in schemas:
+                    yield from self.check(schemas[name], item, _extend_path(path, name))
 
-    def _additional(self, dummy: bool, value: object, place: str, schema: Schema) -> Iterator[Mistake]:
+    def _additional(self, _allowed: bool, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
         known = list(schema["properties"])
-        for name in value if isinstance(value, Mapping) else ():
-            if name not in known:
-                yield (
-                    _extend_path(place, name),
-                    "is unknown" + (suggest(name, known) or f"; expected one of {', '.join(known)}"),
-                )
+        if isinstance(value, Mapping):
+            for name in value:
+                if name not in known:
+                    hint = suggest(name, known) or f"; expected one of {', '.join(known)}"
+                    yield _extend_path(path, name), "is unknown" + hint
 
-    def _any_of(self, schemas: list[Schema], value: object, place: str, schema: Schema) -> Iterator[Mistake]:
-        if all(next(self.check(form, value, place), None) for form in schemas):
-            yield place, _explain(schema, "matches none of the allowed forms")
+    def _any_of(self, schemas: list[Schema], value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+        if not any(self._is_valid(alternative, value, path) for alternative in schemas):
+            yield path, _explain(schema, "matches none of the allowed forms")
 
-    def _if(self, condition: Schema, value: object, place: str, schema: Schema) -> Iterator[Mistake]:
-        fits = next(self.check(condition, value, place), None) is None
-        yield from self.check(schema["then" if fits else "else"], value, place)
+    def _if(self, condition: Schema, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+        branch = "then" if self._is_valid(condition, value, path) else "else"
+        yield from self.check(schema[branch], value, path)
 
-    def _nothing(self, *dummy: object) -> Iterator[Mistake]:
+    def _nothing(self, *_arguments: object) -> Iterator[Mistake]:
         return iter(())
 
 
-def _explain(schema: Schema, otherwise: str) -> str:
-    return schema.get("errorMessage", otherwise)
+def _explain(schema: Schema, default: str) -> str:
+    return schema.get("errorMessage", default)
 
 
-def _extend_path(place: str, name: object) -> str:
-    return f"{place}.{name}" if place else str(name)
+def _extend_path(path: str, name: object) -> str:
+    return f"{path}.{name}" if path else str(name)
 
 
 def _show(value: object) -> str:
     """A value as JSON. A long value is not quoted: it may be a secret in the wrong place."""
+    if value is None:
+        return "null"
     if isinstance(value, (str, int, float, bool)) and len(str(value)) <= 60:
         return json.dumps(value, ensure_ascii=False)
-    return "null" if value is None else f"this {_type_of(value)}"
+    return f"this {_type_of(value)}"
 
 
 def _is_same(first: object, second: object) -> bool:
@@ -172,9 +187,13 @@ def _is_same(first: object, second: object) -> bool:
 
 def _type_of(value: object) -> str:
     """The JSON type of a value; a whole number is an integer, as in JSON Schema."""
-    if value is None or isinstance(value, bool):
-        return "null" if value is None else "boolean"
+    if value is None:
+        return "null"
+    if isinstance(value, bool):
+        return "boolean"
     if isinstance(value, int) or (isinstance(value, float) and value.is_integer()):
         return "integer"
-    kinds = ((str, "string"), (float, "number"), (list, "array"), (Mapping, "object"))
-    return next((name for kind, name in kinds if isinstance(value, kind)), type(value).__name__)
+    for python_type, name in _JSON_TYPES.items():
+        if isinstance(value, python_type):
+            return name
+    return type(value).__name__

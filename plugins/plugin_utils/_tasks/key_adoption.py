@@ -41,13 +41,20 @@ class _Target:
     @property
     def checksum(self) -> str | None:
         """Of the proposal that the file began as."""
-        match = _CHECKSUM.match(self.file.content) if self.file else None
-        return match[1].decode("ascii") if match else None
+        if not self.file:
+            return None
+        match = _CHECKSUM.match(self.file.content)
+        if not match:
+            return None
+        return match[1].decode("ascii")
 
     @property
     def is_edited(self) -> bool:
         """Whether it has anything that was not written here."""
-        return self.file is not None and self.checksum != _compute_checksum(self.file.content.partition(b"\n")[2])
+        if self.file is None:
+            return False
+        _header, _newline, body = self.file.content.partition(b"\n")
+        return self.checksum != _compute_checksum(body)
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -62,55 +69,86 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     directory = audit_files.require_absolute(task.params["adopt_dir"], "adopt_dir")
     if "/" in task.host or not task.host.isprintable():
         raise OptionError(f"the inventory name {task.host!r} cannot be a file name; rename the host")
-    proposals, not_looked_at = _read_found(task.params["found"])
+
+    proposals, search_problems = _read_found(task.params["found"])
     proposals = _hold_banned(task, proposals)
-    body = adoption_text.write_keys(proposals, not_looked_at).encode("utf-8")
+    body = adoption_text.write_keys(proposals, search_problems).encode("utf-8")
     checksum = _compute_checksum(body)
     target, warnings = _choose_target(f"{directory}/{task.host}.yml", checksum)
-    result = {
+
+    adopted = []
+    not_adopted = []
+    for proposal in proposals:
+        if proposal.obstacles:
+            not_adopted.append(f"{proposal.key}: {proposal.obstacles[0]}")
+        else:
+            adopted.append(proposal.key)
+
+    result: TaskResult = {
         "changed": target.checksum != checksum,
         "file": target.path,
-        "adopted": [proposal.key for proposal in proposals if not proposal.obstacles],
-        "not_adopted": [f"{each.key}: {each.obstacles[0]}" for each in proposals if each.obstacles],
-        "not_looked_at": list(not_looked_at),
+        "adopted": adopted,
+        "not_adopted": not_adopted,
+        "not_looked_at": list(search_problems),
         "warnings": warnings,
     }
     if not result["changed"]:
         return result
+
     content = f"{_HEADER}{checksum}\n".encode("ascii") + body
     if not task.check_mode:
         safe_files.make_private_folder(directory)
         safe_files.replace_all([NewFile(target.path, content)], [target.file])
+
     before = target.file.content.decode("utf-8", "replace") if target.file else ""
-    headers = {"before_header": target.path, "after_header": target.path}
-    return {**result, "diff": {**headers, "before": before, "after": content.decode("utf-8")}}
+    result["diff"] = {
+        "before_header": target.path,
+        "after_header": target.path,
+        "before": before,
+        "after": content.decode("utf-8"),
+    }
+    return result
 
 
 def _hold_banned(
     task: ControllerTask[protocol.Options], proposals: list[adoption_text.Proposal]
 ) -> list[adoption_text.Proposal]:
     host_states.require_in_service(task.vault, task.host)
-    rows = [row for row in task.params["found"].get("results") or () if isinstance(row, Mapping) and row.get("key_id")]
-    banned = bans.find(task.vault, (check_id(str(row["key_id"]), "found") for row in rows))
-    paths = adoption_text.read_sentences([row.get("key") for row in rows if row["key_id"] in banned])
+
+    rows = task.params["found"].get("results") or ()
+    key_rows = [row for row in rows if isinstance(row, Mapping) and row.get("key_id")]
+    key_ids = [check_id(str(row["key_id"]), "found") for row in key_rows]
+    banned_key_ids = bans.find(task.vault, key_ids)
+    banned_paths = adoption_text.read_sentences([row.get("key") for row in key_rows if row["key_id"] in banned_key_ids])
+
     obstacle = (
         "it is banned as compromised; replace it, and remove this file. If it has encrypted data and is not archived, "
         "this may be the only copy: decrypt that data first"
     )
-    return [replace(each, obstacles=(obstacle, *each.obstacles)) if each.key in paths else each for each in proposals]
+    checked = []
+    for proposal in proposals:
+        if proposal.key in banned_paths:
+            checked.append(replace(proposal, obstacles=(obstacle, *proposal.obstacles)))
+        else:
+            checked.append(proposal)
+    return checked
 
 
 def _read_found(found: Mapping[str, Any]) -> tuple[list[adoption_text.Proposal], tuple[str, ...]]:
     if not isinstance(found.get("proposals"), list) or not isinstance(found.get("searched"), Mapping):
         raise OptionError("found: it has no proposals; pass the result of private_key_info with search.propose")
-    not_looked_at = adoption_text.read_sentences(found.get("not_looked_at"))
+
+    problems = adoption_text.read_sentences(found.get("not_looked_at"))
     if found["searched"].get("complete") is not True:
-        limits = sorted(set(re.findall(r"max_(?:files|seconds|results)", " ".join(not_looked_at))))
+        mentioned_limits = re.findall(r"max_(?:files|seconds|results)", " ".join(problems))
+        limits = ", ".join(sorted(set(mentioned_limits))) or "its limits"
         raise HostError(
-            f"the search ended early, so nothing was written; raise {', '.join(limits) or 'its limits'} in "
+            f"the search ended early, so nothing was written; raise {limits} in "
             "keyops_audit_search, or narrow keyops_audit_paths"
         )
-    return [adoption_text.read_proposal(row) for row in found["proposals"]], not_looked_at
+
+    proposals = [adoption_text.read_proposal(row) for row in found["proposals"]]
+    return proposals, problems
 
 
 def _choose_target(path: str, checksum: str) -> tuple[_Target, list[str]]:
@@ -118,10 +156,12 @@ def _choose_target(path: str, checksum: str) -> tuple[_Target, list[str]]:
     target = _Target(path, safe_files.read_existing(path, _LIMIT))
     if not target.is_edited or target.checksum == checksum:
         return target, []
-    other = _Target(f"{path}.new", safe_files.read_existing(f"{path}.new", _LIMIT))
-    if other.is_edited and other.checksum != checksum:
-        raise FileError(f"{path} and {other.path} were both edited, and the proposal has changed; move one away")
-    return other, [f"{path} was edited and is kept; compare it with the new proposal, {other.path}"]
+
+    new_path = f"{path}.new"
+    alternative = _Target(new_path, safe_files.read_existing(new_path, _LIMIT))
+    if alternative.is_edited and alternative.checksum != checksum:
+        raise FileError(f"{path} and {new_path} were both edited, and the proposal has changed; move one away")
+    return alternative, [f"{path} was edited and is kept; compare it with the new proposal, {new_path}"]
 
 
 def _compute_checksum(body: bytes) -> str:

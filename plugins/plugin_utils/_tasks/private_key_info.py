@@ -22,36 +22,59 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 
 #: Rows of each kind where nothing is searched: the default of search.max_results.
 _ROWS = 5000
-#: Receipts and public keys for each row: no bound of the search is for receipts, which a host keeps for ever; each
-#: certificate, request and entry has a public key.
-_RECEIPTS, _PUBLIC_KEYS = 4, 3
+#: The search does not limit receipts, which a host keeps forever.
+_RECEIPTS = 4
+#: Each certificate, CSR and authorized_keys entry can contribute a public key.
+_PUBLIC_KEYS = 3
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The module's result with no more rows than it may have."""
     result = dict(task.call(protocol.INSPECT, None, spool=None).raw)
-    bounds = dict(_list_bounds(task.params))
+    limits = dict(_list_bounds(task.params))
+
     omissions = []
-    for name, most in bounds.items():
+    for name, limit in limits.items():
         rows = result.get(name)
-        if isinstance(rows, (list, dict)) and len(rows) > most:
-            result[name] = dict(islice(rows.items(), most)) if isinstance(rows, dict) else rows[:most]
-            omissions.append(f"{len(rows) - most} more rows of {name} were omitted because of search.max_results")
+        if not isinstance(rows, (list, dict)) or len(rows) <= limit:
+            continue
+        if isinstance(rows, dict):
+            result[name] = dict(islice(rows.items(), limit))
+        else:
+            result[name] = rows[:limit]
+        omissions.append(f"{len(rows) - limit} more rows of {name} were omitted because of search.max_results")
+
     if omissions:
-        before = result.get("not_looked_at")
-        searched = result.get("searched")
-        result["not_looked_at"] = [*omissions, *(before if isinstance(before, list) else ())]
-        result["searched"] = {**(searched if isinstance(searched, Mapping) else {}), "complete": False}
-    return spool.store(result, bounds) if task.params.get("spool") else result
+        _mark_incomplete(result, omissions)
+    if task.params.get("spool"):
+        return spool.store(result, limits)
+    return result
+
+
+def _mark_incomplete(result: TaskResult, omissions: list[str]) -> None:
+    """Add messages about omitted rows to a host's untrusted result, and mark its search as incomplete."""
+    host_messages = result.get("not_looked_at")
+    if not isinstance(host_messages, list):
+        host_messages = []
+    result["not_looked_at"] = omissions + host_messages
+
+    statistics = result.get("searched")
+    if not isinstance(statistics, Mapping):
+        statistics = {}
+    result["searched"] = {**statistics, "complete": False}
 
 
 def _list_bounds(params: protocol.Options) -> Iterator[tuple[str, int]]:
     search = params.get("search")
     max_results = search.get("max_results") if search else None
-    most = max(max_results or _ROWS, 1)
+    limit = max(max_results or _ROWS, 1)
+
     # The keys that the search finds, those on each token, and those that are named.
-    yield "results", most * (1 + len(params.get("tokens") or ())) + len(params.get("keys") or ())
+    token_count = len(params.get("tokens") or ())
+    named_key_count = len(params.get("keys") or ())
+    yield "results", limit * (1 + token_count) + named_key_count
+
     for name in ("certificates", "certificate_requests", "authorized_keys", "not_looked_at", "proposals"):
-        yield name, most
-    yield "receipts", most * _RECEIPTS
-    yield "public_keys", most * _PUBLIC_KEYS
+        yield name, limit
+    yield "receipts", limit * _RECEIPTS
+    yield "public_keys", limit * _PUBLIC_KEYS
