@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Entries of authorized_keys files (sshd(8), AUTHORIZED_KEYS FILE FORMAT): which public keys may log in, and how.
+"""Parse authorized_keys files (sshd(8), AUTHORIZED_KEYS FILE FORMAT).
 
-Neither comments nor the values of options get out of here, since people keep secrets in both.
+Comments and the values of options are never returned, because users keep secrets in both.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
 
-#: sshd reads no longer line.
+#: sshd does not read longer lines.
 _LONGEST_LINE = 16 * 1024
 #: The key type, followed by the public key in Base64.
 _ENTRY = re.compile(rb"((?:ssh|ecdsa|sk|rsa|webauthn)-[a-z0-9@.-]{1,60})[ \t]+([A-Za-z0-9+/]{8,}={0,2})")
@@ -53,13 +53,13 @@ _OPTIONS = frozenset(
 
 @dataclass(frozen=True)
 class Entry:
-    """One entry.
+    """One entry of an authorized_keys file.
 
     Attributes:
-        line: its number, from 1.
-        kind: SSH's name of the type of key.
-        public_key: canonical DER SubjectPublicKeyInfo; None for types that have none, and for a broken key.
-        options: names of its options, of those that sshd knows.
+        line: The line number, starting at 1.
+        kind: The SSH name of the key type.
+        public_key: The canonical DER SubjectPublicKeyInfo; None for a malformed key, or a type without this encoding.
+        options: The names of the entry's options, as far as sshd knows them.
     """
 
     line: int
@@ -69,7 +69,7 @@ class Entry:
 
 
 def read(data: bytes) -> Iterator[Entry]:
-    """The entries of a file; lines that sshd cannot read let nobody in and are passed over."""
+    """Yield the entries of an authorized_keys file. Lines that sshd cannot parse grant no access and are skipped."""
     for number, line in enumerate(data.splitlines(), 1):
         line = line.strip(b" \t")
         if not line or line.startswith(b"#") or len(line) > _LONGEST_LINE:
@@ -88,7 +88,7 @@ def read(data: bytes) -> Iterator[Entry]:
 
 
 def _split_options(line: bytes) -> tuple[list[bytes], bytes]:
-    """The options of a line, split at commas outside of quotes, and what follows them."""
+    """Return the leading options of an authorized_keys line, split at unquoted commas, and the rest of the line."""
     options = []
     start = 0
     quoted = False
@@ -109,6 +109,7 @@ def _split_options(line: bytes) -> tuple[list[bytes], bytes]:
 
 
 def _names(options: list[bytes]) -> tuple[str, ...]:
+    """Return the names of the options that sshd knows, in lower case, without values and without duplicates."""
     names = []
     for option in options:
         name = option.partition(b"=")[0].decode("ascii", "replace").lower()
@@ -118,6 +119,7 @@ def _names(options: list[bytes]) -> tuple[str, ...]:
 
 
 def _read_public_key(encoded_key: bytes) -> bytes | None:
+    """Convert an SSH public key in Base64 to a DER SubjectPublicKeyInfo; return None if that is not possible."""
     try:
         public_key = openssh.read_public_key(base64.b64decode(encoded_key, validate=True))
         identity.key_id(public_key)  # raises FormatError for a malformed key

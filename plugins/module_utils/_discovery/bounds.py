@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a search of a whole host leaves out: what the user excludes, and other file systems; and how it reports that."""
+"""Decide what a host search skips (the user's exclusions and other file systems), and collect messages about it."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import rea
 
 _MOST_PROBLEMS = 100
 _MAX_MOUNTINFO_BYTES = 1 << 24
-#: A line of mountinfo: two numbers, the device, a root, the mount point, options, and behind a dash the type.
+#: A line of mountinfo: two IDs, the device as major:minor, a root, the mount point, options, a dash, and the type.
 _MOUNT = re.compile(r"[0-9]+ [0-9]+ ([0-9]+):([0-9]+) \S+ (\S+) .*? - (\S+) ")
 _KERNELS_OWN = frozenset(
     (
@@ -45,21 +45,21 @@ _KERNELS_OWN = frozenset(
 
 
 class Problems:
-    """Sentences about what was not looked at: the first hundred, and how many more there were."""
+    """Messages about what a search did not examine: the first hundred distinct ones, and a count of the rest."""
 
     def __init__(self) -> None:
         self._sentences: dict[str, None] = {}  # an ordered set
         self._more = 0
 
     def add(self, text: str) -> None:
-        """One more."""
+        """Store a message, or only count it if the limit has been reached."""
         if len(self._sentences) < _MOST_PROBLEMS:
             self._sentences[text] = None
         else:
             self._more += 1
 
     def sentences(self) -> tuple[str, ...]:
-        """All sentences."""
+        """Return the stored messages, followed by one that counts the omitted messages, if there are any."""
         messages = list(self._sentences)
         if self._more:
             messages.append(f"and {self._more} more were not looked at")
@@ -67,10 +67,10 @@ class Problems:
 
 
 class Exclusions:
-    """Decides what the user has excluded: absolute paths with ``*`` and ``?`` in their parts, and bare names.
+    """A matcher for ``search.exclude``: absolute paths and bare file names, with ``*`` and ``?`` within a component.
 
     Raises:
-        OptionError: one is neither.
+        OptionError: A pattern is a relative path.
     """
 
     def __init__(self, patterns: Iterable[str]) -> None:
@@ -89,24 +89,26 @@ class Exclusions:
         self._path = _match_any(path_expressions)
 
     def __call__(self, directory: str, name: str) -> bool:
-        """Whether the entry of the folder is excluded."""
+        """Return whether a directory entry is excluded from the search, by its name or by its path."""
         if self._name is not None and self._name(name):
             return True
         return self._path is not None and bool(self._path(os.path.join(directory, name)))
 
 
 def _make_expression(pattern: str) -> str:
+    """Translate a glob pattern to a regular expression in which no wildcard matches a slash."""
     return re.escape(pattern).replace(r"\*", "[^/]*").replace(r"\?", "[^/]")
 
 
 def _match_any(expressions: list[str]) -> Callable[[str], re.Match[str] | None] | None:
+    """Return a function that matches a whole string against any of the regular expressions; None if there are none."""
     if not expressions:
         return None
     return re.compile("(?:" + "|".join(expressions) + r")\Z", re.S).match
 
 
 def read_mounts() -> tuple[frozenset[int], dict[str, int]]:
-    """Devices of the file systems that are the kernel's own, and the device at each mount point (proc(5))."""
+    """Return the devices of the kernel's pseudo file systems, and the device at each mount point (proc(5))."""
     files = reading.read_present(["/proc/self/mountinfo"], _MAX_MOUNTINFO_BYTES, [])
     mountinfo = b"".join(content for _path, content in files)
 

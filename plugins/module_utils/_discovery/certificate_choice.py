@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which of the files that a search found is a key's certificate, and which files are copies to keep current.
+"""Choose a key's certificate file among the files that a search found, and the copies that must be kept current.
 
-Later runs write to these paths, usually as root, and anybody can copy a certificate or issue one for a public key. So
-only files of root or of the key's owner are chosen, and a copy only in the directory of the key or the certificate.
+Later runs write to these paths, usually as root, and any user can copy a certificate or issue one for a public key.
+Therefore only files owned by root or by the key's owner are chosen, and a copy must be in the directory of the key or
+of the certificate.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import cer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 _BLOCK = re.compile(rb"^-----BEGIN [A-Z0-9 ]+-----\r?$(?:\n(?!-----)[^\n]*)*\n-----END [A-Z0-9 ]+-----", re.MULTILINE)
-#: Comments, and what ``openssl pkcs12`` and ``openssl x509 -text`` write before a block.
+#: Comments, and the lines that ``openssl pkcs12`` and ``openssl x509 -text`` write before a PEM block.
 _ANNOTATION = re.compile(rb"[\s#]|$|(?:Bag|Key) Attributes|subject=|issuer=|Certificate:")
 _EXTENSIONS = (".pem", ".crt", ".cer")
 _UTF8_BOM = b"\xef\xbb\xbf"
@@ -42,7 +43,7 @@ class CertificateFile:
 
     @property
     def is_valid(self) -> bool:
-        """Whether today is within the validity period."""
+        """Whether the current time is within the validity period of the leaf certificate."""
         description = describe.describe_certificate(self.leaf)
         not_before = description["not_before"] or ""
         not_after = description["not_after"] or ""
@@ -50,7 +51,10 @@ class CertificateFile:
 
 
 def is_plain(content: bytes) -> bool:
-    """Whether a file is DER or PEM alone, and not a configuration file with PEM inside, which must not be replaced."""
+    """Return whether a file contains only DER, or only PEM blocks and comments.
+
+    A configuration file with embedded PEM does not qualify, because it must not be replaced.
+    """
     if content[:1] == b"\x30" and not pem.looks_like_pem(content):
         return True
 
@@ -61,18 +65,21 @@ def is_plain(content: bytes) -> bool:
 
 
 def can_be_named(path: str) -> bool:
-    """Whether an option can hold the path: results escape what is not printable, and Ansible expands ``$NAME``."""
+    """Return whether a path can be used unchanged as the value of a module option.
+
+    Results escape characters that are not printable, and Ansible expands ``$NAME``.
+    """
     return reading.show(path) == path and "$" not in path
 
 
 def list_candidates(
     key_file: Place, certificates: Sequence[PlacedCertificate], problems: list[str]
 ) -> list[CertificateFile]:
-    """The files that may be the key's certificate, the most likely first.
+    """Return the files that may be a key's certificate file, the most likely first.
 
     Args:
-        own: the certificates for this key.
-        problems: gets a sentence for each file that cannot be read.
+        certificates: All certificates for this key that the search found.
+        problems: Receives a message for each file that cannot be read.
     """
     candidates = []
     for certificate in certificates:
@@ -84,6 +91,11 @@ def list_candidates(
 
 
 def _rank(file: CertificateFile, key_path: str) -> tuple[bool, bool, int, bool, bool, bool, str]:
+    """Return a sort key that puts the most likely certificate file of a key first.
+
+    In order of importance, it prefers the key file itself, a currently valid certificate, a path close to the key, a
+    usual file extension, a file with a chain, and the same base name as the key.
+    """
     common_length = len(os.path.commonpath([file.path, key_path]))
     has_other_name = os.path.basename(file.path).split(".")[0] != os.path.basename(key_path).split(".")[0]
     is_backup = not file.path.endswith(_EXTENSIONS)
@@ -99,9 +111,11 @@ def _rank(file: CertificateFile, key_path: str) -> tuple[bool, bool, int, bool, 
 
 
 def _read(path: str, key_file: Place, problems: list[str], is_copy: bool = False) -> tuple[CertificateFacts, ...]:
-    """The certificates of a file that may be chosen for this key, in their order; none for any other file.
+    """Return a file's certificates in order, or none if it is not safe to manage the file for this key.
 
-    A copy is replaced as a whole, so it may hold nothing else.
+    Args:
+        problems: Receives a message if the file cannot be read.
+        is_copy: Whether the file would be replaced as a whole, in which case it may contain only certificates.
     """
     try:
         file = safe_files.read_existing(path)
@@ -124,7 +138,7 @@ def _read(path: str, key_file: Place, problems: list[str], is_copy: bool = False
 def find_copies(
     key_file: Place, chosen: CertificateFile, others: Sequence[CertificateFile], problems: list[str]
 ) -> CertificatePaths:
-    """The paths for ``leaf``, ``chain`` and ``fullchain`` whose content already agrees with the chosen file."""
+    """Return paths for ``leaf``, ``chain`` and ``fullchain`` that already agree with the chosen certificate file."""
     directories = {os.path.dirname(key_file.path), os.path.dirname(chosen.path)}
     leaf_paths = []
     fullchain_paths = []
@@ -156,7 +170,11 @@ def find_copies(
 
 
 def _list_chains(key_file: Place, chosen: CertificateFile, problems: list[str]) -> list[str]:
-    """By name, too: the same content in ca.pem may be what a service trusts, which must not follow the issuer."""
+    """Return the paths of the files in the chosen certificate's directory that contain its chain.
+
+    The file name must contain "chain". The same content in ca.pem may be a service's trust anchors, which must not
+    change when the issuer does.
+    """
     directory = os.path.dirname(chosen.path)
     chain_paths = []
     for name in sorted(reading.names(directory, problems)):
@@ -173,7 +191,7 @@ def _list_chains(key_file: Place, chosen: CertificateFile, problems: list[str]) 
 
 
 def _is_chain(certificates: Sequence[CertificateFacts], chosen: CertificateFile) -> bool:
-    """Whether they are the chain in the chosen file; if that has none, whether the first is the issuer."""
+    """Return whether the certificates equal the chosen file's chain or, if it has none, begin with its issuer."""
     if not certificates:
         return False
     if chosen.chain:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The usages that a certificate or CSR shows. This describes a key; only eligibility.py decides about archiving."""
+"""Derive key usages from a certificate or CSR. This only describes a key; eligibility.py decides about archiving."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ _AUTHENTICATION = frozenset(usages.ALLOWED_EXTENDED_KEY_USAGES["authentication"]
 def read(
     key_usage: Collection[str] | None, purposes: Collection[str] | None, algorithm: str | None, is_for_efs: bool
 ) -> frozenset[str]:
-    """The usages that these extensions show for a key of this algorithm; none if they allow everything.
+    """Return the usages that keyUsage and extendedKeyUsage indicate for a key; none if they allow everything.
 
     Args:
-        key_usage: names of the bits, or None without the extension.
-        purposes: extended key usages, as names or dotted OIDs, or None without the extension.
-        is_for_efs: the result of ``usages.is_for_efs``; false for a CSR.
+        key_usage: The names of the keyUsage bits, or None without the extension.
+        purposes: The extended key usages as names or dotted OIDs, or None without the extension.
+        is_for_efs: The result of ``usages.is_for_efs``; false for a CSR.
     """
     if is_for_efs:
         return usages.NONSIGNING & frozenset(_algorithms.usages_of(algorithm or ""))

@@ -2,11 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What certificates and requests say of themselves, for people and for the audit: names, times, constraints.
+"""Describe the names, validity and constraints of certificates and CSRs, for users and for the audit.
 
-Read by the strict reader and not by a library, so that every certificate whose key can be read is described. Nothing
-is verified. Names hold whatever somebody wrote: they are escaped to printable text and cut, because they end up on
-terminals.
+The collection's own DER parser is used, not a library, so that every certificate with a readable key is described.
+Nothing is verified. Names are untrusted and end up on terminals, so they are escaped and truncated.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ _ATTRIBUTES = {
     "0.9.2342.19200300.100.1.25": "DC",
     "0.9.2342.19200300.100.1.1": "UID",
 }
-#: Tags of the string types, and how they are encoded; T61String is read as what everybody writes into it.
+#: The encoding of each ASN.1 string type, by tag. In practice, T61String contains Latin-1.
 _STRINGS = {
     0x0C: "utf-8",
     0x12: "ascii",
@@ -60,7 +59,7 @@ _AUTHORITY_KEY_ID = "2.5.29.35"
 
 
 def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
-    """The public facts of a certificate, as the module returns them (without its paths)."""
+    """Return a certificate's names, serial number, validity, usages and public key facts."""
     parts = certificate_parts.read(facts.der, tolerant=True)
     serial, _algorithm, issuer, validity, subject = parts.fields[:5]
     not_before, not_after = _read_validity(validity)
@@ -79,13 +78,13 @@ def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
 
 
 def request(facts: CertificateFacts) -> RequestDescription:
-    """The public facts of a certificate request, as the module returns them (without its paths)."""
+    """Return a CSR's subject, usages and public key facts."""
     parts = certificate_parts.read(facts.der, tolerant=True)
     return {**_describe_common(facts, parts), "subject": _read_name(parts.fields[1]), **_describe_usages(facts)}
 
 
 def describe_subject_and_end(facts: CertificateFacts) -> SubjectAndExpiry:
-    """The subject, and the end of a certificate (None for a request)."""
+    """Return the subject and expiry time of a certificate; for a CSR, the time is None."""
     if facts.kind == certificate_parts.REQUEST:
         return {"subject": request(facts)["subject"], "not_after": None}
     description = describe_certificate(facts)
@@ -118,6 +117,7 @@ def _describe_usages(facts: CertificateFacts) -> UsageDescription:
 
 
 def _read_validity(element: der.Element) -> tuple[str | None, str | None]:
+    """Return notBefore and notAfter in ISO 8601, each None if it is malformed."""
     try:
         times = element.children()
     except FormatError:
@@ -128,7 +128,7 @@ def _read_validity(element: der.Element) -> tuple[str | None, str | None]:
 
 
 def _read_time(element: der.Element) -> str | None:
-    """A time in the one form that RFC 5280 section 4.1.2.5 allows; None for others."""
+    """Return a time in ISO 8601, or None unless it is encoded as RFC 5280 section 4.1.2.5 requires."""
     match = _TIME.match(element.body)
     if match is None:
         return None
@@ -147,7 +147,7 @@ def _read_time(element: der.Element) -> str | None:
 
 
 def _names_own_key(extensions: dict[str, bytes]) -> bool:
-    """Whether the authority's key identifier is the subject's, or is missing."""
+    """Return whether the authority key identifier equals the subject key identifier, or either is missing."""
     try:
         fields = der.read_sequence(extensions.get(_AUTHORITY_KEY_ID, b"\x30\x00"))
         subject_key_id = der.read(extensions.get(_SUBJECT_KEY_ID, b"\x04\x00")).body
@@ -161,7 +161,7 @@ def _names_own_key(extensions: dict[str, bytes]) -> bool:
 
 
 def make_printable(text: str) -> str:
-    """The text, escaped and cut, for terminals and pages."""
+    """Truncate and escape untrusted text for display."""
     if len(text) > _LONGEST:
         text = text[:_LONGEST] + "..."
     if text.isprintable():

@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the bytes of one file hold: private keys, certificates, certificate requests.
+"""Find private keys, certificates and CSRs in the content of one file.
 
 Invariants:
 
-- The first bytes decide whether a file is looked into at all (``is_candidate``); its name never does.
-- Nothing that is returned holds a private key in clear. ``FoundKey.sealed`` is an encrypted one, kept only where a
-  passphrase may be tried on it later. No content gets into a message.
-- Whatever the bytes are, the answer is a ``Contents``: what looks like a key and cannot be read is a key with an error.
-  The work is in proportion to the bytes, and nothing is derived from a passphrase here.
-- A block of PEM whose body is no base64 is text about keys (source code is full of it), not a key.
+- The first bytes decide whether a file is examined at all (``is_candidate``); its name never does.
+- No result contains an unencrypted private key. ``FoundKey.sealed`` is an encrypted one, and is kept only if a
+  passphrase may be tried on it later. No file content appears in a message.
+- Any input produces a ``Contents``: data that resembles a key but cannot be parsed becomes a key with an error. The
+  work is proportional to the size of the input, and no key is derived from a passphrase here.
+- A PEM block whose body is not Base64 is text about keys, which is common in source code, and not a key.
 - Certificates are found by embedded.py, as they are when a key is archived.
 """
 
@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import embedded
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_walk import HEAD_SIZE
 
-#: Of the first bytes, those in which text has no NUL.
+#: A file counts as text if this many leading bytes contain no NUL.
 TEXT_SIZE = 512
 #: Limits per file.
 _MOST_KEYS = 500
@@ -44,9 +44,9 @@ _MOST_UNREADABLE = 16
 _SSH1 = b"SSH PRIVATE KEY FILE FORMAT 1.1\n\0"
 _BEGIN = b"-----BEGIN "
 _UTF_16 = (b"\xff\xfe", b"\xfe\xff")
-#: The same in UTF-16 of either kind, where no mark says so.
+#: ``_BEGIN`` in UTF-16 of either byte order, for files without a byte order mark.
 _BEGIN_WIDE = _BEGIN.decode("ascii").encode("utf-16-le")[:-1]
-#: "-----BEGIN" in base64: PEM inside YAML or JSON, as Kubernetes keeps it.
+#: "-----BEGIN" in Base64, for PEM inside YAML or JSON, as Kubernetes stores it.
 _BEGIN_ENCODED = b"LS0tLS1CRUdJTi"
 _ENCODED = re.compile(rb"LS0tLS1CRUdJTi[A-Za-z0-9+/]{64,}={0,2}")
 
@@ -54,23 +54,27 @@ _ENCODED = re.compile(rb"LS0tLS1CRUdJTi[A-Za-z0-9+/]{64,}={0,2}")
 _LENGTH = rb"(?:[\x00-\x80]|\x81.|\x82..|\x83...|\x84....)"
 #: A SEQUENCE that begins with a version number. The groups are the version and the tag of the next element.
 _INTEGER_FIRST = re.compile(rb"\x30" + _LENGTH + rb"\x02\x01([\x00-\x03])([\x02\x04\x30])", re.S)
-#: PrivateKeyInfo up to the algorithm's identifier: nothing else begins so.
+#: PrivateKeyInfo up to the algorithm's OID. No other structure begins this way.
 _PKCS8 = re.compile(rb"\x30" + _LENGTH + rb"\x02\x01[\x00\x01]\x30" + _LENGTH + rb"\x06[\x03-\x0b]", re.S)
-#: EncryptedPrivateKeyInfo: the AlgorithmIdentifier of PKCS#5 or PKCS#12 comes first.
+#: EncryptedPrivateKeyInfo, which begins with an AlgorithmIdentifier of PKCS#5 or PKCS#12.
 _ENCRYPTED = re.compile(rb"\x30" + _LENGTH + rb"\x30" + _LENGTH + rb"\x06.\x2a\x86\x48\x86\xf7\x0d\x01[\x05\x0c]", re.S)
 _SIGNED_DATA = re.compile(rb"\x30" + _LENGTH + rb"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02", re.S)
 _SEQUENCES = re.compile(rb"\x30" + _LENGTH + rb"\x30", re.S)
 
 _DER = (_SEQUENCES, _INTEGER_FIRST, _SIGNED_DATA)
-#: With one of these begins what is no PEM.
+#: The first bytes of the formats other than PEM in ASCII.
 _MARKS = (b"\x30", putty.MAGIC, _SSH1, *_UTF_16, *keystore.CONTAINERS)
 
-#: What follows the first line of a true block: headers perhaps, then base64.
+#: The start of the body of a real PEM block: optional headers, then Base64.
 _REAL_BODY = re.compile(rb"\s+(?:[ \t]*[A-Za-z][A-Za-z-]{0,40}:[^\n]{0,200}\n){0,8}\s{0,200}[A-Za-z0-9+/]{16}")
 
 
 def is_candidate(head: bytes) -> bool:
-    """Whether a file that begins so, with HEAD_SIZE bytes or all of its own, may hold anything of this kind."""
+    """Return whether a file may contain keys, certificates or CSRs.
+
+    Args:
+        head: The first ``HEAD_SIZE`` bytes of the file, or all of a smaller file.
+    """
     # A search spends a quarter of its time here, so the work per file is kept small.
     if head.startswith(_MARKS) and (head[0] != 0x30 or any(pattern.match(head) for pattern in _DER)):
         return True
@@ -83,7 +87,7 @@ def is_candidate(head: bytes) -> bool:
 
 
 def read(data: bytes) -> Contents:
-    """What is in a file with this content."""
+    """Return the private keys, certificates and CSRs in a file's content."""
     if data.startswith(_UTF_16) or _BEGIN_WIDE in data:
         data = data.replace(b"\0", b"")
     has_pem = _BEGIN in data
@@ -109,6 +113,7 @@ def read(data: bytes) -> Contents:
 
 
 def _find_keys(data: bytes, has_pem: bool, has_base64_pem: bool) -> Iterator[FoundKey]:
+    """Yield the private keys in a file's content, in all supported formats."""
     if data[:4] in keystore.CONTAINERS:
         yield from keystores.read_java_keystore(data)
     elif data.startswith(putty.MAGIC):
@@ -126,7 +131,10 @@ def _find_keys(data: bytes, has_pem: bool, has_base64_pem: bool) -> Iterator[Fou
 
 
 def _bound(keys: list[FoundKey]) -> tuple[tuple[FoundKey, ...], tuple[str, ...]]:
-    """No one file fills the result, and least with what only looks like keys."""
+    """Limit the keys of one file, and return those that are kept and a message if any are omitted.
+
+    No single file may fill the result. The limit is lower for data that only resembles a key.
+    """
     kept = []
     unreadable_count = 0
     for key in keys:
@@ -147,6 +155,7 @@ def _bound(keys: list[FoundKey]) -> tuple[tuple[FoundKey, ...], tuple[str, ...]]
 
 
 def _in_pem(data: bytes) -> Iterator[FoundKey]:
+    """Yield a key for each PEM or OpenPGP private key block."""
     for block in pem.split(data):
         if block.label == "PGP PRIVATE KEY BLOCK" and block.whole:
             yield make_unopened("openpgp")
@@ -155,6 +164,7 @@ def _in_pem(data: bytes) -> Iterator[FoundKey]:
 
 
 def _read_pem_key(block: pem.Piece) -> FoundKey:
+    """Return the public facts of the private key in a PEM block, or the reason why it cannot be read."""
     if not block.whole:
         return FoundKey(None, None, error=KeyUnreadable("not a readable private key: a PEM block is truncated"))
     label_suffix = block.label.encode("ascii") + b"-----\n"
@@ -162,6 +172,7 @@ def _read_pem_key(block: pem.Piece) -> FoundKey:
 
 
 def _decode(text: bytes) -> bytes:
+    """Decode Base64 regardless of its padding; return no bytes if it is invalid."""
     unpadded = text.rstrip(b"=")
     padding = b"=" * (-len(unpadded) % 4)
     try:
@@ -174,6 +185,7 @@ def _decode(text: bytes) -> bytes:
 
 
 def _read_der(data: bytes) -> Iterator[FoundKey]:
+    """Yield the private keys in DER or BER data: PKCS#8, PKCS#12 or a traditional format."""
     if _ENCRYPTED.match(data):
         if _is_pair(data):
             yield read_key(_trim(data))
@@ -190,7 +202,7 @@ def _read_der(data: bytes) -> Iterator[FoundKey]:
 
 
 def _trim(data: bytes) -> bytes:
-    """Without what follows the key: openssl reads such a file too."""
+    """Remove any bytes after the first DER element, because OpenSSL also accepts a key file with such bytes."""
     try:
         return der.read_first(data).whole
     except FormatError:
@@ -198,7 +210,7 @@ def _trim(data: bytes) -> bytes:
 
 
 def _is_pair(data: bytes) -> bool:
-    """Whether it is an algorithm and an OCTET STRING, and not a public key or a damaged anything."""
+    """Return whether DER data is an algorithm and an OCTET STRING, and thus neither a public key nor malformed."""
     try:
         tags = [element.tag for element in der.read_first(data).children()]
     except FormatError:
@@ -207,7 +219,7 @@ def _is_pair(data: bytes) -> bool:
 
 
 def _is_traditional(data: bytes) -> bool:
-    """Whether these are the fields of an RSA (RFC 8017), DSA or EC (RFC 5915) private key."""
+    """Return whether DER data has the fields of an RSA (RFC 8017), DSA or EC (RFC 5915) private key."""
     try:
         tags = [element.tag for element in der.read_first(data).children()]
     except FormatError:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What is found in a file: the dataclasses of it, and one private key read for its public facts."""
+"""Define what a search finds in a file, and read the public facts of one private key."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 
-#: Bytes; that of RSA-16384 has 2,100.
+#: In bytes. An RSA-16384 public key has about 2,100.
 LARGEST_PUBLIC_KEY = 16 * 1024
 
 _NOT_OPENED = {
@@ -31,14 +31,15 @@ _NOT_OPENED = {
 
 @dataclass(frozen=True)
 class FoundKey:
-    """One private key in a file, or a file of keys that does not open.
+    """One private key in a file, or a key container that could not be decrypted or parsed.
 
     Attributes:
-        container: see ``KeyFacts.container``, and ``pkcs12``, ``putty``, ``jks``, ``jceks``, ``openpgp``, ``ssh1``.
-        encrypted: None when that is not known.
-        facts: None when it cannot be read.
-        error: why it cannot, or None.
-        sealed: what a passphrase may open (see opening.py), or empty.
+        container: A value of ``KeyFacts.container``, or ``pkcs12``, ``putty``, ``jks``, ``jceks``, ``openpgp`` or
+            ``ssh1``.
+        encrypted: Whether the key is encrypted, or None if that is unknown.
+        facts: The key's public facts, or None if they cannot be read.
+        error: The reason why the facts cannot be read, or None.
+        sealed: The encrypted data on which passphrases can be tried (opening.py), or no bytes.
     """
 
     container: str | None
@@ -50,13 +51,13 @@ class FoundKey:
 
 @dataclass(frozen=True)
 class Contents:
-    """What is in a file.
+    """The private keys, certificates and CSRs in one file.
 
     Attributes:
-        keys: in the order of the file.
-        certificates: DER of what looks like a certificate or certificate request; not read yet.
-        broken: one sentence for what looks like certificates and cannot be read.
-        locked: there may be certificates in it that are encrypted.
+        keys: The private keys, in the order of the file.
+        certificates: The DER of everything that resembles a certificate or CSR, not yet parsed.
+        broken: Messages about malformed certificates, and about keys that exceed the limit per file.
+        locked: Whether the file may contain encrypted certificates.
     """
 
     keys: tuple[FoundKey, ...] = ()
@@ -66,7 +67,10 @@ class Contents:
 
 
 def read_key(data: bytes, container: str | None = None) -> FoundKey:
-    """The one private key that the bytes are (PEM with one block, or DER), without its passphrase."""
+    """Read the public facts of one private key, in DER or a single PEM block, without using a passphrase.
+
+    If the key is unreadable or needs a passphrase, the result has the error instead.
+    """
     try:
         facts = key_file.facts_of(data)
     except WrongPassphrase as error:
@@ -84,17 +88,19 @@ def read_key(data: bytes, container: str | None = None) -> FoundKey:
 
 
 def _name_container(data: bytes) -> str:
+    """Return the name of an encrypted key's format: traditional PEM encryption or encrypted PKCS#8."""
     return "traditional" if b"Proc-Type:" in data else "encrypted-pkcs8"
 
 
 def make_unopened(
     kind: str, container: str | None = None, encrypted: bool | None = None, sealed: bytes = b""
 ) -> FoundKey:
+    """Return the search result for a key container that was not parsed or decrypted; ``kind`` selects the message."""
     return FoundKey(container or kind, encrypted, error=KeyUnreadable(_NOT_OPENED[kind]), sealed=sealed)
 
 
 def read_public_facts(public_key: bytes, container: str) -> KeyFacts:
-    """The facts of a key of which only the public half is read."""
+    """Return a key's ID and algorithm from its public key; raise FormatError if that is malformed or too large."""
     if len(public_key) > LARGEST_PUBLIC_KEY:
         raise FormatError("its public key is too large")
     return KeyFacts(identity.key_id(public_key), identity.algorithm_of(public_key), public_key, None, container)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which other tool manages a key file: by the tool's usual paths, and for certmonger by its tracking requests."""
+"""Detect key files that another tool manages, by the tool's usual paths or by certmonger's tracking requests."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _PATHS = {
 
 
 def read_tracked(problems: list[str]) -> frozenset[str]:
-    """The real paths of the keys that certmonger tracks; ``problems`` gets a sentence for what cannot be read."""
+    """Return the real paths of the keys that certmonger tracks; add messages about unreadable files to ``problems``."""
     names = reading.names(CERTMONGER_REQUESTS, problems)
     request_paths = [os.path.join(CERTMONGER_REQUESTS, name) for name in names]
 
@@ -38,7 +38,7 @@ def read_tracked(problems: list[str]) -> frozenset[str]:
 
 
 def find(path: str, certmonger_keys: frozenset[str]) -> str | None:
-    """The name of the tool that manages the key file, or None."""
+    """Return the name of the tool, such as certbot, that manages a key file, or None."""
     if os.path.realpath(path) in certmonger_keys:
         return "certmonger"
     for tool, pattern in _PATHS.items():

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys in files of several, PKCS#12 and Java keystores, and in PuTTY's files."""
+"""Find the private keys in PKCS#12 files, Java keystores and PuTTY key files, without using a passphrase."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 
 
 def read_pkcs12_file(data: bytes) -> list[FoundKey]:
+    """Return the unencrypted keys in a PKCS#12 file, and one more entry for any encrypted or malformed content."""
     try:
         contents = pkcs12.read(data)
     except FormatError:
@@ -32,6 +33,7 @@ def read_pkcs12_file(data: bytes) -> list[FoundKey]:
 
 
 def read_java_keystore(data: bytes) -> list[FoundKey]:
+    """Return the keys in a JKS or JCEKS keystore, and one more entry if the keystore could not be read completely."""
     container = keystore.CONTAINERS[data[:4]]
     contents = keystore.read(data)
     keys = [_make_from_certificate(chain[:1], container) for chain in contents.keys]
@@ -41,7 +43,7 @@ def read_java_keystore(data: bytes) -> list[FoundKey]:
 
 
 def _make_from_certificate(chain: tuple[bytes, ...], container: str) -> FoundKey:
-    """A key that is only known by its certificate."""
+    """Describe an encrypted key in a Java keystore by the public key in the first certificate of its chain."""
     try:
         public_key = identity.public_key_of_certificate(chain[0])
         facts = read_public_facts(identity.make_canonical(public_key), container)
@@ -52,6 +54,7 @@ def _make_from_certificate(chain: tuple[bytes, ...], container: str) -> FoundKey
 
 
 def read_putty_key(data: bytes) -> FoundKey:
+    """Describe the key in a PuTTY key file by its public key, which is never encrypted."""
     encrypted = putty.is_encrypted(data)
     try:
         facts = read_public_facts(putty.read_public_half(data), "putty")

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Tries passphrases on what a search has found encrypted, for its public facts.
+"""Try passphrases on the encrypted keys that a search found, to read their public facts.
 
-Other people own these files and choose what a try costs. So the work of one try is bounded (see pkcs12.py), no
-library gets to derive a key by itself, and the tries stop when the time of the search is over.
+Other users own these files and choose the cost of each attempt. Therefore the work of one attempt is limited (see
+pkcs12.py), no library is allowed to run a costly key derivation by itself, and attempts stop at the search's deadline.
 """
 
 from __future__ import annotations
@@ -26,7 +26,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 
 
 def open_closed_key(key: FoundKey, passphrases: Sequence[str], deadline: float) -> Contents:
-    """What a closed key holds: itself, with facts when a passphrase fits; for PKCS#12 all its keys and certificates."""
+    """Try each passphrase on an encrypted key or PKCS#12 file until one works or the deadline passes.
+
+    Returns:
+        The key with its public facts, or the keys and certificates of a PKCS#12 file. If no passphrase works, the
+        result contains the key unchanged.
+    """
     for passphrase in passphrases:
         if time.monotonic() >= deadline:
             break
@@ -40,6 +45,7 @@ def open_closed_key(key: FoundKey, passphrases: Sequence[str], deadline: float) 
 
 
 def _open_bundle(key: FoundKey, passphrase: str, deadline: float) -> Contents | None:
+    """Return the keys and certificates that a passphrase decrypts in a PKCS#12 file, or None if it decrypts nothing."""
     try:
         without_passphrase = pkcs12.read(key.sealed)
         with_passphrase = pkcs12.read(key.sealed, passphrase, lambda: time.monotonic() < deadline)
@@ -61,6 +67,7 @@ def _open_bundle(key: FoundKey, passphrase: str, deadline: float) -> Contents | 
 
 
 def _open_key(key: FoundKey, passphrase: str) -> Contents | None:
+    """Decrypt a PKCS#8 or traditional PEM key and return it with its public facts, or None if decryption fails."""
     try:
         if key.container == "encrypted-pkcs8":
             encrypted_der = key.sealed
@@ -68,7 +75,7 @@ def _open_key(key: FoundKey, passphrase: str) -> Contents | None:
                 encrypted_der = pem.read_private_key_block(key.sealed).content
             facts = key_file.facts_of(pkcs12.decrypt(encrypted_der, passphrase))
         else:
-            # The old encryption of PEM derives its key by one round of MD5.
+            # Traditional PEM encryption derives its key with one round of MD5, so the cost is fixed.
             facts = key_file.facts_of(key.sealed, passphrase)
     except (FormatError, WrongPassphrase, KeyUnreadable, ValueError, TypeError, LookupError):
         return None

@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The fleet audit's eyes: all private keys, certificates, requests and authorized_keys entries below some folders.
+"""Find all private keys, certificates, CSRs and authorized_keys entries in some directories, for the fleet audit.
 
-1. Walk the folders (_usage/folder_walk.py); read what may hold something (file_contents.py).
-2. Read SSH's files of this host's accounts, wherever they lie.
-3. Try the passphrases on what stayed closed, with what is left of the time (opening.py).
+1. Walk the directories (_usage/folder_walk.py), and read the files that may contain any of these (file_contents.py).
+2. Read the authorized_keys files of this host's accounts, wherever they are.
+3. Try the passphrases on the encrypted keys, in the remaining time (opening.py).
 
-Each certificate is read once, however many copies lie around, and so is one that is broken. What is kept is public, or
-encrypted, and bounded in number and in bytes.
+Each certificate, even a malformed one, is parsed once, however many copies exist. Everything that is kept is public or
+encrypted, and limited in number and size.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_wal
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-#: Bounds on what is kept, whatever lies around: far above what any host has.
+#: Limits on what is kept in memory. They are far above what any normal host has.
 _MOST_CERTIFICATES = 100_000
 _MOST_BYTES = 64 * 1024 * 1024
 _MOST_PER_KEY = 1000
@@ -50,7 +50,7 @@ _AUTHORIZED_KEYS = "authorized_keys"
 
 @dataclass(frozen=True)
 class Place:
-    """A file in which something was found: its path, mode, owner's and group's number, time of writing, links."""
+    """The path and metadata of a file in which something was found; ``links`` is its number of hard links."""
 
     path: str
     mode: int
@@ -62,7 +62,7 @@ class Place:
 
 @dataclass(frozen=True)
 class PlacedKey:
-    """A private key and its place; ``part`` is its number in a file with several, else None."""
+    """A private key and its file; ``part`` is its position, from 1, in a file with several keys, and otherwise None."""
 
     place: Place
     part: int | None
@@ -71,7 +71,7 @@ class PlacedKey:
 
 @dataclass(frozen=True)
 class PlacedCertificate:
-    """A certificate or request, the first paths where it lies, and in how many files more it does."""
+    """A certificate or CSR, the first few files that contain it, and the number of further such files."""
 
     facts: CertificateFacts
     paths: list[str]
@@ -80,7 +80,7 @@ class PlacedCertificate:
 
 @dataclass(frozen=True)
 class PlacedEntry:
-    """An entry of an authorized_keys file and its place."""
+    """An authorized_keys entry and its file."""
 
     place: Place
     entry: Entry
@@ -88,16 +88,16 @@ class PlacedEntry:
 
 @dataclass(frozen=True)
 class Wanted:
-    """What to search, and how far.
+    """The scope and limits of a search.
 
     Attributes:
-        paths: of folders.
-        bounds: of the walk.
-        most: keys, and entries, that are kept.
-        passphrases: to try.
-        ssh: where this host's SSH files are.
-        recursive: also the folders below.
-        exclude: what is not looked at (see ``bounds.Exclusions``).
+        paths: The directories to search.
+        bounds: The limits of the directory walk.
+        most: The maximum number of keys, and separately of authorized_keys entries, that are kept.
+        passphrases: The passphrases to try on encrypted keys.
+        ssh: The paths of this host's SSH files.
+        recursive: Whether to search subdirectories.
+        exclude: Patterns for the paths and names to skip (see ``Exclusions``).
     """
 
     paths: tuple[str, ...]
@@ -111,14 +111,14 @@ class Wanted:
 
 @dataclass(frozen=True)
 class Inventory:
-    """What was found.
+    """Everything that a search found. Keys, certificates, CSRs and authorized_keys entries are sorted by path.
 
     Attributes:
-        keys, certificates, requests, entries: sorted by path.
-        read_folders: folders with keys of which every file was read to its end, and that hold no link.
-        not_looked_at: one sentence for what was left out.
-        files, folders: how many were opened.
-        complete: no bound has cut the search short.
+        read_folders: The directories with keys in which every file was read completely, and which contain no link.
+        not_looked_at: Messages about what was not examined.
+        files: The number of files opened.
+        folders: The number of directories opened.
+        complete: False if a limit ended the search early or omitted results.
     """
 
     keys: tuple[PlacedKey, ...] = ()
@@ -133,16 +133,23 @@ class Inventory:
 
 
 def run(spec: Wanted) -> Inventory:
-    """See the module's docstring.
+    """Search the host for private keys, certificates, CSRs and authorized_keys entries.
 
     Raises:
-        OptionError: an exclusion is no path and no name.
+        OptionError: An exclusion is neither an absolute path nor a file name.
     """
     return _Search(spec).run()
 
 
 @dataclass
 class _Certificate:
+    """A certificate or CSR, and the files in which it has been found so far.
+
+    Attributes:
+        facts: The parsed certificate or CSR, or None if it is malformed.
+        more: The number of files whose paths were not stored.
+        last: The path that was added most recently.
+    """
 
     facts: CertificateFacts | None
     paths: list[str]
@@ -150,7 +157,10 @@ class _Certificate:
     last: str = ""
 
     def add(self, path: str, keep: bool) -> int:
-        """Another place (twice in one file is one place); how many bytes that takes."""
+        """Record another file that contains the certificate, and return the number of bytes stored for it.
+
+        Two copies in one file count once. Unless ``keep`` is true, the file is only counted.
+        """
         if path in (self.last, self.paths[0]):
             return 0
 
@@ -163,6 +173,7 @@ class _Certificate:
 
 
 class _Search:
+    """The state of one search."""
 
     def __init__(self, spec: Wanted) -> None:
         self._wanted = spec
@@ -178,6 +189,7 @@ class _Search:
         self._complete = True
 
     def run(self) -> Inventory:
+        """Search the directories and the authorized_keys files, try the passphrases, and return the sorted results."""
         fully_read = self._search_folders()  # 1
         self._search_ssh()  # 2
         self._try_passphrases()  # 3
@@ -212,7 +224,7 @@ class _Search:
     # --- directories --------------------------------------------------------------------------------------------------
 
     def _search_folders(self) -> frozenset[str]:
-        """The folders with keys that were read plainly (see Inventory)."""
+        """Record the contents of all directories, and return those that contain keys and were read completely."""
         if self._wanted.recursive:
             walk_items = self._walk.run(deep=self._wanted.paths)
         else:
@@ -250,7 +262,11 @@ class _Search:
         return frozenset(fully_read)
 
     def _take(self, file: File) -> tuple[bool, bool]:
-        """Whether there are keys in it, and whether something in it, but for keys, could not be read."""
+        """Record the keys, certificates, CSRs and authorized_keys entries in one file.
+
+        Returns:
+            Whether a key was recorded, and whether anything other than a key could not be read.
+        """
         file_info = _make_place(file.path, file.status)
         name = file.path.rpartition("/")[2]
         if name.startswith(_AUTHORIZED_KEYS):
@@ -266,7 +282,7 @@ class _Search:
         return has_keys, has_unread_data
 
     def _take_contents(self, file_info: Place, contents: Contents) -> list[str]:
-        """Keeps what is in a file; returns what could not be read."""
+        """Record a file's keys, certificates and CSRs, and return distinct messages about what could not be read."""
         has_several_keys = len(contents.keys) > 1
         for number, key in enumerate(contents.keys, 1):
             part = number if has_several_keys else None
@@ -278,6 +294,10 @@ class _Search:
         return list(dict.fromkeys(problems))
 
     def _keep_key(self, found: PlacedKey) -> None:
+        """Record a key, or only count it if the limit has been reached.
+
+        Its encrypted data is kept only if there are passphrases to try and the memory limit allows it.
+        """
         if len(self._keys) >= self._wanted.most:
             self._beyond += 1
             return
@@ -290,6 +310,7 @@ class _Search:
         self._keys.append(found)
 
     def _keep_certificate(self, path: str, data: bytes) -> tuple[str, ...]:
+        """Record a DER certificate or CSR within the limits, and return a message if it is new and malformed."""
         digest = hashlib.sha256(data).digest()
         existing = self._certificates.get(digest)
         if existing is not None:
@@ -316,6 +337,7 @@ class _Search:
     # --- SSH ----------------------------------------------------------------------------------------------------------
 
     def _search_ssh(self) -> None:
+        """Record the entries in the authorized_keys files of all accounts, and in those that the task names."""
         problems: list[str] = []
         paths = [*ssh.list_authorized_files(self._wanted.ssh, problems), *self._wanted.ssh.extra]
         for path, data in reading.read_present(paths, reading.MAX_SIZE, problems):
@@ -327,6 +349,7 @@ class _Search:
             self._problems.add(text)
 
     def _take_entries(self, file_info: Place, status: os.stat_result, data: bytes) -> None:
+        """Record the entries of an authorized_keys file within the limit, once even if the file has several names."""
         for entry in authorized.read(data):
             if len(self._entries) >= self._wanted.most:
                 self._beyond += 1
@@ -337,6 +360,7 @@ class _Search:
     # --- passphrases --------------------------------------------------------------------------------------------------
 
     def _try_passphrases(self) -> None:
+        """Try the passphrases on each encrypted key until the deadline, and record what they decrypt."""
         if not self._wanted.passphrases:
             return
 
@@ -369,11 +393,12 @@ class _Search:
 
 
 def _may_hold(head: bytes, name: str) -> bool:
+    """Return whether a file's first bytes suggest keys or certificates, or its name suggests authorized_keys."""
     return file_contents.is_candidate(head) or name.startswith(_AUTHORIZED_KEYS)
 
 
 def _read_facts(data: bytes, path: str) -> tuple[CertificateFacts | None, tuple[str, ...]]:
-    """What a certificate or request says, or why that cannot be read."""
+    """Parse a DER certificate or CSR; return its facts and no message, or None and an error message."""
     try:
         return certificate_reading.read_tolerantly(data, reading.show(path)), ()
     except FormatError as error:

@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The search of private_key_info: its options, and what it returns beside the keys.
+"""Run the host search of private_key_info, and build the return values other than the keys.
 
-Rows are compact and their number is bounded, because every host's result goes through the controller's memory. When
-there are more certificates than ``max_results``, those whose key was found come first: they are what is judged.
+Rows are compact and their number is limited, because every host's result passes through the controller's memory. If
+there are more certificates than ``max_results``, those whose private key was found come first, because the audit
+evaluates them.
 """
 
 from __future__ import annotations
@@ -35,22 +36,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import fol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_walk import Bounds
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-#: Bytes of a certificate that is returned whole.
+#: The size in bytes of the largest certificate or CSR whose content is returned.
 _LARGEST_CONTENT = 32 * 1024
-#: The documented default of Java's keystores, which is no secret.
+#: The documented default password of Java keystores, which is not a secret.
 JAVA_PASSPHRASE = "changeit"  # noqa: S105
 
 
 @dataclass(frozen=True)
 class Searched:
-    """What a search has found, and how long it took.
+    """The result of a host search, with the options that control how it is returned.
 
     Attributes:
-        inventory: everything.
-        findings: the certificates, as evidence.
-        most: rows of a kind that are returned.
-        contents: whether certificates and requests are returned whole.
-        seconds: the time.
+        inventory: Everything that was found.
+        findings: The certificates and CSRs, as usage evidence.
+        most: The maximum number of returned rows of each kind.
+        contents: Whether the DER of certificates and CSRs is returned.
+        seconds: The duration of the search.
     """
 
     inventory: Inventory
@@ -61,10 +62,11 @@ class Searched:
 
 
 def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPlaces) -> Searched | None:
-    """Search as the option ``search`` says; None without it.
+    """Search the host for keys and certificates as the option ``search`` specifies; return None without the option.
 
     Raises:
-        OptionError: a path is no folder, a bound is not positive, or an exclusion is no path and no name.
+        OptionError: A path is not a directory, a limit is not positive, or an exclusion is neither an absolute path
+            nor a file name.
     """
     if options is None:
         return None
@@ -100,7 +102,7 @@ def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPlaces) -> Sea
 
 
 def _sort_folders(options: protocol.SearchOptions) -> tuple[list[str], list[str]]:
-    """The existing folders, and a sentence for each other path."""
+    """Validate ``search.paths``; return the directories to search, and messages about paths that are skipped."""
     paths = options["paths"]
     missing_paths = options["missing_paths"]
     directories = [path for path in paths if missing_paths == "fail" or os.path.isdir(path)]
@@ -123,7 +125,7 @@ def build_found_item(key: str) -> protocol.KeyItem:
 
 
 def make_return_values(searched: Searched | None) -> protocol.ReturnValues:
-    """The module's return values beside ``results`` and ``not_looked_at``."""
+    """Return the certificates, CSRs, authorized_keys entries, public keys and statistics of a search, if one ran."""
     if searched is None:
         return {}
 
@@ -153,7 +155,7 @@ def make_return_values(searched: Searched | None) -> protocol.ReturnValues:
 
 
 def explain_not_returned(searched: Searched) -> list[str]:
-    """A sentence when there are more certificates or requests than rows."""
+    """Return a message if ``search.max_results`` omits certificates or CSRs from the result."""
     omitted_certificates = max(len(searched.inventory.certificates) - searched.most, 0)
     omitted_csrs = max(len(searched.inventory.requests) - searched.most, 0)
     omitted = omitted_certificates + omitted_csrs
@@ -165,7 +167,7 @@ def explain_not_returned(searched: Searched) -> list[str]:
 def _choose_first(
     certificates: Sequence[PlacedCertificate], found_key_ids: set[str], limit: int
 ) -> tuple[Sequence[PlacedCertificate], int]:
-    """So many of them, those for keys that were found first; and how many are left out."""
+    """Return at most ``limit`` certificates, preferring those whose private key was found, and the number omitted."""
     omitted = max(len(certificates) - limit, 0)
     if omitted:
         certificates = sorted(certificates, key=lambda found: found.facts.key_id not in found_key_ids)
@@ -175,6 +177,7 @@ def _choose_first(
 def _make_certificate_row(
     found: PlacedCertificate, public_keys: dict[str, str], found_key_ids: set[str], with_content: bool
 ) -> protocol.CertificateRow:
+    """Return the result row of a certificate, and add its public key to ``public_keys`` if needed."""
     facts = found.facts
     description = describe.describe_certificate(facts)
     public_key = certificate_parts.read(facts.der, tolerant=True).public_key
@@ -192,6 +195,7 @@ def _make_certificate_row(
 def _build_request_row(
     found: PlacedCertificate, public_keys: dict[str, str], found_key_ids: set[str], with_content: bool
 ) -> protocol.RequestRow:
+    """Return the result row of a CSR, and add its public key to ``public_keys`` if needed."""
     facts = found.facts
     description = describe.request(facts)
     public_key = certificate_parts.read(facts.der, tolerant=True).public_key
@@ -203,13 +207,14 @@ def _build_request_row(
 
 
 def _encode_content(facts: CertificateFacts) -> str | None:
-    """Return the DER in Base64, or None if it contains a secret or is too large."""
+    """Return the DER of a certificate or CSR in Base64, or None if it contains a secret or is too large."""
     if facts.has_secret or len(facts.der) > _LARGEST_CONTENT:
         return None
     return base64.b64encode(facts.der).decode("ascii")
 
 
 def _keep_public_key(public_key: bytes, key_id: str, public_keys: dict[str, str], found_key_ids: set[str]) -> None:
+    """Add a public key to ``public_keys``, unless it is too large or the row of its private key already has it."""
     if key_id not in found_key_ids and key_id not in public_keys and len(public_key) <= LARGEST_PUBLIC_KEY:
         public_keys[key_id] = base64.b64encode(public_key).decode("ascii")
 
@@ -217,6 +222,7 @@ def _keep_public_key(public_key: bytes, key_id: str, public_keys: dict[str, str]
 def _make_entry_row(
     found: PlacedEntry, public_keys: dict[str, str], found_key_ids: set[str]
 ) -> protocol.AuthorizedKeyRow:
+    """Return the result row of an authorized_keys entry, and add its public key to ``public_keys`` if needed."""
     entry = found.entry
     key_id = None
     algorithm = None
@@ -238,6 +244,7 @@ def _make_entry_row(
 
 
 def _identify(public_key: bytes) -> tuple[str | None, str | None]:
+    """Return the key ID and algorithm of a public key; both are None if the key is malformed."""
     try:
         return identity.key_id(public_key), identity.algorithm_of(public_key)
     except FormatError:
@@ -248,22 +255,22 @@ def _identify(public_key: bytes) -> tuple[str | None, str | None]:
 
 
 def mode_of(file: Place) -> str:
-    """The mode in octal."""
+    """Return a file's mode as four octal digits."""
     return f"{file.mode:04o}"
 
 
 def owner_of(file: Place) -> str:
-    """The owner's name, or its number when it has none."""
+    """Return the name of a file's owner, or the UID if it has no name."""
     return _name_user(file.uid)
 
 
 def group_of(file: Place) -> str:
-    """The group's name, or its number when it has none."""
+    """Return the name of a file's group, or the GID if it has no name."""
     return identify_group(file.gid)
 
 
 def modified_of(file: Place) -> str | None:
-    """When the file was written last; None for times that no calendar has."""
+    """Return a file's modification time in ISO 8601, or None if it is out of range."""
     try:
         modified = datetime.datetime.fromtimestamp(int(file.modified), datetime.timezone.utc)
         return modified.strftime("%Y-%m-%dT%H:%M:%SZ")
@@ -282,6 +289,7 @@ def _name_user(uid: int) -> str:
 
 @functools.lru_cache(maxsize=1024)
 def identify_group(gid: int) -> str:
+    """Return the name of a group, or the GID as text if it has no name."""
     try:
         return grp.getgrgid(gid).gr_name
     except KeyError:

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Look at keys on tokens; change nothing.
+"""Inspect keys on PKCS#11 tokens without changing anything.
 
-Each token is logged in to once, whatever is asked of it, and its objects are read in one pass. A wrong PIN ends the
-task, since another try counts on the token; everything else that stands in the way is reported per key. Certificates on
-a token are evidence for every key of the task.
+There is one login per token, however many keys the task names, and the token's objects are read in one pass. A wrong
+PIN fails the task, because the token counts every attempt; other token errors are reported per key. The certificates on
+a token are usage evidence for every key of the task.
 """
 
 from __future__ import annotations
@@ -47,15 +47,16 @@ _TOKEN_PARTS = ("token", "manufacturer", "model", "serial")
 
 @dataclass(frozen=True)
 class KeyOnToken:
-    """One key on a token, as it was read.
+    """The observed state of one private key on a token.
 
     Attributes:
-        item: the options; for a found key only ``key``.
-        by_search: it was found on a token that is searched, and is not named.
-        token: the token; None when there is none.
-        private: the key's object; None when there is none.
-        facts, named: None and empty when they cannot be read.
-        error: why something cannot be read, or None.
+        item: The key's options. A key that the search found has only ``key``.
+        by_search: Whether the key was found on a searched token, and the option ``keys`` does not name it.
+        token: The token, or None if it is unavailable.
+        private: The private key object, or None if there is none.
+        facts: The key's public facts, or None if they cannot be read.
+        named: The certificates and CSRs in the item's ``certificates``; empty if they cannot be read.
+        error: The reason why something cannot be read, or None.
     """
 
     item: KeyItem = field(repr=False)
@@ -68,11 +69,11 @@ class KeyOnToken:
 
     @property
     def exists(self) -> bool:
-        """Whether the token has it."""
+        """Whether the private key is on the token."""
         return self.private is not None
 
     def row(self) -> TokenRow | None:
-        """What the module returns of its place, or None without a token."""
+        """Return the token and the key's attributes as the module reports them, or None without a token."""
         if self.token is None:
             return None
 
@@ -96,6 +97,7 @@ class KeyOnToken:
 
 @dataclass(frozen=True)
 class _Surveyed:
+    """The objects and certificates that were read from one token."""
 
     library: str
     facts: TokenFacts
@@ -111,13 +113,13 @@ _SurveyedTokens = dict[tuple[str, int], _Surveyed]
 
 @dataclass(frozen=True)
 class Looked:
-    """What is on the tokens.
+    """The keys and certificates on all tokens of a task.
 
     Attributes:
-        named: per item of ``keys``, in its order.
-        others: the other private keys on the tokens that were searched.
-        certificates: on all these tokens.
-        not_looked_at: one sentence for everything that stood in the way.
+        named: One key for each item of ``keys`` that is on a token, in the same order.
+        others: The other private keys on the searched tokens.
+        certificates: The certificates on all tokens that were read.
+        not_looked_at: A message for everything that could not be read.
     """
 
     named: tuple[KeyOnToken, ...]
@@ -127,14 +129,15 @@ class Looked:
 
 
 def look(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> Looked:
-    """Look at keys and whole tokens.
+    """Inspect the named keys on tokens, and all private keys on the tokens that are searched.
 
     Args:
-        items: of the option ``keys``, on tokens.
-        tokens: the option ``tokens``: ``uri`` and ``pin`` of each token (or library) that is searched.
+        items: The items of the option ``keys`` that are on tokens.
+        tokens: The option ``tokens``, with the ``uri`` and ``pin`` of each token or PKCS#11 library to search.
 
     Raises:
-        OptionError, WrongPin: with the item's name in front.
+        OptionError: An item is invalid.
+        WrongPin: A token rejected its PIN.
     """
     cache: _SurveyedTokens = {}
     problems: list[str] = []
@@ -175,6 +178,7 @@ def _list_other_keys(tokens: Sequence[_Surveyed], named_keys: Sequence[KeyOnToke
 
 
 def _pool_all_usages(keys: tuple[KeyOnToken, ...], pool: token_facts.Pool) -> tuple[KeyOnToken, ...]:
+    """Return the keys, each with the combined usage of all token objects that contain the same private key."""
     merged = []
     for key in keys:
         if key.facts:
@@ -185,6 +189,10 @@ def _pool_all_usages(keys: tuple[KeyOnToken, ...], pool: token_facts.Pool) -> tu
 
 
 def _search(index: int, item: TokenItem, cache: _SurveyedTokens, problems: list[str]) -> list[_Surveyed]:
+    """Read the tokens that one item of the option ``tokens`` selects.
+
+    Token errors other than a wrong PIN are added to ``problems``. Errors that are raised name the item's index.
+    """
     try:
         token_uri, pin = read_token(item)
         try:
@@ -199,7 +207,10 @@ def _search(index: int, item: TokenItem, cache: _SurveyedTokens, problems: list[
 
 
 def _survey(token_uri: TokenUri, pin: str | None, cache: _SurveyedTokens) -> list[_Surveyed]:
-    """The tokens that the URI names, each surveyed once per task, and once more when only now there is a PIN."""
+    """Return the contents of the initialized tokens that a PKCS#11 URI selects.
+
+    Each token is read once per task, and a second time if there was no PIN the first time and there is one now.
+    """
     library_path = str(token_uri.module_path)
     library = libraries.load(library_path)
     selectors = {name: getattr(token_uri, name) for name in _TOKEN_PARTS}
@@ -221,6 +232,7 @@ def _survey(token_uri: TokenUri, pin: str | None, cache: _SurveyedTokens) -> lis
 
 
 def _read(library_path: str, facts: TokenFacts, token: Any, pin: str | None) -> _Surveyed:
+    """Open a session, log in if there is a PIN, and read all objects and certificates of one token."""
     has_pin = pin is not None
     # A writable session shows which of the attributes that a smart card reports are true (claims.py).
     with session.opened(token, pin, writable=has_pin) as token_session:
@@ -230,6 +242,7 @@ def _read(library_path: str, facts: TokenFacts, token: Any, pin: str | None) -> 
 
 
 def _look_at_named(item: KeyItem, cache: _SurveyedTokens) -> KeyOnToken:
+    """Inspect the key that an item of ``keys`` names. A token error other than a wrong PIN is stored in the result."""
     if item.get("passphrase") is not None:
         raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
 
@@ -245,6 +258,7 @@ def _look_at_named(item: KeyItem, cache: _SurveyedTokens) -> KeyOnToken:
 
 
 def _read_pin(item: KeyItem, key_uri: TokenUri) -> str | None:
+    """Return the PIN from the URI's ``pin-source`` or the item's ``pin``; raise OptionError if both are given."""
     if item.get("pin") is not None and key_uri.pin_file is not None:
         raise OptionError("pin: is given although the URI has a pin-source; give one of them")
     if key_uri.pin_file:
@@ -253,6 +267,7 @@ def _read_pin(item: KeyItem, key_uri: TokenUri) -> str | None:
 
 
 def _select(item: KeyItem, key_uri: TokenUri, token: _Surveyed) -> KeyOnToken:
+    """Find the token's private key that matches the URI's label and ID; the result may be a missing key or an error."""
     object_id = None if key_uri.object_id is None else key_uri.object_id.hex()
     with_label = [key for key in _list_private(token.objects) if key_uri.label in (None, key.label)]
     matches = [key for key in with_label if object_id in (None, key.object_id)]
@@ -269,6 +284,7 @@ def _select(item: KeyItem, key_uri: TokenUri, token: _Surveyed) -> KeyOnToken:
 
 
 def _add_facts(key: KeyOnToken) -> KeyOnToken:
+    """Return a copy of the key with its public facts and the certificates that its item names, or with the error."""
     facts: KeyFacts | None = None
     named_certificates: tuple[CertificateFacts, ...] = ()
     problem: KeyopsError | None = None
@@ -282,6 +298,7 @@ def _add_facts(key: KeyOnToken) -> KeyOnToken:
 
 
 def _describe_key(token: _Surveyed, private_key: TokenObject) -> KeyOnToken:
+    """Inspect a private key that was found on a searched token, and build a PKCS#11 URI for it."""
     key_uri = uri.text_of(
         token.library, token.facts.serial, token.facts.label, private_key.label, private_key.object_id
     )
@@ -290,6 +307,7 @@ def _describe_key(token: _Surveyed, private_key: TokenObject) -> KeyOnToken:
 
 
 def _read_name(token: TokenFacts, key: TokenObject) -> tuple[str, str, str, str]:
+    """Return the values that identify a key object among all tokens."""
     return token.serial, token.label, key.label, key.object_id
 
 

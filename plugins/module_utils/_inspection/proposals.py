@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An item of ``keyops_keys`` for each key that a search found. Nothing is changed, and no secret is returned.
+"""Propose an item of ``keyops_keys`` for each key that a search found. Nothing is changed, and no secret is returned.
 
-An item without obstacles describes the key as it is, so that provisioning changes no key and no certificate. Whatever
-would have to be guessed, or belongs to another tool, is an obstacle: a sentence with the reason and the remedy.
+An item without obstacles describes the key as it is, so that provisioning changes no key and no certificate. If a value
+would have to be guessed, or the key belongs to another tool, the proposal gets an obstacle: a message with the reason
+and the remedy.
 """
 
 from __future__ import annotations
@@ -46,19 +47,20 @@ _SSH = ("openssh", "putty", "ssh1")
 _ROTATED = re.compile(r"\.(?:next|[0-9a-f]{16})$")
 #: haproxy loads site.pem.key together with site.pem.
 _HAPROXY_KEY = (".pem.key", ".crt.key")
-#: Paths in one sentence.
+#: The maximum number of paths in one message.
 _NAMED = 5
 
 
 @dataclass(frozen=True)
 class _Host:
-    """What is known of all keys.
+    """The facts about the whole host that each proposal needs.
 
     Attributes:
-        paths, certificates: by key ID.
-        partly_closed: paths of PKCS#12 files of which a key was decrypted, and something else was not.
-        tracked: paths of certmonger's keys.
-        problems: gets a sentence for each file that cannot be read.
+        paths: By key ID, the files that contain the private key.
+        certificates: By key ID, the key's certificates.
+        partly_closed: The paths of PKCS#12 files in which a key was decrypted, but another part was not.
+        tracked: The paths of the keys that certmonger tracks.
+        problems: Receives a message for each file that cannot be read.
     """
 
     paths: Mapping[str, Sequence[str]]
@@ -83,11 +85,11 @@ class _Proposal:
 def propose(
     inventory: Inventory, evidence: Mapping[str, Evidence], state_dir: str, problems: list[str]
 ) -> list[ProposalRow]:
-    """The return value ``proposals``.
+    """Return a proposed item of ``keyops_keys`` for each private key that the search found.
 
     Args:
-        evidence: by key ID.
-        problems: gets a sentence for each file that cannot be read.
+        evidence: The usage evidence by key ID.
+        problems: Receives a message for each file that cannot be read.
     """
     host = _build_host_context(inventory, state_dir, problems)
     proposals = []
@@ -134,10 +136,12 @@ def _build_row(proposal: _Proposal) -> ProposalRow:
 
 
 def _is_closed_rest(found: PlacedKey) -> bool:
+    """Return whether a search result represents a part of a PKCS#12 file that could not be decrypted or parsed."""
     return found.key.container == "pkcs12" and found.key.facts is None
 
 
 def _propose(found: PlacedKey, evidence: Evidence | None, host: _Host) -> _Proposal:
+    """Propose an item of ``keyops_keys`` for one key file, with the reasons, if any, why it cannot be used as it is."""
     proposal = _Proposal({"key": reading.show(found.place.path)})
     obstacle = _explain_foreign(found, evidence, host)
     if not obstacle:
@@ -165,6 +169,7 @@ def _propose(found: PlacedKey, evidence: Evidence | None, host: _Host) -> _Propo
 
 
 def _explain_foreign(found: PlacedKey, evidence: Evidence | None, host: _Host) -> str | None:
+    """Return a message if SSH, another tool, or this collection's rotation or recovery already manages the key."""
     path = found.place.path
     if found.key.container in _SSH or (evidence and evidence.ssh_uses):
         program = "sshd" if os.path.basename(path).startswith("ssh_host_") else "SSH"
@@ -186,6 +191,7 @@ def _is_below(path: str, directory: str) -> bool:
 
 
 def _explain_unsupported(found: PlacedKey, host: _Host) -> str | None:
+    """Return a message if provisioning cannot handle the key file's format, layout or path."""
     if found.key.container in _UNSUPPORTED:
         return _UNSUPPORTED[found.key.container]
     if found.place.path in host.partly_closed:
@@ -201,7 +207,11 @@ def _explain_unsupported(found: PlacedKey, host: _Host) -> str | None:
 
 
 def _open(found: PlacedKey, proposal: _Proposal) -> str | None:
-    """Read the file as provisioning will, and note the passphrase it needs; returns why it is unusable, or None."""
+    """Read the key file as provisioning will, and record in the proposal whether it needs a passphrase.
+
+    Returns:
+        The reason why the file is unusable, or None.
+    """
     try:
         content = key_files.read_content(found.place.path)
         if found.key.container != "pkcs12" and not certificate_choice.is_plain(content):
@@ -223,6 +233,7 @@ def _open(found: PlacedKey, proposal: _Proposal) -> str | None:
 
 
 def _ask_for_passphrase(found: PlacedKey, proposal: _Proposal) -> None:
+    """Record in the proposal that the user must supply the key's passphrase."""
     proposal.protection = "passphrase"
     if found.key.facts:
         remedy = "set passphrase"
@@ -232,6 +243,7 @@ def _ask_for_passphrase(found: PlacedKey, proposal: _Proposal) -> None:
 
 
 def _add_file(proposal: _Proposal, found: PlacedKey, algorithm: str) -> None:
+    """Add the key's algorithm and the mode, owner and group of its file to the proposed item."""
     key_file = found.place
     item = proposal.item
     if algorithm in _algorithms.ALGORITHMS:
@@ -254,6 +266,12 @@ def _add_file(proposal: _Proposal, found: PlacedKey, algorithm: str) -> None:
 def _add_certificate(
     proposal: _Proposal, found: PlacedKey, certificates: Sequence[PlacedCertificate], problems: list[str]
 ) -> CertificateFile | None:
+    """Choose the key's certificate file, add it and its copies to the proposed item, and return the chosen file.
+
+    Args:
+        certificates: All certificates for this key that the search found.
+        problems: Receives a message for each file that cannot be read.
+    """
     key_file = found.place
     candidates = certificate_choice.list_candidates(key_file, certificates, problems)
     in_key_file = [certificate.facts for certificate in certificates if key_file.path in certificate.paths]
@@ -296,6 +314,7 @@ def _note_unmanaged_certificate_files(
 
 
 def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile | None) -> None:
+    """Add the key's usage to the proposed item and, if a certificate was chosen, the CSR options."""
     usage, explanation, doubt = proposed_usage.find_usage(evidence, chosen)
     proposal.item["usage"] = usage
     proposal.notes.insert(0, explanation)
@@ -313,6 +332,7 @@ def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile 
 
 
 def _add_request(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile) -> None:
+    """Add the options for a CSR that renews the chosen certificate, unless no CSR can be written for the key."""
     item = proposal.item
     algorithm = evidence.facts.algorithm
     if _algorithms.can_only_agree(algorithm) or _is_rsa_below_2048_bits(algorithm):
@@ -342,7 +362,7 @@ def _is_rsa_below_2048_bits(algorithm: str) -> bool:
 
 
 def _separate(proposals: Sequence[_Proposal]) -> None:
-    """A chain file that several keys share follows none of them."""
+    """Remove ``chain`` from proposed items that share one chain file, so that no key's renewal overwrites it."""
     counts = Counter(proposal.item.get("chain") for proposal in proposals)
     for proposal in proposals:
         if "chain" in proposal.item and counts[proposal.item["chain"]] > 1:
@@ -351,6 +371,7 @@ def _separate(proposals: Sequence[_Proposal]) -> None:
 
 
 def _list_some(paths: Sequence[str], unlisted_count: int = 0) -> str:
+    """Join the first few paths for a message, and state how many more there are, including ``unlisted_count``."""
     text = ", ".join(reading.show(path) for path in paths[:_NAMED])
     omitted = unlisted_count + len(paths[_NAMED:])
     if omitted:

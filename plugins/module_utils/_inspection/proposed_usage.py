@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The usage and the CSR options that an existing key's certificate implies.
+"""Derive the usage and the CSR options of an existing key from its certificate.
 
-Only the key, its receipt and its chosen certificate can establish a usage. Any other certificate or CSR, which anybody
-may have put on the host, can only contradict it.
+Only the key file, its archive receipt and its chosen certificate can establish a usage. Any other certificate or CSR,
+which any user may have put on the host, can only contradict it.
 """
 
 from __future__ import annotations
@@ -43,11 +43,14 @@ _SECOND_KEY = "use one key per usage (docs/reference/usage.md)"
 
 
 def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str, str | None]:
-    """The key's usage, a sentence with the evidence for it, and one that asks for confirmation if that is too weak.
+    """Determine an existing key's usage from its file, its archive receipt or the chosen certificate.
+
+    Returns:
+        The usage, a message that states the evidence, and a request for confirmation if the evidence is too weak.
 
     Raises:
-        ArchiveRefusal: the usage is unknown or ambiguous, or the key decrypts and cannot be archived.
-        AlgorithmError: a key of this type cannot have the usage.
+        ArchiveRefusal: The usage is unknown or ambiguous, or the key is an encryption key that cannot be archived.
+        AlgorithmError: A key of this type cannot have the usage.
     """
     stated = _find_stated(evidence)
     if stated:
@@ -77,6 +80,7 @@ def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str,
 
 
 def _find_stated(evidence: Evidence) -> tuple[str, str] | None:
+    """Return the usage that the key file or its archive receipt states, and a message naming the source; or None."""
     if evidence.facts.bound_usage == CONFLICT:
         raise UsageConflictRefused(f"the key file states several usages; {_SECOND_KEY}")
     if evidence.facts.bound_usage:
@@ -88,6 +92,7 @@ def _find_stated(evidence: Evidence) -> tuple[str, str] | None:
 
 
 def _find_certified(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str]:
+    """Return the usage that the chosen certificate indicates, and a message that quotes its usage extensions."""
     if chosen is None:
         raise UnknownUsageRefused(
             "no file owned by root or the key's owner begins with its certificate; set certificate and usage"
@@ -97,27 +102,30 @@ def _find_certified(evidence: Evidence, chosen: CertificateFile | None) -> tuple
 
 
 def _read(certificate: CertificateFacts, evidence: Evidence) -> frozenset[str]:
+    """Return the usages that a certificate's extensions indicate for this key; none if they allow everything."""
     return certified_usages.read(
         certificate.key_usage, certificate.extended_key_usage, evidence.facts.algorithm, certificate.is_for_efs
     )
 
 
 def _show(certificate: CertificateFacts) -> str:
+    """Format a certificate's keyUsage and extendedKeyUsage for a message."""
     bits = ", ".join(certificate.key_usage or ())
     purposes = ", ".join(_name_purposes(certificate))
     return f"keyUsage {bits or '(none)'} and extendedKeyUsage {purposes or '(none)'}"
 
 
 def _name_purposes(certificate: CertificateFacts) -> list[str]:
+    """Return the names of a certificate's extended key usages, without duplicates."""
     unique_oids = dict.fromkeys(certificate.extended_key_usage or ())
     return [usages.name_extended_key_usage(oid) for oid in unique_oids]
 
 
 def read_request(certificate: CertificateFacts, usage: str, key: KeyFacts) -> ProposedRequest:
-    """The members of ``request`` that ask for the same subject, names and purposes again.
+    """Return the CSR options that request a certificate's subject, alternative names and extended key usages again.
 
     Raises:
-        OptionError: a CSR cannot ask for exactly these.
+        OptionError: A CSR cannot reproduce these values exactly.
     """
     subject = describe.describe_certificate(certificate)["subject"] or ""
     subject = subject.replace(_EMAIL_ADDRESS, "emailAddress=")

@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Look at keys and at what shows their usage; change nothing.
+"""Inspect private keys and the evidence of their usage, without changing anything.
 
-1. Search the given folders for private keys, certificates and more (host_search.py).
-2. Read the public facts of the named keys, and of those on the searched tokens (inspected_tokens.py); what cannot be
-   read is reported per key.
-3. Gather the evidence about all of them in one pass, and judge each as archiving would.
+1. Search the given directories for private keys, certificates, CSRs and authorized_keys entries (host_search.py).
+2. Read the public facts of the named keys, and of the keys on the searched tokens (inspected_tokens.py). Errors are
+   reported per key.
+3. Gather the usage evidence for all keys in one pass, and evaluate each key as archiving would.
 4. With ``search.propose``, describe each key that was found as an item of ``keyops_keys`` (proposals.py).
 
-Results hold public facts only. A key that cannot be read is no failure: finding such keys is what this is for.
+Results contain only public facts. An unreadable key does not fail the task, because finding such keys is its purpose.
 """
 
 from __future__ import annotations
@@ -50,24 +50,26 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import inspected_tokens
 
-#: Certificates, and places of SSH, that are returned per key; all count. Whoever copies both would multiply them.
+#: The maximum number of nearby certificates, and of SSH uses, that are returned per key; all of them are evaluated.
+#: Without a limit, an attacker who copies both keys and certificates could multiply the size of the result.
 _MOST_REPORTED = 32
 
 
 @dataclass(frozen=True)
 class _Looked:
-    """One key, as it was read.
+    """The observed state of one private key, in a file or on a token.
 
     Attributes:
-        item: the options; for a found key only ``key``.
-        path: of the file.
-        place: None when there is no file, or it cannot be read.
-        encrypted, container: None when that is not known.
-        facts, named: None and empty when they cannot be read.
-        error: why something cannot be read, or None.
-        by_search: it was found by the search, and is not named.
-        part: its number in a file with several keys, or None.
-        on_token: None for a key in a file.
+        item: The key's options. A key that the search found has only ``key``.
+        path: The path of the key file; empty for a key on a token.
+        place: The file's metadata, or None if there is no file or it cannot be read.
+        encrypted, container: None if unknown.
+        facts: The key's public facts, or None if they cannot be read.
+        named: The certificates and CSRs in the item's ``certificates``; empty if they cannot be read.
+        error: The reason why something cannot be read, or None.
+        by_search: Whether the search found the key, and the option ``keys`` does not name it.
+        part: The key's position in a file with several keys, or None.
+        on_token: The key's state on its token, or None for a key in a file.
     """
 
     item: protocol.KeyItem = field(repr=False)
@@ -84,7 +86,7 @@ class _Looked:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """See the module's docstring."""
+    """Report the public facts and usage evidence of the named keys, and of all keys that a search finds."""
     params = task.params
     state_dir = _receipts.choose_state_dir(params["state_dir"])
     ssh_paths = ssh.SshPlaces(extra=tuple(params["authorized_keys"]))
@@ -173,7 +175,8 @@ def _build_receipt_row(receipt: Receipt) -> protocol.ReceiptRow:
 def _propose(
     searched: host_search.Searched, gathered: evidence_gathering.Gathered, state_dir: str, problems: list[str]
 ) -> list[protocol.ProposalRow]:
-    # Not at the top: audits need none of it.
+    """Return a proposed item of ``keyops_keys`` for each key that the search found."""
+    # Imported here, because audits do not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import proposals
 
     evidence_by_key_id = {evidence.facts.key_id: evidence for evidence in gathered.evidence}
@@ -198,6 +201,7 @@ def _look_at_tokens(task: HostTask[protocol.Options]) -> inspected_tokens.Looked
 
 
 def _look_at_token(key: inspected_tokens.KeyOnToken) -> _Looked:
+    """Convert the state of a key on a token to the form that is also used for key files."""
     container = key.facts.container if key.facts else None
     return _Looked(
         key.item,
@@ -214,7 +218,7 @@ def _look_at_token(key: inspected_tokens.KeyOnToken) -> _Looked:
 def _gather_findings(
     searched: host_search.Searched | None, tokens: inspected_tokens.Looked | None, reader: KeyReader
 ) -> folder_certificates.Findings:
-    """What the search found, with the certificates on tokens and in PKCS#12 files."""
+    """Combine the certificates that the search found with those on tokens and in the named PKCS#12 files."""
     findings = searched.findings if searched else folder_certificates.Findings()
     certificates = list(findings.certificates)
     if tokens:
@@ -224,6 +228,7 @@ def _gather_findings(
 
 
 def _look(item: protocol.KeyItem, reader: KeyReader) -> _Looked:
+    """Read the key file and the certificates that an item names. A read error is stored in the result."""
     path, _key_name = reference.parse_stored(item["key"])
     if not os.path.lexists(path):
         return _Looked(item, path)
@@ -250,7 +255,7 @@ def _look(item: protocol.KeyItem, reader: KeyReader) -> _Looked:
 
 
 def _list_searched_keys(searched: host_search.Searched | None, named_paths: set[str]) -> list[_Looked]:
-    """What the search has found, without the keys that were named."""
+    """Return the keys that the search found, except those in files that the option ``keys`` names."""
     if not searched:
         return []
 
@@ -275,12 +280,14 @@ def _list_searched_keys(searched: host_search.Searched | None, named_paths: set[
 
 
 def _make_subject(key: _Looked) -> evidence_gathering.Subject:
+    """Return the input for gathering the usage evidence of a readable key."""
     if key.facts is None:
         raise AssertionError("only keys that were read come here")
     return evidence_gathering.Subject(key.facts, key.path, key.item.get("usage"), key.named)
 
 
 def _make_row(key: _Looked, evidence: Evidence | None = None, receipt: Receipt | None = None) -> protocol.Row:
+    """Return the result row of one private key. Facts that are unknown or do not apply are None."""
     row: protocol.Row = {
         "key": reading.show(key.item["key"]),
         "found": key.by_search,
@@ -331,6 +338,7 @@ def _key_exists(key: _Looked) -> bool:
 
 
 def _is_encrypted(file: safe_files.ExistingFile) -> bool | None:
+    """Return whether a key file is encrypted, or None if it cannot be parsed."""
     try:
         return is_encrypted(file.content)
     except KeyUnreadable:
@@ -338,13 +346,14 @@ def _is_encrypted(file: safe_files.ExistingFile) -> bool | None:
 
 
 def _write_pem(public_key: bytes) -> str:
+    """Encode a DER SubjectPublicKeyInfo as PEM."""
     text = base64.encodebytes(public_key).replace(b"\n", b"").decode("ascii")
     lines = "\n".join(re.findall(".{1,64}", text))
     return f"-----BEGIN PUBLIC KEY-----\n{lines}\n-----END PUBLIC KEY-----\n"
 
 
 def _judge(key: _Looked, evidence: Evidence | None) -> protocol.Eligibility:
-    """What archiving would say; a key of which something could not be read is not archivable, and not refused."""
+    """Return whether the key can be archived, and the refusal if not. After a read error, there is no refusal."""
     if evidence is None or key.error:
         return {"archivable": False, "refusal": None}
     try:
@@ -361,7 +370,7 @@ def _make_error_row(error: KeyopsError | None) -> protocol.ErrorRow | None:
 
 
 def _find_reason_to_keep(item: protocol.KeyItem, evidence: Evidence) -> str | None:
-    """Return why the key may have encrypted data. The item's ``certificate`` counts as it does for private_key."""
+    """Return why the key may have encrypted data, or None. The item's ``certificate`` counts, as for private_key."""
     path = item.get("certificate")
     if not path or not encryption_evidence.depends_on_certificates(evidence.facts, item.get("usage")):
         return encryption_evidence.may_have_encrypted(evidence)
@@ -375,6 +384,7 @@ def _find_reason_to_keep(item: protocol.KeyItem, evidence: Evidence) -> str | No
 
 
 def _make_evidence_row(item: protocol.KeyItem, evidence: Evidence, receipt: Receipt | None) -> protocol.EvidenceRow:
+    """Return the evidence of a key's usage as the module reports it: certificates, SSH uses and archive receipt."""
     key_id = evidence.facts.key_id
     certificate_rows = []
     for certificate in evidence.named:
@@ -392,10 +402,12 @@ def _make_evidence_row(item: protocol.KeyItem, evidence: Evidence, receipt: Rece
 
 
 def _build_evidence_receipt(receipt: Receipt) -> protocol.EvidenceReceipt:
+    """Return the members of an archive receipt that are reported as evidence of a key's usage."""
     return {"usage": receipt.usage, "sealed_key": receipt.sealed_key, "log_number": receipt.log_number}
 
 
 def _list_certified_usages(evidence: Evidence) -> list[str]:
+    """Return the sorted usages that any of the key's certificates and CSRs indicate."""
     indicated: set[str] = set()
     for certificate in evidence.own:
         indicated |= certified_usages.read(
@@ -405,6 +417,7 @@ def _list_certified_usages(evidence: Evidence) -> list[str]:
 
 
 def _make_certificate_row(certificate: CertificateFacts, named: bool, key_id: str) -> protocol.EvidenceCertificate:
+    """Describe a certificate or CSR that is evidence of a key's usage; ``named`` is whether the user named its file."""
     if certificate.kind == "certificate":
         description = describe.describe_certificate(certificate)
         subject = description["subject"]

@@ -2,12 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Rejects, before anything changes, what the policy of a task forbids; and warns of what it only advises against.
+"""Reject what a task's policy forbids before anything changes, and warn about rules that are not enforced.
 
-Only tasks with a policy come here: a play without one loads none of these files.
+Only tasks with a policy import this module, so a play without one loads none of these files.
 
-The options are judged first, without the host. Some facts only the host knows: the usage of an existing key, the owner
-of a new file. They are judged after a call that changes nothing: a prediction, or the first step of key_archive.
+The options are evaluated first, without the host. Some facts are known only to the host, such as the usage of an
+existing key or the owner of a new file. These are evaluated after a call that changes nothing: a prediction (a run in
+check mode), or the first step of key_archive.
 """
 
 from __future__ import annotations
@@ -28,16 +29,19 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_ru
 
 _NONSIGNING = ("key_transport", "key_agreement")
 
-#: The place of a key, and a rule that it breaks.
+#: Pairs of a key location and a rule that the key violates.
 PlacedViolations = list[tuple[str, Violation]]
 _PrivateKeyReply = HostReply[private_key.ProvisionReply | None, private_key.Row]
 
 
 def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[str]:
-    """Return warnings of what the policy only advises against.
+    """Raise PolicyRefused if any violated rule is enforced; otherwise return a warning for each violation.
+
+    Args:
+        violations: Pairs of a key location, or an option name, and a violation.
 
     Raises:
-        PolicyRefused: lists everything that the policy forbids.
+        PolicyRefused: Its message lists all violations of enforced rules.
     """
     refusals = []
     warnings = []
@@ -60,7 +64,14 @@ def refuse_violations(violations: Iterable[tuple[str, Violation]]) -> list[str]:
 def check_private_key(
     option: object, items: Sequence[private_key.KeyItem], predicted: _PrivateKeyReply | None = None
 ) -> list[str]:
-    """Return warnings for the keys of a private_key task, as wanted and as predicted, or raise PolicyRefused."""
+    """Check the keys of a private_key task against the policy, and return warnings or raise PolicyRefused.
+
+    For keys on tokens that the policy requires to be archived, this also sets ``archive: required`` in the item.
+
+    Args:
+        option: The value of the option ``policy``.
+        predicted: The host's reply from a run in check mode, if there was one.
+    """
     policy = policy_loading.load_policy(option)
     violations: PlacedViolations = []
     for item in items:
@@ -75,15 +86,15 @@ def check_private_key(
 
 
 def needs_prediction(option: object, items: Sequence[private_key.KeyItem]) -> bool:
-    """Whether only the host knows what one of these keys will be."""
+    """Return whether checking these keys against the policy needs facts from a run in check mode on the host."""
     policy = policy_loading.load_policy(option)
     return any(_is_up_to_host(policy, item) for item in items)
 
 
 def warn_of_kept_modes(option: object, items: Sequence[private_key.KeyItem], reply: _PrivateKeyReply) -> list[str]:
-    """Warnings for existing files whose mode breaks the policy, and which the task leaves as they are.
+    """Return warnings for existing key files whose mode violates the policy, and which the task leaves unchanged.
 
-    Only the host knows these modes. Nothing about the files has changed, so they do not stop the other keys.
+    Only the host knows these modes. Nothing about the files has changed, so they do not block the other keys.
     """
     policy = policy_loading.load_policy(option)
     violations: PlacedViolations = []
@@ -97,6 +108,7 @@ def warn_of_kept_modes(option: object, items: Sequence[private_key.KeyItem], rep
 
 
 def _judge_wished(policy: Policy, item: private_key.KeyItem) -> list[Violation]:
+    """Return the policy violations that follow from a key's options alone."""
     usage = item["usage"]
     violations: list[Violation] = []
     if item["destroy_unarchived"]:
@@ -123,7 +135,7 @@ def _judge_wished(policy: Policy, item: private_key.KeyItem) -> list[Violation]:
 
 
 def _judge_wished_on_token(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
-    """What is wrong with the options of a key on a token: its archive, and the request made with it."""
+    """Yield the policy violations in the options ``archive`` and ``request`` (the CSR) of a key on a token."""
     usage = item["usage"]
     if item.get("archive") == "never":
         remedy = "set archive: required, or omit the option"
@@ -139,7 +151,10 @@ def _judge_wished_on_token(policy: Policy, item: private_key.KeyItem) -> Iterabl
 
 
 def _demand_archivable(policy: Policy, items: Iterable[private_key.KeyItem]) -> None:
-    """Where the policy requires an archive, let the token make only a key that can be archived."""
+    """Change ``archive: possible`` to ``required`` for keys on tokens that the policy requires to be archived.
+
+    The token then generates the key only if it can be archived.
+    """
     for item in items:
         if _is_on_token(item["key"]) and item["state"] == "present" and item.get("archive") == "possible":
             rule = policy.rule_for(item["usage"]).get("archive")
@@ -148,6 +163,7 @@ def _demand_archivable(policy: Policy, items: Iterable[private_key.KeyItem]) -> 
 
 
 def _judge_kept_unarchived(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
+    """Yield a violation if ``destroy_unarchived`` could destroy a key that the policy requires to be archived."""
     possible_usages = [item["usage"]] if item["usage"] else _NONSIGNING
     for usage in possible_usages:
         for violation in policy_judge.judge_archive(policy, usage, archived=False):
@@ -156,7 +172,7 @@ def _judge_kept_unarchived(policy: Policy, item: private_key.KeyItem) -> Iterabl
 
 
 def _is_up_to_host(policy: Policy, item: private_key.KeyItem) -> bool:
-    """Whether only the host knows what the key will be: it may keep another key, or use a default of its own."""
+    """Return whether the resulting key depends on the host, which may keep an existing key or apply a default."""
     if item["state"] == "absent":
         return False
 
@@ -171,7 +187,10 @@ def _is_up_to_host(policy: Policy, item: private_key.KeyItem) -> bool:
 
 
 def _judge_predicted(policy: Policy, items: Sequence[private_key.KeyItem], reply: _PrivateKeyReply) -> PlacedViolations:
-    """What is wrong with the keys as they will be. A key that waits for the vault's word is skipped."""
+    """Return the policy violations of the keys as the host predicts them in check mode.
+
+    A key is skipped if it can be replaced or removed only after the controller has confirmed its archive.
+    """
     unconfirmed = reply.relay.get("unconfirmed", []) if reply.relay else []
     unconfirmed_locations = {item["key"] for item in unconfirmed}
 
@@ -208,7 +227,12 @@ def _evaluate_predicted_key(policy: Policy, item: private_key.KeyItem, row: priv
 
 
 def check_requests(option: object, items: Sequence[csr.KeyItem], facts: Sequence[csr.KeyItem | csr.Row]) -> list[str]:
-    """Return warnings for CSRs, or raise PolicyRefused; ``facts`` are the items themselves, or the host's rows."""
+    """Check the CSRs of a task against the policy, and return warnings or raise PolicyRefused.
+
+    Args:
+        option: The value of the option ``policy``.
+        facts: The host's result row for each item, or the items themselves before the host has been called.
+    """
     policy = policy_loading.load_policy(option)
     violations: PlacedViolations = []
     for item, item_facts in zip(items, facts):
@@ -251,12 +275,13 @@ def check_groups(
     groups: Iterable[RecoveryGroup],
     without_layer: Sequence[str] = (),
 ) -> list[str]:
-    """Return warnings for the recovery groups of keys with these usages, or raise PolicyRefused.
+    """Check the recovery groups against the policy for each key usage, and return warnings or raise PolicyRefused.
 
     Args:
-        named: the usages, None where none is known.
-        groups: the validated ``recovery_groups``.
-        without_layer: why this controller adds no post-quantum layer, where it does not.
+        option: The value of the option ``policy``.
+        key_usages: The usages of the keys to archive; None for an unknown usage.
+        groups: The validated ``recovery_groups``.
+        without_layer: The reasons, if any, why this controller cannot add the post-quantum encryption layer.
     """
     policy = policy_loading.load_policy(option)
     group_sizes = [(group.name, group.threshold, len(group.agents)) for group in groups]
@@ -275,7 +300,7 @@ def check_groups(
 
 
 def make_archive_check(option: object) -> Callable[[str | None], Refusal | None]:
-    """Make a function that returns the refusal for keys of a usage that the policy forbids to archive, or None."""
+    """Build a function that returns a refusal if the policy forbids archiving keys of a usage, and otherwise None."""
     policy = policy_loading.load_policy(option)
 
     def find_refusal(usage: str | None) -> Refusal | None:
@@ -297,7 +322,7 @@ def _is_on_token(key_location: str) -> bool:
 
 
 def _read_mode(text: str | None) -> int | None:
-    """The mode's number; None for a text that the host will reject."""
+    """Parse an octal file mode; return None if it is missing, or malformed so that the host will reject it."""
     if text is None:
         return None
     try:

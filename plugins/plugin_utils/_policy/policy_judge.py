@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Compares facts with a policy. Every function returns a tuple of ``Violation``: data, for refusals and findings alike.
+"""Evaluate facts against a policy. Each public function returns a tuple of ``Violation``, for refusals and findings.
 
-Each takes the policy, the key's usage (None or ``conflict`` when it is unknown; then the rules of ``all_usages``
-count) and public facts. A fact that is None is unknown and breaks nothing; a rule that is missing forbids nothing.
-Times are aware datetimes in UTC, owners and groups names, modes numbers. Extended key usages are names or dotted OIDs.
+Each takes the policy, the key's usage and public facts. If the usage is unknown (None or ``conflict``), the rules of
+``all_usages`` apply. A fact that is None is unknown and violates nothing, and a missing rule forbids nothing. Times are
+aware datetimes in UTC, owners and groups are names, and modes are numbers. Extended key usages are names or OIDs.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _CRYPTOPERIODS = (
 
 
 def judge_algorithm(policy: Policy, usage: str | None, algorithm: str | None) -> Violations:
-    """A key's algorithm, as one word like ``rsa-3072``: ``algorithms`` and ``deprecated_algorithms``."""
+    """Evaluate a key's algorithm, such as ``rsa-3072``, against ``algorithms`` and ``deprecated_algorithms``."""
     rules = policy.rule_for(usage)
     if algorithm is None:
         return ()
@@ -58,7 +58,7 @@ def judge_algorithm(policy: Policy, usage: str | None, algorithm: str | None) ->
 
 
 def judge_protection(policy: Policy, usage: str | None, storage: str | None) -> Violations:
-    """Where the key lives, ``file`` or ``token``: ``protection``."""
+    """Evaluate where a key is stored, ``file`` or ``token``, against the rule ``protection``."""
     rule = policy.rule_for(usage).get("protection")
     allowed = _list_words(rule)
     if rule is None or storage is None or storage in allowed:
@@ -81,9 +81,9 @@ def judge_file(
     group: str | None = None,
     encrypted: bool | None = None,
 ) -> Violations:
-    """A key's file: ``maximum_mode``, ``owners``, ``groups``, ``encrypted_file``.
+    """Evaluate a key file against the rules ``maximum_mode``, ``owners``, ``groups`` and ``encrypted_file``.
 
-    The group counts only when the mode is known and gives the group any right.
+    The group is evaluated only if the mode is known and gives the group any permission.
     """
     rules = policy.rule_for(usage)
     violations = []
@@ -113,6 +113,7 @@ def judge_file(
 
 
 def _judge_encryption(rule: Rule, usage: str | None, encrypted: bool) -> list[Violation]:
+    """Evaluate whether a key file is encrypted against the rule ``encrypted_file``."""
     if rule.value == "required" and not encrypted:
         return [_make_violation(rule, usage, "the file is not encrypted", "give the key a passphrase")]
     if rule.value == "never" and encrypted:
@@ -121,7 +122,7 @@ def _judge_encryption(rule: Rule, usage: str | None, encrypted: bool) -> list[Vi
 
 
 def judge_archive(policy: Policy, usage: str | None, archived: bool | None) -> Violations:
-    """A key's archive, existing or planned: ``archive``."""
+    """Evaluate whether a key is, or will be, archived against the rule ``archive``."""
     rule = policy.rule_for(usage).get("archive")
     if rule is None or archived is None:
         return ()
@@ -135,9 +136,13 @@ def judge_archive(policy: Policy, usage: str | None, archived: bool | None) -> V
 
 
 def judge_recovery_groups(policy: Policy, usage: str | None, groups: Iterable[tuple[str, int, int]]) -> Violations:
-    """The recovery groups of an archive, as (name, threshold, number of agents).
+    """Evaluate the names, thresholds and sizes of an archived key's recovery groups against the policy.
 
-    The rules ``required_recovery_groups``, ``allowed_recovery_groups``, ``minimum_threshold``, ``minimum_agents``.
+    The rules are ``required_recovery_groups``, ``allowed_recovery_groups``, ``minimum_threshold`` and
+    ``minimum_agents``.
+
+    Args:
+        groups: The name, threshold and number of agents of each recovery group.
     """
     rules = policy.rule_for(usage)
     group_sizes = list(groups)
@@ -173,8 +178,12 @@ def judge_recovery_groups(policy: Policy, usage: str | None, groups: Iterable[tu
 def judge_layers(
     policy: Policy, usage: str | None, groups: Iterable[tuple[str, int, int]], without_layer: Iterable[str] = ()
 ) -> Violations:
-    """``post_quantum_layer``: the recovery groups as (name, threshold, agents without a post-quantum key), and why this
-    controller adds no layer, where it does not."""
+    """Evaluate the rule ``post_quantum_layer``: agents without a post-quantum key must not be able to recover a key.
+
+    Args:
+        groups: For each recovery group, its name, its threshold and the number of agents without a post-quantum key.
+        without_layer: The reasons, if any, why this controller cannot add the post-quantum encryption layer.
+    """
     rule = policy.rule_for(usage).get("post_quantum_layer")
     if rule is None or rule.value != "required":
         return ()
@@ -195,9 +204,10 @@ def judge_layers(
 
 
 def judge_cryptoperiod(policy: Policy, usage: str | None, generated: datetime | None, now: datetime) -> Violations:
-    """A key's age: ``originator_usage_period`` and, for keys that do not sign, ``recipient_usage_period``.
+    """Evaluate a key's age against ``originator_usage_period`` and, for encryption keys, ``recipient_usage_period``.
 
-    After the first, no new certificate may name the key. After the second, no host may have the private key.
+    After the first period, no new certificate may be issued for the key. After the second, no host may have the
+    private key.
     """
     rules = policy.rule_for(usage)
     violations = []
@@ -224,9 +234,9 @@ def judge_certificate(
     key_usage: Sequence[str] | None = None,
     extended_key_usage: Sequence[str] | None = None,
 ) -> Violations:
-    """A certificate, or a request for one, of a key of this usage: the rules ``certificate_...``.
+    """Evaluate the validity period and usage extensions of a certificate or CSR against the ``certificate_*`` rules.
 
-    A certificate without an extension has an empty one here, which lacks what is required: give ``()``, not None.
+    For an absent extension, pass ``()``, which lacks every required value. None means that the extension is unknown.
     """
     rules = policy.rule_for(usage)
     violations = _judge_validity(rules, usage, not_before, not_after)
@@ -240,6 +250,7 @@ def judge_certificate(
 
 
 def _judge_tls(rules: Mapping[str, Rule], usage: str | None, key_usage: Sequence[str]) -> list[Violation]:
+    """Return a violation if a TLS certificate's keyUsage allows a key exchange, and the policy forbids that."""
     rule = rules.get("certificate_tls_key_exchange")
     # A certificate without keyUsage allows both kinds of key exchange.
     exchange_bits = sorted(TLS_EXCHANGE_BITS.intersection(key_usage or TLS_EXCHANGE_BITS))
@@ -253,6 +264,7 @@ def _judge_tls(rules: Mapping[str, Rule], usage: str | None, key_usage: Sequence
 def _judge_validity(
     rules: Mapping[str, Rule], usage: str | None, not_before: datetime | None, not_after: datetime | None
 ) -> list[Violation]:
+    """Return a violation if a certificate's validity period is longer than ``certificate_max_validity``."""
     rule = rules.get("certificate_max_validity")
     if rule is None or not_before is None or not_after is None:
         return []
@@ -270,6 +282,11 @@ def _judge_validity(
 def _judge_purposes(
     rules: Mapping[str, Rule], usage: str | None, extension: str, values: Sequence[str]
 ) -> list[Violation]:
+    """Return a violation for each required value that a usage extension lacks, and each forbidden one that it has.
+
+    Args:
+        extension: ``key_usage`` or ``extended_key_usage``.
+    """
     present = {_OIDS.get(value, value) for value in values}
     title = extension.replace("_", " ")
     violations = []
@@ -291,11 +308,12 @@ def _judge_purposes(
 
 
 def _fits(algorithm: str, rule: Rule) -> bool:
+    """Return whether an algorithm matches any entry in a rule's list of algorithms."""
     return any(_matches(algorithm, entry) for entry in _list_words(rule))
 
 
 def _matches(algorithm: str, entry: str) -> bool:
-    """Whether the entry allows the algorithm; ``rsa-3072+`` is RSA of that size or larger."""
+    """Return whether an algorithm matches one entry of a rule; ``rsa-3072+`` matches RSA of that size or larger."""
     if not entry.endswith("+"):
         return algorithm == entry
 
@@ -307,12 +325,14 @@ def _matches(algorithm: str, entry: str) -> bool:
 
 
 def _list_words(rule: Rule | None) -> tuple[str, ...]:
+    """Return the values of a rule that has a list; none if the rule is missing or has a single value."""
     if rule is not None and isinstance(rule.value, tuple):
         return rule.value
     return ()
 
 
 def _make_violation(rule: Rule | None, usage: str | None, text: str, remedy: str, verb: str = "allows") -> Violation:
+    """Build the violation of a rule; ``verb`` introduces the rule's value in the message, as in "at least 3"."""
     if rule is None:
         raise AssertionError("a missing rule cannot be broken")
 

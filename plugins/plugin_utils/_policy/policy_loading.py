@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Reads policies: a user's document, and the profile that it extends, become one frozen ``Policy``.
+"""Load policies: merge a user's document and the built-in profile that it extends into one frozen ``Policy``.
 
-Rule 1 stands above every policy: ``archive`` of a usage that signs is ``never``. The schema takes no other value, and
-every policy that is read here has it, even where no document says so.
+Rule 1 of the collection overrides every policy: for a signing usage, ``archive`` is ``never``. The schema accepts no
+other value, and every loaded policy has this rule, even if no document states it.
 
-Rules are replaced one by one, whole. Within a document those of ``all_usages`` come before those of a usage, so a
-policy's own ``all_usages`` also replaces what its profile says of single usages. A null lifts an inherited rule.
+Each rule is replaced as a whole. Within a document, the rules of ``all_usages`` are applied before those of a usage, so
+a policy's own ``all_usages`` also replaces its profile's rules for single usages. A null removes an inherited rule.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ PROFILES = ("default", "nist-sp800-57", "cnsa-2.0", "cabf-smime")
 _FOLDER = Path(__file__).with_name("profiles")
 _SIGNING = ("signature", "certificate_signing", "authentication")
 
-#: Severity of what breaks a rule that names none.
+#: The severity of a violation if the rule specifies none. For the other rules it is ``medium``.
 _SEVERITY = {
     "algorithms": "high",
     "deprecated_algorithms": "low",
@@ -42,7 +42,7 @@ _SEVERITY = {
 }
 _NEVER_ENFORCED = ("deprecated_algorithms",)
 
-#: What set the rules of a document without a name: never the profile that it extends.
+#: The origin of the rules in a document without a name. They are never attributed to the profile that it extends.
 _NAMELESS = "the unnamed policy"
 
 _RULE_1 = Rule(
@@ -56,14 +56,14 @@ _RULE_1 = Rule(
 
 
 def load_policy(value: object, option: str = "policy") -> Policy:
-    """The policy that a document is, with all that it extends.
+    """Validate a policy document, and return the policy, including the rules that it inherits.
 
     Args:
-        value: the document, a dictionary; or the name of a built-in profile.
-        option: name of the option, for messages.
+        value: The document as a dictionary, or the name of a built-in profile.
+        option: The name of the option, for messages.
 
     Raises:
-        PolicyError: lists every mistake with its place.
+        PolicyError: The document is invalid. The message lists every error with its path in the document.
     """
     if isinstance(value, str):
         if _is_path(value):
@@ -77,11 +77,15 @@ def load_policy(value: object, option: str = "policy") -> Policy:
 
 
 def _is_path(text: str) -> bool:
+    """Return whether a string appears to be the path of a policy file rather than the name of a profile."""
     return text not in PROFILES and ("/" in text or text.endswith((".yml", ".yaml", ".json")))
 
 
 def _explain_not_read(path: str, option: str) -> str:
-    """The message for a path. Ansible reads files: it knows relative paths, Ansible Vault and templates."""
+    """Return the error message for a policy that is given as a file path.
+
+    Reading files is left to Ansible, which handles relative paths, Ansible Vault and templates.
+    """
     profiles = ", ".join(PROFILES)
     return (
         f"{option}: give a dictionary, or the name of a built-in profile ({profiles}); a policy in a file is given as "
@@ -90,6 +94,7 @@ def _explain_not_read(path: str, option: str) -> str:
 
 
 def _list_mistakes(option: str, errors: list[policy_schema.Mistake]) -> str:
+    """Join the schema errors of a policy document into one message, each with its path below the option."""
     messages = []
     for path, text in errors:
         full_path = f"{option}.{path}" if path else option
@@ -103,18 +108,19 @@ def _list_mistakes(option: str, errors: list[policy_schema.Mistake]) -> str:
 
 @cache
 def load_profile(name: str) -> Policy:
-    """A built-in profile. Its document is not checked again: the tests do that."""
+    """Return a built-in profile as a policy. Its document is validated by the tests, not here."""
     return _resolve(read_profile(name))
 
 
 def read_profile(name: str) -> dict[str, Any]:
-    """The document of a built-in profile, as it is written."""
+    """Return the parsed YAML document of a built-in profile."""
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     text = (_FOLDER / f"{name}.yml").read_text("utf-8")
     return yaml.load(text, Loader=loader)  # noqa: S506  # both are safe loaders
 
 
 def _resolve(document: Mapping[str, Any]) -> Policy:
+    """Build a policy by applying a valid document's rules to those of the profile that it extends, if any."""
     base = None
     if "extends" in document:
         base = load_profile(document["extends"])
@@ -147,7 +153,10 @@ def _resolve(document: Mapping[str, Any]) -> Policy:
 
 
 def _read_own_rules(document: Mapping[str, Any], name: str) -> Iterator[tuple[str | None, str, Rule | None]]:
-    """The rules of one document by usage, those of ``all_usages`` first."""
+    """Yield the usage, rule name and rule for everything that a document sets, beginning with ``all_usages``.
+
+    The rule is None where the document removes an inherited rule.
+    """
     fallback_source = name if name == _NAMELESS else f"policy {name}"
     source = str(document.get("source", fallback_source))
 
@@ -160,7 +169,7 @@ def _read_own_rules(document: Mapping[str, Any], name: str) -> Iterator[tuple[st
 
 
 def _read_rule(name: str, definition: object, default_source: str, origin: str) -> Rule | None:
-    """A rule as it is written, a value or a dictionary; None when its value is null."""
+    """Parse a rule that is written as a bare value or as a dictionary; return None if its value is null."""
     members = definition if isinstance(definition, Mapping) else {"value": definition}
     value = members["value"]
     if value is None:

@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A policy in memory: frozen, every rule with its value, its source and the document that set it.
+"""Define a loaded policy, its rules and their violations. All are immutable.
 
-How to use it, in three lines::
+A policy is used in three steps:
 
-    policy = load_policy(task.policy)                              # PolicyError lists every mistake with its place
-    violations = judge_algorithm(policy, usage, "rsa-1024")        # a tuple of Violation: data for findings
-    refuse_violations(("/etc/pki/tls.key", each) for each in violations)  # raises PolicyRefused
+1. ``load_policy`` returns the policy, or raises PolicyError with every error in its document.
+2. A function such as ``judge_algorithm`` returns a tuple of ``Violation``, from which the audit builds findings.
+3. ``refuse_violations`` raises PolicyRefused if a violated rule is enforced.
 
-``policy_loading`` and ``policy_judge`` know nothing of tasks.
-A usage that is None or ``conflict`` has the rules of ``all_usages``.
+``policy_loading`` and ``policy_judge`` do not depend on tasks. If a usage is None or ``conflict``, the rules of
+``all_usages`` apply.
 """
 
 from __future__ import annotations
@@ -26,13 +26,13 @@ class Rule:
     """One rule of a policy.
 
     Attributes:
-        name: for example ``algorithms`` (policy.schema.json has them all).
-        value: a word, a number or a tuple of words.
-        source: what the rule rests on: a document and its section, or a team's own policy.
-        severity: as in the findings of the audit.
-        enforced: whether modules reject what breaks it; otherwise they warn.
-        origin: name of the profile or policy that set it.
-        note: what a reader should know about it, or empty.
+        name: The rule's name in policy.schema.json, such as ``algorithms``.
+        value: A string, a number or a tuple of strings.
+        source: The basis of the rule: a standard and its section, or a team's own policy.
+        severity: The severity of the audit's finding if the rule is violated.
+        enforced: Whether modules reject a violation. Otherwise they warn.
+        origin: The name of the profile or policy that set the rule.
+        note: An explanation for readers, or an empty string.
     """
 
     name: str
@@ -46,12 +46,12 @@ class Rule:
 
 @dataclass(frozen=True)
 class Policy:
-    """A policy with all that it extends.
+    """A policy, including the rules that it inherits.
 
     Attributes:
-        name: its own name, or that of the profile it extends; where it adds rules to that, it says so.
-        origins: names of the profiles it is made of, the first one first, then its own.
-        rules: by usage, the rules by name; under None those that hold for keys whose usage is unknown.
+        name: The policy's own name, or else that of the profile it extends, with a suffix if it adds rules.
+        origins: The names of the profiles that contribute rules, the most basic first, followed by its own name.
+        rules: The rules by usage and name. Those under None apply to keys whose usage is unknown.
     """
 
     name: str
@@ -59,22 +59,22 @@ class Policy:
     rules: Mapping[str | None, Mapping[str, Rule]] = field(repr=False)
 
     def rule_for(self, usage: str | None) -> Mapping[str, Rule]:
-        """The rules of a usage, by name; those that hold for every key when the usage is None or ``conflict``."""
+        """Return the rules for a usage by name; if the usage is None or ``conflict``, those that apply to every key."""
         return self.rules.get(usage, self.rules[None])
 
 
 @dataclass(frozen=True)
 class Violation:
-    """What breaks one rule; public facts only.
+    """The violation of one rule. It contains only public facts.
 
     Attributes:
-        rule: the rule's place in a policy, for example ``usages.key_transport.algorithms``.
-        allowed: what the rule allows, for people.
-        text: what is wrong, one sentence without a full stop. It is part of a finding's fingerprint: with another
-            wording, acceptances by fingerprint would no longer fit.
-        source, severity, enforced: of the rule.
-        remedy: what to do about it, one sentence without a full stop.
-        origin: name of the profile or policy that set the rule.
+        rule: The rule's path in a policy document, such as ``usages.key_transport.algorithms``.
+        allowed: A description of what the rule allows.
+        text: The problem, as one sentence without a full stop. It is part of a finding's fingerprint, so a change of
+            wording would invalidate acceptances that refer to the fingerprint.
+        source, severity, enforced: The rule's values of the same names.
+        remedy: The advice for the user, as one sentence without a full stop.
+        origin: The name of the profile or policy that set the rule.
     """
 
     rule: str
@@ -87,6 +87,6 @@ class Violation:
     origin: str
 
     def message(self) -> str:
-        """Everything in one line."""
+        """Return the problem, the violated rule and the remedy in one line."""
         rule = f"rule {self.rule}: {self.allowed}; set by {self.origin}; source: {self.source}"
         return f"{self.text} ({rule}); {self.remedy}"

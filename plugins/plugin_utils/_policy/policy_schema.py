@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Checks a policy's document against policy.schema.json, and lists every mistake with its place.
+"""Validate a policy document against policy.schema.json, and list every error with its path in the document.
 
-ansible-core has no JSON Schema library, so this implements the part of JSON Schema 2020-12 that this one schema uses,
-and stops when the schema uses more. A test compares it with the library jsonschema, document by document.
-The schema's own ``errorMessage`` (which editors show too) is what the user reads.
+ansible-core has no JSON Schema library, so this module implements the part of JSON Schema 2020-12 that this one schema
+uses, and fails if the schema uses more. A test compares it with the library jsonschema, document by document. The user
+reads the schema's own ``errorMessage``, which editors also show.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _SCHEMA = Path(__file__).with_name("policy.schema.json")
 _ANNOTATIONS = {"$schema", "$id", "$defs", "$comment", "title", "description", "errorMessage", "default", "examples"}
 _JSON_TYPES = {str: "string", float: "number", list: "array", Mapping: "object"}
 
-#: Place in the document, and what is wrong there.
+#: A path in the document, and the error message for the value at that path.
 Mistake = tuple[str, str]
 #: A JSON Schema or one of its subschemas.
 Schema = dict[str, Any]
@@ -33,12 +33,12 @@ _KeywordCheck = Callable[[Any, object, str, Schema], Iterator[Mistake]]
 
 
 def read_schema() -> Schema:
-    """The JSON Schema, as a new dictionary."""
+    """Return the JSON Schema of policies as a new dictionary."""
     return json.loads(_SCHEMA.read_text("utf-8"))
 
 
 def find_mistakes(document: object) -> list[Mistake]:
-    """Everything that is wrong, the first mistake at each place only, in the order of the document."""
+    """Validate a policy document against the schema, and return the first error at each path, in document order."""
     root = read_schema()
     first_error_by_path: dict[str, str] = {}
     for path, text in _Checker(root).check(root, document, ""):
@@ -47,7 +47,7 @@ def find_mistakes(document: object) -> list[Mistake]:
 
 
 class _Checker:
-    """One walk over a document."""
+    """A JSON Schema validator. Each keyword has a method that yields its errors (see ``_KeywordCheck``)."""
 
     def __init__(self, root: Schema) -> None:
         self._root = root
@@ -72,6 +72,7 @@ class _Checker:
         }
 
     def check(self, schema: Schema, value: object, path: str) -> Iterator[Mistake]:
+        """Yield a value's errors under a schema; raise NotImplementedError if the schema has an unknown keyword."""
         unknown = set(schema) - set(self._keywords) - _ANNOTATIONS
         if unknown:
             raise NotImplementedError(f"policy.schema.json uses {', '.join(sorted(unknown))}")
@@ -112,6 +113,7 @@ class _Checker:
             yield path, f"{_show(value)} {message}"
 
     def _at_least(self, measure: Callable[[Any], float], *types: type) -> _KeywordCheck:
+        """Build the check of a lower limit on ``measure(value)``, which applies only to values of the given types."""
 
         def check(minimum: int, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
             if isinstance(value, types) and not isinstance(value, bool) and measure(value) < minimum:
@@ -144,6 +146,7 @@ class _Checker:
                     yield from self.check(schemas[name], item, _extend_path(path, name))
 
     def _additional(self, _allowed: bool, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+        """Yield an error for each unknown member. The schema uses ``additionalProperties`` only with false."""
         known = list(schema["properties"])
         if isinstance(value, Mapping):
             for name in value:
@@ -160,19 +163,22 @@ class _Checker:
         yield from self.check(schema[branch], value, path)
 
     def _nothing(self, *_arguments: object) -> Iterator[Mistake]:
+        """Yield no errors for the keywords ``then`` and ``else``, which are evaluated together with ``if``."""
         return iter(())
 
 
 def _explain(schema: Schema, default: str) -> str:
+    """Return the schema's own ``errorMessage``, or the default message."""
     return schema.get("errorMessage", default)
 
 
 def _extend_path(path: str, name: object) -> str:
+    """Append a member's name to a dotted path in the document."""
     return f"{path}.{name}" if path else str(name)
 
 
 def _show(value: object) -> str:
-    """A value as JSON. A long value is not quoted: it may be a secret in the wrong place."""
+    """Format a short scalar as JSON. For other values, which may be misplaced secrets, give only the type."""
     if value is None:
         return "null"
     if isinstance(value, (str, int, float, bool)) and len(str(value)) <= 60:
@@ -181,12 +187,12 @@ def _show(value: object) -> str:
 
 
 def _is_same(first: object, second: object) -> bool:
-    """Equality of JSON: true is not 1."""
+    """Return whether two values are equal in JSON, where true differs from 1."""
     return isinstance(first, bool) is isinstance(second, bool) and first == second
 
 
 def _type_of(value: object) -> str:
-    """The JSON type of a value; a whole number is an integer, as in JSON Schema."""
+    """Return the name of a value's JSON type. As in JSON Schema, a whole number is an integer."""
     if value is None:
         return "null"
     if isinstance(value, bool):

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Writes the ``keyops_keys`` that a host's search proposes to a file on the controller.
+"""Write the ``keyops_keys`` that a host's search proposes to a file on the controller.
 
-The file's first line has the checksum of the rest. A file that does not match it was edited, and is never replaced: if
-the proposal has changed since, it goes to HOST.yml.new. A search that ended early writes nothing.
+The file's first line contains the checksum of the rest. A file that does not match its checksum was edited, and is
+never replaced: if the proposal has changed since, it is written to HOST.yml.new. An incomplete search writes nothing.
 """
 
 from __future__ import annotations
@@ -33,14 +33,14 @@ _LIMIT = 1 << 26
 
 @dataclass(frozen=True)
 class _Target:
-    """A path, and the file that is there."""
+    """The path of an output file, and the existing file at that path, if any."""
 
     path: str
     file: safe_files.ExistingFile | None
 
     @property
     def checksum(self) -> str | None:
-        """Of the proposal that the file began as."""
+        """The checksum in the file's first line, which is that of the original proposal; None if there is none."""
         if not self.file:
             return None
         match = _CHECKSUM.match(self.file.content)
@@ -50,7 +50,7 @@ class _Target:
 
     @property
     def is_edited(self) -> bool:
-        """Whether it has anything that was not written here."""
+        """Whether the file exists, and its content does not match the checksum in its first line."""
         if self.file is None:
             return False
         _header, _newline, body = self.file.content.partition(b"\n")
@@ -58,13 +58,13 @@ class _Target:
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of key_adoption.
+    """Write the host's proposed ``keyops_keys`` to a YAML file, unless the file already has this proposal.
 
     Raises:
-        OptionError: the directory or the host's name cannot be used.
-        HostError: the search ended early.
-        FormatError: the host's result is malformed.
-        FileError: the file cannot be written.
+        OptionError: The directory or the host's name cannot be used.
+        HostError: The search ended early.
+        FormatError: The host's result is malformed.
+        FileError: The file cannot be written.
     """
     directory = audit_files.require_absolute(task.params["adopt_dir"], "adopt_dir")
     if "/" in task.host or not task.host.isprintable():
@@ -113,6 +113,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _hold_banned(
     task: ControllerTask[protocol.Options], proposals: list[adoption_text.Proposal]
 ) -> list[adoption_text.Proposal]:
+    """Return the proposals, with those for keys that are banned as compromised marked as not adoptable.
+
+    Raises:
+        HostRefused: The host itself is compromised or retired.
+    """
     host_states.require_in_service(task.vault, task.host)
 
     rows = task.params["found"].get("results") or ()
@@ -135,6 +140,12 @@ def _hold_banned(
 
 
 def _read_found(found: Mapping[str, Any]) -> tuple[list[adoption_text.Proposal], tuple[str, ...]]:
+    """Return the proposals in a result of private_key_info, and its messages about what was not examined.
+
+    Raises:
+        OptionError: The result has no proposals.
+        HostError: The search ended early.
+    """
     if not isinstance(found.get("proposals"), list) or not isinstance(found.get("searched"), Mapping):
         raise OptionError("found: it has no proposals; pass the result of private_key_info with search.propose")
 
@@ -152,7 +163,11 @@ def _read_found(found: Mapping[str, Any]) -> tuple[list[adoption_text.Proposal],
 
 
 def _choose_target(path: str, checksum: str) -> tuple[_Target, list[str]]:
-    """Where this proposal is or goes, and warnings."""
+    """Return the output file and any warnings: ``path``, or PATH.new if writing to ``path`` would lose manual edits.
+
+    Raises:
+        FileError: Both files were edited, and the proposal has changed.
+    """
     target = _Target(path, safe_files.read_existing(path, _LIMIT))
     if not target.is_edited or target.checksum == checksum:
         return target, []

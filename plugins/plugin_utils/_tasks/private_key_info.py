@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What private_key_info does on the controller: no host returns more rows than its search was let return.
+"""Run the controller side of private_key_info, which limits the number of rows that a host returns.
 
-A host bounds its search itself, and a host may lie. So the rows are counted again here, before a play keeps them.
-What is beyond is left out and told, and the search counts as one that was cut short: the audit makes a finding of it.
+A host limits its own search, but a compromised host may not. The rows are therefore counted again here, before a play
+stores them. Excess rows are omitted and reported, and the search is marked as incomplete, which the audit reports.
 
-With ``spool``, the rows go to a file on the controller instead of into the result (_ansible/spool.py).
+With ``spool``, the rows are written to a file on the controller instead of the result (_ansible/spool.py).
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 
-#: Rows of each kind where nothing is searched: the default of search.max_results.
+#: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
 _ROWS = 5000
 #: The search does not limit receipts, which a host keeps forever.
 _RECEIPTS = 4
@@ -29,7 +29,7 @@ _PUBLIC_KEYS = 3
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The module's result with no more rows than it may have."""
+    """Inspect the keys on the host, and return the result truncated to the allowed number of rows."""
     result = dict(task.call(protocol.INSPECT, None, spool=None).raw)
     limits = dict(_list_bounds(task.params))
 
@@ -65,6 +65,7 @@ def _mark_incomplete(result: TaskResult, omissions: list[str]) -> None:
 
 
 def _list_bounds(params: protocol.Options) -> Iterator[tuple[str, int]]:
+    """Yield the name of each return value that has rows, with the maximum number of rows that a host may return."""
     search = params.get("search")
     max_results = search.get("max_results") if search else None
     limit = max(max_results or _ROWS, 1)
