@@ -56,13 +56,21 @@ class _ProblemRow(TypedDict, total=False):
 def read_letter(files: Sequence[str], signed: dict[str, bytes]) -> tuple[Letter, Vault]:
     """The letter and its objects as a vault; ``signed`` gets the statements that are created there."""
     try:
-        message = armour.join([part for path in files for part in armour.read_parts(armour.LETTER, path)])
+        message = _read_message(files)
         letter = Letter.parse(message.header)
         if letter.contents != hash_contents(message.objects):
             raise FormatError("it is damaged: its contents were changed. Tell the officer")
     except FormatError as error:
         raise type(error)(f"{', '.join(files)}: {error}") from error
     return letter, CarriedVault(message.objects, signed.update)
+
+
+def _read_message(files: Sequence[str]) -> armour.Message:
+    """Reassemble a letter from the armoured parts in these files."""
+    parts = []
+    for path in files:
+        parts.extend(armour.read_parts(armour.LETTER, path))
+    return armour.join(parts)
 
 
 def open_server(path: Path) -> Vault:
@@ -74,49 +82,73 @@ def open_server(path: Path) -> Vault:
     options = read_yaml(path).get("keyops_vault")
     if not isinstance(options, dict):
         raise OptionError(f"name the file of a letter; or, for a vault server, put keyops_vault into {path}")
-    for name in sorted(map(str, options.keys() - spec.keys())):
-        raise OptionError(f"{path}: keyops_vault has an unknown option{suggest(name, spec)}")
-    files = {name: os.path.expanduser(str(text)) for name, text in options.items() if spec[name]["type"] == "path"}
-    return open_vault(fill_defaults(spec, {**options, **files}), make=False)
+
+    unknown_names = sorted(str(name) for name in options.keys() - spec.keys())
+    if unknown_names:
+        raise OptionError(f"{path}: keyops_vault has an unknown option{suggest(unknown_names[0], spec)}")
+
+    expanded = dict(options)
+    for name, value in options.items():
+        if spec[name]["type"] == "path":
+            expanded[name] = os.path.expanduser(str(value))
+    return open_vault(fill_defaults(spec, expanded), make=False)
 
 
 def carry_out(vault: Vault, question: Question, options: AgentOptions, on_rows: Callable[[int], None]) -> TaskResult:
     """The module's result; ``on_rows`` is told how many shares each call has handled."""
-    entry = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{question.module}")
-    flow = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{question.module}")
+    controller_side = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{question.module}")
+    host_side = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{question.module}")
     params = {**options, **question.options}
 
-    def call(
+    def call_host_side(
         step: str | None, relay: object = None, predicting: bool = False, **option_overrides: object
     ) -> AnyHostReply:
         try:
-            done = flow.run(HostTask({**params, **option_overrides}, predicting, step, relay))
+            outcome = host_side.run(HostTask({**params, **option_overrides}, predicting, step, relay))
         except KeyopsError as error:
             raise HostFailed({"failed": True, "msg": str(error), "error_class": type(error).__name__}) from error
-        on_rows(len(done.results))
-        raw = {**done.extra, "changed": done.changed, "results": done.results, "warnings": done.warnings}
-        return HostReply(done.changed, done.results, done.relay, raw)
+
+        on_rows(len(outcome.results))
+        raw = {**outcome.extra, "changed": outcome.changed, "results": outcome.results, "warnings": outcome.warnings}
+        return HostReply(outcome.changed, outcome.results, outcome.relay, raw)
 
     actor = f"{options['agent']}@{socket.gethostname()}"
-    return entry.run(ControllerTask(params, vault, False, "localhost", actor, call, transport="local"))
+    task = ControllerTask(params, vault, False, "localhost", actor, call_host_side, transport="local")
+    return controller_side.run(task)
 
 
 def explain_failure(result: TaskResult) -> str:
     """What a step has left undone; empty if nothing."""
     rows: Sequence[_ProblemRow] = result.get("results", ())
     if result.get("failed"):
-        problems = [text for row in rows for text in (row.get("problem"), *row.get("problems", ())) if text]
-        return f"{len(problems)} share(s), such as: {problems[0]}" if problems else str(result["msg"])
+        problems = _collect_problems(rows)
+        if problems:
+            return f"{len(problems)} share(s), such as: {problems[0]}"
+        return str(result["msg"])
+
     if result.get("opened", len(rows)) < len(rows):
         return f"only {result['opened']} of {len(rows)} shares could be decrypted"
     return "; ".join(result.get("unreleased", ()))
 
 
+def _collect_problems(rows: Sequence[_ProblemRow]) -> list[str]:
+    """Return the non-empty problem messages in a module's result rows."""
+    problems = []
+    for row in rows:
+        problem = row.get("problem")
+        if problem:
+            problems.append(problem)
+        problems.extend(text for text in row.get("problems", ()) if text)
+    return problems
+
+
 def sign_answer(
-    own: AgentDirectory, key: Any, letter: Letter, outcome: str, reason: str, signed: Mapping[str, bytes]
+    agent_dir: AgentDirectory, key: Any, letter: Letter, outcome: str, reason: str, signed: Mapping[str, bytes]
 ) -> bytes:
     """The envelope of the answer."""
-    text = names.show(" ".join(reason.split()))[:500].strip()
+    one_line = " ".join(reason.split())
+    short_reason = names.show(one_line)[:500].strip()
     now = times.write_time(times.now())
-    answer = LetterAnswer(letter.make_id(), outcome, text, now, hash_contents(signed), own.read_certificate("signing"))
+    certificate = agent_dir.read_certificate("signing")
+    answer = LetterAnswer(letter.make_id(), outcome, short_reason, now, hash_contents(signed), certificate)
     return answer.sign(key)

@@ -66,6 +66,7 @@ class _AnswerOptions(TypedDict):
 
 
 class _Commands(click.Group):
+
     def invoke(self, ctx: click.Context) -> object:
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
         try:
@@ -81,17 +82,20 @@ def main() -> None:
 
 
 def _list_directories(chosen: Path | None) -> list[AgentDirectory]:
-    found = directory.list_own(chosen)
-    for own in filter(passphrases.settle, found):
-        say(f"An interrupted change of the passphrase in {own.path} is now complete: use the new one.")
-    return found
+    directories = directory.list_own(chosen)
+    for agent_dir in directories:
+        was_finished = passphrases.settle(agent_dir)
+        if was_finished:
+            say(f"An interrupted change of the passphrase in {agent_dir.path} is now complete: use the new one.")
+    return directories
 
 
 def _choose_directory(chosen: Path | None) -> AgentDirectory:
-    own, *others = found = _list_directories(chosen)
-    if others:
-        raise OptionError(f"choose a directory with --dir: {', '.join(str(each.path) for each in found)}")
-    return own
+    directories = _list_directories(chosen)
+    if len(directories) > 1:
+        paths = ", ".join(str(agent_dir.path) for agent_dir in directories)
+        raise OptionError(f"choose a directory with --dir: {paths}")
+    return directories[0]
 
 
 @main.command()
@@ -115,14 +119,18 @@ def answer(
     """
     if decline is not None:
         check_reason(decline.strip())
-    wishes = _AnswerOptions(decline=decline, allow_file=allow_file)
+    options = _AnswerOptions(decline=decline, allow_file=allow_file)
+
     if not letter or _is_letter_id(letter[0]):
-        own = _choose_directory(chosen)
-        with answering.open_server(login or own.path / "vault.yml") as vault:
-            failure = _answer_on_server(own, vault, "".join(letter), login, wishes)
+        agent_dir = _choose_directory(chosen)
+        with answering.open_server(login or agent_dir.path / "vault.yml") as vault:
+            failure = _answer_on_server(agent_dir, vault, "".join(letter), login, options)
     else:
         files = [os.path.realpath(path) for path in letter]
-        failure = _answer_file(_list_directories(chosen), files, output or Path(files[0]).parent, wishes)
+        directories = _list_directories(chosen)
+        reply_directory = output or Path(files[0]).parent
+        failure = _answer_file(directories, files, reply_directory, options)
+
     if failure:
         raise click.ClickException(show(f"the step is incomplete, and your reply says so: {failure}"))
 
@@ -137,30 +145,34 @@ def show_letter(letter: tuple[str, ...], chosen: Path | None, login: Path | None
     LETTER is its file, the files of all its parts, or its ID on the vault server.
     """
     if _is_letter_id(letter[0]):
-        own = _choose_directory(chosen)
-        with answering.open_server(login or own.path / "vault.yml") as vault:
-            _print_letter(vault, _find_letter(own, vault, "".join(letter)))
+        agent_dir = _choose_directory(chosen)
+        with answering.open_server(login or agent_dir.path / "vault.yml") as vault:
+            parsed = _find_letter(agent_dir, vault, "".join(letter))
+            _print_letter(vault, parsed)
     else:
-        parsed, carried = answering.read_letter([os.path.realpath(path) for path in letter], {})
-        _find_addressee(_list_directories(chosen), parsed)
-        _print_letter(carried, parsed)
+        files = [os.path.realpath(path) for path in letter]
+        parsed, carried_vault = answering.read_letter(files, {})
+        directories = _list_directories(chosen)
+        _find_addressee(directories, parsed)  # raises AgentUnknown for another agent's letter
+        _print_letter(carried_vault, parsed)
 
 
 def _print_letter(vault: Vault, letter: Letter) -> None:
     _say_heading(letter)
-    dialogue.say_in_full(listings.expand(read_question(vault, letter).lines))
+    question = read_question(vault, letter)
+    dialogue.say_in_full(listings.expand(question.lines))
 
 
 def _say_heading(letter: Letter) -> None:
     say(f"Letter of {letter.created[:10]} for {letter.to.name}.")
 
 
-def _say_summary(own: AgentDirectory, lines: Sequence[listings.Line], source: Sequence[str]) -> None:
+def _say_summary(agent_dir: AgentDirectory, lines: Sequence[listings.Line], letter_arguments: Sequence[str]) -> None:
     """Print a question and, if anything is cut, the command that lists it all. ``source`` selects the letter."""
     summary = listings.summarize(lines)
     say(*summary.lines)
     if summary.is_cut:
-        command = dialogue.format_command(["keyops-agent", "show", *source, "--dir", str(own.path)])
+        command = dialogue.format_command(["keyops-agent", "show", *letter_arguments, "--dir", str(agent_dir.path)])
         dialogue.say_in_full([f"Not everything is shown. To list it all without signing, run: {command}"])
 
 
@@ -170,68 +182,91 @@ def _is_letter_id(argument: str) -> bool:
 
 def _find_addressee(directories: list[AgentDirectory], letter: Letter) -> AgentDirectory:
     """Return the directory with the keys that the letter is addressed to."""
-    for own in directories:
-        if own.ids == (letter.to.agent_id, letter.to.signer_id):
-            return own
-    here = ", ".join(f"{each.name} in {each.path}" for each in directories)
+    for agent_dir in directories:
+        if agent_dir.ids == (letter.to.agent_id, letter.to.signer_id):
+            return agent_dir
+
+    local_agents = ", ".join(f"{agent_dir.name} in {agent_dir.path}" for agent_dir in directories)
     raise AgentUnknown(
-        f"this letter is misaddressed: it is for {letter.to.name}, whose keys differ from those of {here}"
+        f"this letter is misaddressed: it is for {letter.to.name}, whose keys differ from those of {local_agents}"
     )
 
 
-def _list_waiting(own: AgentDirectory, vault: Vault) -> list[mailbox.SentLetter]:
+def _list_waiting(agent_dir: AgentDirectory, vault: Vault) -> list[mailbox.SentLetter]:
     """Return the unanswered letters for this agent on a vault server."""
-    ids = own.ids
-    return [sent for sent in mailbox.read_open(vault) if (sent.letter.to.agent_id, sent.letter.to.signer_id) == ids]
+    own_ids = agent_dir.ids
+    waiting = []
+    for sent in mailbox.read_open(vault):
+        addressee = sent.letter.to
+        if (addressee.agent_id, addressee.signer_id) == own_ids:
+            waiting.append(sent)
+    return waiting
 
 
-def _find_letter(own: AgentDirectory, vault: Vault, letter_id: str) -> Letter:
+def _find_letter(agent_dir: AgentDirectory, vault: Vault, letter_id: str) -> Letter:
     """Return the waiting letter whose ID begins with these 12 digits."""
-    for sent in _list_waiting(own, vault):
+    for sent in _list_waiting(agent_dir, vault):
         if sent.letter_id[:12] == letter_id:
             return sent.letter
     raise ObjectNotFound("no such letter is waiting: it is answered or stale. Run keyops-agent answer for the list")
 
 
-def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, wishes: _AnswerOptions) -> str:
+def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, options: _AnswerOptions) -> str:
     signed: dict[str, bytes] = {}
     letter, vault = answering.read_letter(files, signed)
-    own = _find_addressee(directories, letter)
-    path = str(output / f"{letter.make_file_name()}.reply")
+    agent_dir = _find_addressee(directories, letter)
+
+    reply_name = f"{letter.make_file_name()}.reply"
     if not os.access(output, os.W_OK) or not output.is_dir():
         raise FileError(f"the reply cannot be written to {output}; name a directory with --output")
-    if next(output.glob(f"{letter.make_file_name()}.reply*.txt"), None):
+    if any(output.glob(f"{reply_name}*.txt")):
         say("You have answered this letter before. A new reply replaces that file.")
-    envelope, failure = _converse(own, vault, letter, files, signed, **wishes)
-    greeting = f"Reply of {own.name}. Save this text in the inbox, and run the playbook agents."
-    written = armour.write(armour.REPLY, armour.Message(envelope, signed), path, greeting)
-    say(*(f"Send to the officer: {name}" for name in written), "Delete the letter and the reply once it has arrived.")
+
+    envelope, failure = _converse(agent_dir, vault, letter, files, signed, **options)
+
+    greeting = f"Reply of {agent_dir.name}. Save this text in the inbox, and run the playbook agents."
+    reply_files = armour.write(armour.REPLY, armour.Message(envelope, signed), str(output / reply_name), greeting)
+    for path in reply_files:
+        say(f"Send to the officer: {path}")
+    say("Delete the letter and the reply once it has arrived.")
     return failure
 
 
 def _answer_on_server(
-    own: AgentDirectory, vault: Vault, wanted: str, login: Path | None, wishes: _AnswerOptions
+    agent_dir: AgentDirectory, vault: Vault, letter_id: str, login: Path | None, options: _AnswerOptions
 ) -> str:
-    if not wanted and wishes["decline"] is None:
-        waiting = _list_waiting(own, vault)
-        say(*(f"{sent.letter_id[:12]}  {mailbox.write_line(sent.describe())}" for sent in waiting))
-        say("Answer one with: keyops-agent answer ID" if waiting else "No letter is waiting for you.")
+    if not letter_id and options["decline"] is None:
+        _print_waiting_letters(agent_dir, vault)
         return ""
-    letter = _find_letter(own, vault, wanted)
-    source = [wanted]
+
+    letter = _find_letter(agent_dir, vault, letter_id)
+    letter_arguments = [letter_id]
     if login:
-        source += ["--vault", str(login)]
-    envelope, failure = _converse(own, vault, letter, source, {}, **wishes)
+        letter_arguments += ["--vault", str(login)]
+    envelope, failure = _converse(agent_dir, vault, letter, letter_arguments, {}, **options)
+
     mailbox.add_answer(vault, letter, envelope)
     say("Your reply is on the vault server. Tell the officer.")
     return failure
 
 
+def _print_waiting_letters(agent_dir: AgentDirectory, vault: Vault) -> None:
+    """Print the ID and purpose of each unanswered letter for this agent on a vault server."""
+    waiting = _list_waiting(agent_dir, vault)
+    if not waiting:
+        say("No letter is waiting for you.")
+        return
+
+    for sent in waiting:
+        say(f"{sent.letter_id[:12]}  {mailbox.write_line(sent.describe())}")
+    say("Answer one with: keyops-agent answer ID")
+
+
 def _converse(
-    own: AgentDirectory,
+    agent_dir: AgentDirectory,
     vault: Vault,
     letter: Letter,
-    source: Sequence[str],
+    letter_arguments: Sequence[str],
     signed: dict[str, bytes],
     decline: str | None,
     allow_file: bool,
@@ -242,27 +277,34 @@ def _converse(
         if decline:
             say(f"You decline to {STEPS[letter.step.name].replace('their', 'your')}.")
             say("This does not withdraw an approval that you have sent. If you have sent one, call the officer.")
-            dialogue.unlock(own, ring)
-            return answering.sign_answer(own, ring.keys["signing_key"], letter, DECLINED, decline, {}), ""
+            dialogue.unlock(agent_dir, ring)
+            envelope = answering.sign_answer(agent_dir, ring.keys["signing_key"], letter, DECLINED, decline, {})
+            return envelope, ""
+
         question = read_question(vault, letter)
-        _say_summary(own, question.lines, source)
+        _say_summary(agent_dir, question.lines, letter_arguments)
         if question.codes:
             say("To agree, get each code by telephone or in person, never from a message. To refuse: --decline REASON")
         for caller, digest in question.codes:
             dialogue.require_code(caller, digest)
-        options = answering.AgentOptions(**dialogue.unlock(own, ring), allow_file=allow_file)
+
+        key_options = dialogue.unlock(agent_dir, ring)
+        options = answering.AgentOptions(**key_options, allow_file=allow_file)
         options["agent"] = letter.to.name
         try:
-            with dialogue.counting() as count:
-                result = answering.carry_out(vault, question, options, count)
+            with dialogue.counting() as report_progress:
+                result = answering.carry_out(vault, question, options, report_progress)
         except HostFailed as error:
-            if not signed:  # otherwise a failed proof must reach the officer
+            if not signed:  # otherwise the reply must carry the failed proof to the officer
                 raise
             result = error.result
-        say(*(f"Warning: {text}" for text in result.get("warnings", ())))
+
+        for warning in result.get("warnings", ()):
+            say(f"Warning: {warning}")
         failure = answering.explain_failure(result)
         outcome = FAILED if failure else DONE
-        return answering.sign_answer(own, ring.keys["signing_key"], letter, outcome, failure, signed), failure
+        envelope = answering.sign_answer(agent_dir, ring.keys["signing_key"], letter, outcome, failure, signed)
+        return envelope, failure
 
 
 @main.command()
@@ -295,29 +337,57 @@ def enrol(
     findings: tuple[str, ...],
 ) -> None:
     """Generate your keys, and the public file for the officer. Existing keys are kept."""
-    from keyops_agent import enrolment  # not at the top: answering loads none of it
+    from keyops_agent import enrolment  # lazy: with its post-quantum modules, it would add about 140 ms to each answer
 
     check_name(name, "NAME", longest=50)
     path = chosen or Path.home().resolve() / "keyops" / re.sub(r"^\.|/", "_", name)
-    noted = {
-        key.removeprefix("keyops_agent_"): value for key, value in directory.read_yaml(path / "places.yml").items()
-    }
-    where = {kind: noted.get(f"{kind}_key", str(path / f"{stem}.key")) for kind, stem in KINDS.items()} | dict(keys)
-    if not (where["encryption"] and where["signing"]) or reference.is_token(where["post_quantum"]):
-        raise OptionError("--key: an agent needs an encryption and a signing key, and no card holds a post-quantum key")
-    own = AgentDirectory(path, name, {kind: key for kind, key in where.items() if key})
-    if (path / "agent.yml").exists() and (earlier := _choose_directory(path).name) != name:
-        raise OptionError(f"{earlier} has enrolled in {path}; name another directory with --dir")
-    is_new = own.key_files and not any(map(os.path.exists, own.key_files))
-    pin = dialogue.ask_pin(own)
-    options = own.make_key_options(dialogue.ask_new_passphrase() if is_new else dialogue.ask_passphrase(own), pin)
-    if not all(os.path.exists(own.locate(kind, "pem")) for kind in own.keys if kind != "post_quantum"):
-        defaults = {kind: noted.get(f"{kind}_algorithm", default) for kind, default in _ALGORITHMS.items()}
-        enrolment.generate_keys(own, options, defaults | dict(algorithms), findings)
+    settings = _read_key_settings(path)
+    agent_dir = AgentDirectory(path, name, _choose_key_locations(path, settings, keys))
+    if (path / "agent.yml").exists():
+        enrolled_name = _choose_directory(path).name
+        if enrolled_name != name:
+            raise OptionError(f"{enrolled_name} has enrolled in {path}; name another directory with --dir")
+
+    has_key_file = any(os.path.exists(key_file) for key_file in agent_dir.key_files)
+    pin = dialogue.ask_pin(agent_dir)
+    if agent_dir.key_files and not has_key_file:
+        key_passphrase: str | None = dialogue.ask_new_passphrase()
+    else:
+        key_passphrase = dialogue.ask_passphrase(agent_dir)
+    options = agent_dir.make_key_options(key_passphrase, pin)
+
+    certificates = [agent_dir.locate(kind, "pem") for kind in agent_dir.keys if kind != "post_quantum"]
+    if not all(os.path.exists(certificate) for certificate in certificates):
+        key_algorithms = {kind: settings.get(f"{kind}_algorithm", default) for kind, default in _ALGORITHMS.items()}
+        key_algorithms.update(algorithms)
+        enrolment.generate_keys(agent_dir, options, key_algorithms, findings)
     with KeyRing() as ring:
-        enrolment.certify(own, dialogue.UnlockedKeyOptions(**options, key_ring=ring), days)
-    say(f"Send to the officer: {enrolment.write_public_file(own)}", "Keep the other files secret, and back them up.")
-    _say_code(own)
+        enrolment.certify(agent_dir, dialogue.UnlockedKeyOptions(**options, key_ring=ring), days)
+
+    public_file = enrolment.write_public_file(agent_dir)
+    say(f"Send to the officer: {public_file}", "Keep the other files secret, and back them up.")
+    _say_code(agent_dir)
+
+
+def _read_key_settings(path: Path) -> dict[str, str]:
+    """Return the key locations and algorithms that an earlier enrolment has saved in this directory, if any."""
+    variables = directory.read_yaml(path / "places.yml")
+    return {name.removeprefix("keyops_agent_"): value for name, value in variables.items()}
+
+
+def _choose_key_locations(path: Path, settings: dict[str, str], requested: Sequence[tuple[str, str]]) -> dict[str, str]:
+    """Return the path or PKCS#11 URI of each of an enrolling agent's keys, by kind.
+
+    The option ``--key`` overrides the saved settings, which override the default files in the directory ``path``.
+    """
+    locations = {}
+    for kind, stem in KINDS.items():
+        locations[kind] = settings.get(f"{kind}_key", str(path / f"{stem}.key"))
+    locations.update(requested)
+
+    if not locations["encryption"] or not locations["signing"] or reference.is_token(locations["post_quantum"]):
+        raise OptionError("--key: an agent needs an encryption and a signing key, and no card holds a post-quantum key")
+    return {kind: location for kind, location in locations.items() if location}
 
 
 @main.command()
@@ -325,45 +395,55 @@ def enrol(
 @_days_option
 def renew(chosen: Path | None, days: int) -> None:
     """Issue new certificates for the same keys."""
-    from keyops_agent import enrolment
+    from keyops_agent import enrolment  # lazy: about 140 ms, as in enrol
 
-    own = _choose_directory(chosen)
+    agent_dir = _choose_directory(chosen)
     with KeyRing() as ring:
-        options = dialogue.unlock(own, ring)
-        enrolment.check_keys(own, options)
-        enrolment.renew(own, options, days)
-    say(f"Send to the officer: {enrolment.write_public_file(own)}", "Your keys and your code are the same.")
+        options = dialogue.unlock(agent_dir, ring)
+        enrolment.check_keys(agent_dir, options)
+        enrolment.renew(agent_dir, options, days)
+
+    public_file = enrolment.write_public_file(agent_dir)
+    say(f"Send to the officer: {public_file}", "Your keys and your code are the same.")
 
 
 @main.command()
 @_directory_option
 def passphrase(chosen: Path | None) -> None:
     """Change the passphrase of all your key files."""
-    own = _choose_directory(chosen)
-    if not own.key_files:
+    agent_dir = _choose_directory(chosen)
+    if not agent_dir.key_files:
         raise OptionError("all your keys are on a card; change its PIN with the card's own tool")
-    passphrases.change(own, dialogue.ask_right_passphrase(own), dialogue.ask_new_passphrase())
-    say(f"The passphrase of {len(own.key_files)} key file(s) is changed. Backups keep the old one.")
+
+    old_passphrase = dialogue.ask_right_passphrase(agent_dir)
+    new_passphrase = dialogue.ask_new_passphrase()
+    passphrases.change(agent_dir, old_passphrase, new_passphrase)
+    say(f"The passphrase of {len(agent_dir.key_files)} key file(s) is changed. Backups keep the old one.")
 
 
 @main.command()
 @_directory_option
 def check(chosen: Path | None) -> None:
     """Test your keys, and show the code that other agents ask you for."""
-    from keyops_agent import enrolment
+    from keyops_agent import enrolment  # lazy: about 140 ms, as in enrol
 
-    own = _choose_directory(chosen)
+    agent_dir = _choose_directory(chosen)
     with KeyRing() as ring:
-        enrolment.check_keys(own, dialogue.unlock(own, ring))
-    expires = min(read_not_after(own.read_certificate(kind)) for kind in own.keys)
+        options = dialogue.unlock(agent_dir, ring)
+        enrolment.check_keys(agent_dir, options)
+
+    expires = min(read_not_after(agent_dir.read_certificate(kind)) for kind in agent_dir.keys)
+    agent_id, _signer_id = agent_dir.ids
     say(
-        f"The {len(own.keys)} keys of {own.name} work. Agent ID: {own.ids[0]}",
+        f"The {len(agent_dir.keys)} keys of {agent_dir.name} work. Agent ID: {agent_id}",
         f"Certificates: valid until {expires:%Y-%m-%d}",
     )
-    _say_code(own)
+    _say_code(agent_dir)
     if expires <= times.now():
         raise click.ClickException("your certificates have expired; run keyops-agent renew")
 
 
-def _say_code(own: AgentDirectory) -> None:
-    say(f"Your code, for agents who call you: {spoken_code.write(spoken_code.hash_agent(*own.ids))}")
+def _say_code(agent_dir: AgentDirectory) -> None:
+    agent_id, signer_id = agent_dir.ids
+    digest = spoken_code.hash_agent(agent_id, signer_id)
+    say(f"Your code, for agents who call you: {spoken_code.write(digest)}")

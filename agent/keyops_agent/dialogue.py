@@ -56,16 +56,17 @@ def say_in_full(lines: Iterable[str]) -> None:
         click.echo(show(line))
 
 
-def format_command(words: Iterable[str]) -> str:
+def format_command(arguments: Iterable[str]) -> str:
     """Return a command line that can be pasted into a shell."""
-    return " ".join(map(_quote, words))
+    return " ".join(_quote(argument) for argument in arguments)
 
 
-def _quote(word: str) -> str:
-    if show(word) == word:
-        return shlex.quote(word)
+def _quote(argument: str) -> str:
+    if show(argument) == argument:
+        return shlex.quote(argument)
+
     # Printing would replace a control character with text that names another file. bash and zsh read this form.
-    escaped = "".join(f"\\x{byte:02x}" for byte in os.fsencode(word))
+    escaped = "".join(f"\\x{byte:02x}" for byte in os.fsencode(argument))
     return f"$'{escaped}'"
 
 
@@ -73,8 +74,10 @@ def ask(question: str, is_secret: bool = False) -> str:
     """One line from the terminal, or from standard input if that is no terminal."""
     if sys.stdin.isatty():
         return click.prompt(show(question), hide_input=is_secret, default="", show_default=False)
+
     say(f"{question}:")
-    if not (line := sys.stdin.readline()):
+    line = sys.stdin.readline()
+    if not line:
         raise click.ClickException("no input; run this in a terminal")
     return line.rstrip("\r\n")
 
@@ -83,11 +86,13 @@ def require_code(caller: str, digest: str) -> None:
     """Raise unless the agent types the code of this digest. Only a typing error may be corrected."""
     for _try in range(_TRIES):
         try:
-            typed = spoken_code.read(ask(f"Code from {caller}"))
+            typed = ask(f"Code from {caller}")
+            code = spoken_code.read(typed)
         except FormatError as error:
             say(f"Try again: {error}.")
             continue
-        if typed == spoken_code.write(digest):
+
+        if code == spoken_code.write(digest):
             return
         raise RequestMismatch(
             f"this letter does not match the code from {caller}. That is somebody else's code, or the letter is old "
@@ -102,37 +107,41 @@ def ask_new_passphrase() -> str:
         typed = ask("New passphrase", is_secret=True)
         if len(typed) < _SHORTEST or typed != typed.strip():
             say(f"It needs at least {_SHORTEST} characters, and no space at either end.")
-        elif typed == ask("New passphrase again", is_secret=True):
+            continue
+
+        repeated = ask("New passphrase again", is_secret=True)
+        if typed == repeated:
             return typed
-        else:
-            say("The passphrases do not match.")
+        say("The passphrases do not match.")
     raise OptionError("no passphrase was set")
 
 
-def ask_pin(own: AgentDirectory) -> str | None:
+def ask_pin(agent_dir: AgentDirectory) -> str | None:
     """Once: a wrong PIN costs the card a try."""
-    if not any(map(needs_pin, own.keys.values())):
+    if not any(needs_pin(key) for key in agent_dir.keys.values()):
         return None
-    if not (pin := ask("PIN of your card", is_secret=True)):
+
+    pin = ask("PIN of your card", is_secret=True)
+    if not pin:
         raise OptionError("no PIN was typed")
     return pin
 
 
-def ask_passphrase(own: AgentDirectory) -> str | None:
+def ask_passphrase(agent_dir: AgentDirectory) -> str | None:
     """None if no key file is encrypted."""
-    for path in own.key_files:
-        with contextlib.suppress(FileError, KeyUnreadable):  # the step that needs this key reports it
+    for path in agent_dir.key_files:
+        with contextlib.suppress(FileError, KeyUnreadable):  # the step that needs this key reports the error
             if key_file.is_encrypted(safe_files.read_file(path)):
                 return ask("Passphrase of your keys", is_secret=True)
     return None
 
 
-def ask_right_passphrase(own: AgentDirectory) -> str | None:
+def ask_right_passphrase(agent_dir: AgentDirectory) -> str | None:
     """One that decrypts the first key file."""
     for _try in range(_TRIES):
-        typed = ask_passphrase(own)
+        typed = ask_passphrase(agent_dir)
         try:
-            key_file.read_parts(safe_files.read_file(own.key_files[0]), typed)
+            key_file.read_parts(safe_files.read_file(agent_dir.key_files[0]), typed)
         except WrongPassphrase:
             say("Wrong passphrase.")
         else:
@@ -140,14 +149,19 @@ def ask_right_passphrase(own: AgentDirectory) -> str | None:
     raise WrongPassphrase(_FORGOTTEN)
 
 
-def unlock(own: AgentDirectory, ring: KeyRing) -> UnlockedKeyOptions:
+def unlock(agent_dir: AgentDirectory, ring: KeyRing) -> UnlockedKeyOptions:
     """The options for the agent's keys, with the signing key and all keys on a card open in the ring."""
-    pin = ask_pin(own)
-    first = [f"{kind}_key" for kind, key in own.keys.items() if kind == "signing" or key not in own.key_files]
+    pin = ask_pin(agent_dir)
+    preloaded_options = []
+    for kind, key in agent_dir.keys.items():
+        if kind == "signing" or key not in agent_dir.key_files:
+            preloaded_options.append(f"{kind}_key")
+
     for _try in range(_TRIES):
-        options = UnlockedKeyOptions(**own.make_key_options(ask_passphrase(own), pin), key_ring=ring)
+        passphrase = ask_passphrase(agent_dir)
+        options = UnlockedKeyOptions(**agent_dir.make_key_options(passphrase, pin), key_ring=ring)
         try:
-            with personal_keys.opened(options, first):
+            with personal_keys.opened(options, preloaded_options):
                 return options
         except WrongPassphrase:
             say("Wrong passphrase.")
@@ -164,11 +178,12 @@ def counting() -> Iterator[Callable[[int], None]]:
         nonlocal total
         total += count
         if is_terminal:
-            click.echo(f"\rWorking: {total} share(s)" if total else "\rWorking", nl=False, err=True)
+            text = f"\rWorking: {total} share(s)" if total else "\rWorking"
+            click.echo(text, nl=False, err=True)
 
     add(0)
     try:
         yield add
     finally:
         if is_terminal:
-            click.echo("\r\033[K", nl=False, err=True)
+            click.echo("\r\033[K", nl=False, err=True)  # erases the line

@@ -42,12 +42,13 @@ class AgentDirectory:
     @property
     def ids(self) -> tuple[str, str]:
         """Of the encryption key and of the signing key."""
-        encryption, signing = (key_id_of_certificate(self.read_certificate(kind)) for kind in ("encryption", "signing"))
-        return encryption, signing
+        agent_id = key_id_of_certificate(self.read_certificate("encryption"))
+        signer_id = key_id_of_certificate(self.read_certificate("signing"))
+        return agent_id, signer_id
 
-    def locate(self, kind: str, ending: str) -> str:
+    def locate(self, kind: str, extension: str) -> str:
         """The path of a certificate or CSR."""
-        return str(self.path / f"{KINDS[kind]}.{ending}")
+        return str(self.path / f"{KINDS[kind]}.{extension}")
 
     def read_certificate(self, kind: str) -> bytes:
         """DER, expired or not."""
@@ -63,7 +64,8 @@ class AgentDirectory:
                 options[f"{kind}_key_pin"] = pin
             elif not reference.is_token(key):
                 options[f"{kind}_key_passphrase"] = passphrase
-        return cast(AgentKeyOptions, {**options, "agent": self.name})
+        options["agent"] = self.name
+        return cast(AgentKeyOptions, options)
 
 
 def needs_pin(key: str) -> bool:
@@ -75,27 +77,38 @@ def read(path: Path) -> AgentDirectory:
     """Raises OptionError if nobody has enrolled there."""
     if not (path / "signing.pem").is_file():
         raise OptionError(f"no agent has enrolled in {path}; name the directory with --dir, or run keyops-agent enrol")
-    noted = read_yaml(path / "places.yml")
+
+    settings = read_yaml(path / "places.yml")
     keys = {}
     for kind, stem in KINDS.items():
         if (path / f"{stem}.pem").exists():
-            keys[kind] = noted.get(f"keyops_agent_{kind}_key") or str(path / f"{stem}.key")
-    return AgentDirectory(path, str(read_yaml(path / "agent.yml").get("name", path.name)), keys)
+            keys[kind] = settings.get(f"keyops_agent_{kind}_key") or str(path / f"{stem}.key")
+
+    name = read_yaml(path / "agent.yml").get("name", path.name)
+    return AgentDirectory(path, str(name), keys)
 
 
 def list_own(chosen: Path | None) -> list[AgentDirectory]:
     """The chosen directory, or all below ``~/keyops``: an agent who has enrolled again has several."""
     home = Path.home() / "keyops"
-    found = [chosen] if chosen else sorted(path.parent for path in home.glob("*/signing.pem"))
-    return [read(path) for path in found or [home]]
+    if chosen:
+        return [read(chosen)]
+
+    paths = sorted(certificate.parent for certificate in home.glob("*/signing.pem"))
+    if not paths:
+        return [read(home)]
+    return [read(path) for path in paths]
 
 
 def read_yaml(path: Path) -> dict[str, Any]:
     """The mapping in a file; empty if there is no such file."""
+    if not path.exists():
+        return {}
+
     try:
-        value = yaml.safe_load(path.read_bytes()) if path.exists() else {}
+        value = yaml.safe_load(path.read_bytes())
     except yaml.YAMLError:
-        value = None  # its message quotes the file, which may have a credential
+        value = None  # the error's message quotes the file, which may contain a credential
     if not isinstance(value, dict):
         raise OptionError(f"{path} is not a plain YAML mapping")
     return value
@@ -103,4 +116,6 @@ def read_yaml(path: Path) -> dict[str, Any]:
 
 def fill_defaults(spec: ArgumentSpec, values: Mapping[str, object]) -> dict[str, Any]:
     """Options with the defaults of an argument spec."""
-    return {**{name: option.get("default") for name, option in spec.items()}, **values}
+    options: dict[str, Any] = {name: option.get("default") for name, option in spec.items()}
+    options.update(values)
+    return options

@@ -58,125 +58,170 @@ class _PostQuantumOptions(post_quantum_protocol.Options):
 
 
 def generate_keys(
-    own: AgentDirectory, options: AgentKeyOptions, algorithms: Mapping[str, str], findings: Sequence[str]
+    agent_dir: AgentDirectory, options: AgentKeyOptions, algorithms: Mapping[str, str], findings: Sequence[str]
 ) -> None:
     """Generate the missing keys and their CSRs. Existing keys are kept."""
-    safe_files.make_private_folder(str(own.path))
-    csr_spec: Any = _options.REQUESTED_KEYS["keys"]["options"]
-    by_name: Mapping[str, Any] = options  # the option names depend on the kind of key
-    keys = []
-    requests = []
-    for kind in (kind for kind in own.keys if kind != "post_quantum"):
-        usage = "key_transport" if algorithms[kind].startswith("rsa") else "key_agreement"
-        subject = {"CN": f"{own.name} ({kind})"}
+    safe_files.make_private_folder(str(agent_dir.path))
 
-        item = cast(key_protocol.KeyItem, fill_defaults(_options.NEW_KEYS["keys"]["options"], {}))
-        item["key"] = own.keys[kind]
-        item["usage"] = "signature" if kind == "signing" else usage
-        item["algorithm"] = algorithms[kind]
-        item["passphrase"] = by_name[f"{kind}_key_passphrase"]
-        item["pin"] = by_name[f"{kind}_key_pin"]
-        if reference.is_token(own.keys[kind]):
-            if kind == "signing":
-                item["accept_findings"] = list(findings)
-            else:
-                content = cast(RequestOptions, fill_defaults(_options.REQUESTED, {}))
-                content["subject"] = subject
-                item["request"] = content
-                item["archive"] = "never"
-        keys.append(item)
+    key_items = []
+    csr_items = []
+    for kind in agent_dir.keys:
+        if kind == "post_quantum":
+            continue
+        key_item = _build_key_item(agent_dir, kind, options, algorithms[kind], findings)
+        key_items.append(key_item)
+        csr_items.append(_build_csr_item(agent_dir, kind, key_item))
 
-        request = cast(csr_protocol.KeyItem, fill_defaults(csr_spec, {}))
-        request["key"] = item["key"]
-        request["usage"] = item["usage"]
-        request["passphrase"] = item["passphrase"]
-        request["pin"] = item["pin"]
-        request["subject"] = subject
-        request["path"] = own.locate(kind, "csr")
-        request["require_receipt"] = False
-        requests.append(request)
-    state_dir = str(own.path / "state")
-    private_key.run(HostTask(key_protocol.Options(keys=keys, state_dir=state_dir, policy=None, recovery_groups=[])))
-    csr.run(HostTask(csr_protocol.Options(keys=requests, state_dir=state_dir, policy=None)))
-    if len(own.key_files) < len(own.keys):
-        noted = {f"keyops_agent_{kind}_key": own.keys.get(kind, "") for kind in KINDS}
-        noted.update({f"keyops_agent_{kind}_algorithm": name for kind, name in algorithms.items()})
-        safe_files.replace(safe_files.NewFile(str(own.path / "places.yml"), yaml.safe_dump(noted, width=1000).encode()))
+    state_dir = str(agent_dir.path / "state")
+    key_options = key_protocol.Options(keys=key_items, state_dir=state_dir, policy=None, recovery_groups=[])
+    private_key.run(HostTask(key_options))
+    csr_options = csr_protocol.Options(keys=csr_items, state_dir=state_dir, policy=None)
+    csr.run(HostTask(csr_options))
+
+    has_card = len(agent_dir.key_files) < len(agent_dir.keys)
+    if has_card:
+        settings = {f"keyops_agent_{kind}_key": agent_dir.keys.get(kind, "") for kind in KINDS}
+        for kind, algorithm in algorithms.items():
+            settings[f"keyops_agent_{kind}_algorithm"] = algorithm
+        content = yaml.safe_dump(settings, width=1000).encode()
+        safe_files.replace(safe_files.NewFile(str(agent_dir.path / "places.yml"), content))
 
 
-def certify(own: AgentDirectory, options: UnlockedKeyOptions, days: int, ending: str = "pem") -> None:
+def _build_key_item(
+    agent_dir: AgentDirectory, kind: str, options: AgentKeyOptions, algorithm: str, findings: Sequence[str]
+) -> key_protocol.KeyItem:
+    """Build the item with which the module private_key generates one of the agent's keys."""
+    options_by_name: Mapping[str, Any] = options  # the option names depend on the kind of key
+    item = cast(key_protocol.KeyItem, fill_defaults(_options.NEW_KEYS["keys"]["options"], {}))
+    item["key"] = agent_dir.keys[kind]
+    item["algorithm"] = algorithm
+    item["passphrase"] = options_by_name[f"{kind}_key_passphrase"]
+    item["pin"] = options_by_name[f"{kind}_key_pin"]
+
+    if kind == "signing":
+        item["usage"] = "signature"
+    elif algorithm.startswith("rsa"):
+        item["usage"] = "key_transport"
+    else:
+        item["usage"] = "key_agreement"
+
+    if reference.is_token(agent_dir.keys[kind]):
+        if kind == "signing":
+            item["accept_findings"] = list(findings)
+        else:
+            csr_content = cast(RequestOptions, fill_defaults(_options.REQUESTED, {}))
+            csr_content["subject"] = {"CN": _build_common_name(agent_dir, kind)}
+            item["request"] = csr_content
+            item["archive"] = "never"
+    return item
+
+
+def _build_csr_item(agent_dir: AgentDirectory, kind: str, key_item: key_protocol.KeyItem) -> csr_protocol.KeyItem:
+    """Build the item with which the module csr writes the CSR for one of the agent's keys."""
+    spec: Any = _options.REQUESTED_KEYS["keys"]["options"]
+    item = cast(csr_protocol.KeyItem, fill_defaults(spec, {}))
+    item["key"] = key_item["key"]
+    item["usage"] = key_item["usage"]
+    item["passphrase"] = key_item["passphrase"]
+    item["pin"] = key_item["pin"]
+    item["subject"] = {"CN": _build_common_name(agent_dir, kind)}
+    item["path"] = agent_dir.locate(kind, "csr")
+    item["require_receipt"] = False
+    return item
+
+
+def _build_common_name(agent_dir: AgentDirectory, kind: str) -> str:
+    """Return the common name in the certificate for one kind of the agent's keys."""
+    return f"{agent_dir.name} ({kind})"
+
+
+def certify(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int, extension: str = "pem") -> None:
     """Issue the certificates that are missing, and generate a missing post-quantum key."""
-    has_wrapping = "wrapping" in own.keys
+    wrapping_csr = None
+    wrapping_certificate = None
+    if "wrapping" in agent_dir.keys:
+        wrapping_csr = agent_dir.locate("wrapping", "csr")
+        wrapping_certificate = agent_dir.locate("wrapping", extension)
+
     certificate_options = _CertificateOptions(
         signing_key=options["signing_key"],
         signing_key_passphrase=options["signing_key_passphrase"],
         signing_key_pin=options["signing_key_pin"],
-        signing_request=own.locate("signing", "csr"),
-        signing_certificate=own.locate("signing", ending),
+        signing_request=agent_dir.locate("signing", "csr"),
+        signing_certificate=agent_dir.locate("signing", extension),
         encryption_key=options["encryption_key"],
         encryption_key_passphrase=options["encryption_key_passphrase"],
         encryption_key_pin=options["encryption_key_pin"],
-        encryption_request=own.locate("encryption", "csr"),
-        encryption_certificate=own.locate("encryption", ending),
+        encryption_request=agent_dir.locate("encryption", "csr"),
+        encryption_certificate=agent_dir.locate("encryption", extension),
         wrapping_key=options["wrapping_key"],
         wrapping_key_passphrase=options["wrapping_key_passphrase"],
         wrapping_key_pin=options["wrapping_key_pin"],
-        wrapping_request=own.locate("wrapping", "csr") if has_wrapping else None,
-        wrapping_certificate=own.locate("wrapping", ending) if has_wrapping else None,
+        wrapping_request=wrapping_csr,
+        wrapping_certificate=wrapping_certificate,
         days=days,
         key_ring=options["key_ring"],
     )
     agent_certificates.run(HostTask(certificate_options))
-    if "post_quantum" in own.keys:
+
+    if "post_quantum" in agent_dir.keys:
         post_quantum_options = _PostQuantumOptions(
-            key=own.keys["post_quantum"],
+            key=agent_dir.keys["post_quantum"],
             passphrase=options["post_quantum_key_passphrase"],
-            certificate=own.locate("post_quantum", ending),
+            certificate=agent_dir.locate("post_quantum", extension),
             algorithm="ml-kem-768",
             required=True,
             signing_key=options["signing_key"],
             signing_key_passphrase=options["signing_key_passphrase"],
             signing_key_pin=options["signing_key_pin"],
-            signing_certificate=own.locate("signing", ending),
+            signing_certificate=agent_dir.locate("signing", extension),
             days=days,
             key_ring=options["key_ring"],
         )
         agent_post_quantum_key.run(HostTask(post_quantum_options))
 
 
-def renew(own: AgentDirectory, options: UnlockedKeyOptions, days: int) -> None:
+def renew(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int) -> None:
     """Issue new certificates for the same keys. The old ones are kept as ``*.pem.old``."""
-    signing = x509.load_der_x509_certificate(own.read_certificate("signing"))
-    if signing.issuer != signing.subject:
-        raise OptionError(f"a CA issued your certificates: put its new ones into {own.path}, and run enrol again")
-    for kind in own.keys:
-        safe_files.remove(own.locate(kind, "pem.new"))
-    certify(own, options, days, "pem.new")
-    for kind in own.keys:
-        shutil.copyfile(own.locate(kind, "pem"), own.locate(kind, "pem.old"))
-        os.replace(own.locate(kind, "pem.new"), own.locate(kind, "pem"))
+    signing_certificate = x509.load_der_x509_certificate(agent_dir.read_certificate("signing"))
+    if signing_certificate.issuer != signing_certificate.subject:
+        raise OptionError(f"a CA issued your certificates: put its new ones into {agent_dir.path}, and run enrol again")
+
+    for kind in agent_dir.keys:
+        safe_files.remove(agent_dir.locate(kind, "pem.new"))
+    certify(agent_dir, options, days, "pem.new")
+
+    for kind in agent_dir.keys:
+        shutil.copyfile(agent_dir.locate(kind, "pem"), agent_dir.locate(kind, "pem.old"))
+        os.replace(agent_dir.locate(kind, "pem.new"), agent_dir.locate(kind, "pem"))
 
 
-def write_public_file(own: AgentDirectory) -> Path:
+def write_public_file(agent_dir: AgentDirectory) -> Path:
     """Write ``agent.yml``, which the officer puts into the inventory."""
-    text = yaml.safe_dump({"name": own.name}, allow_unicode=True)
-    for kind in own.keys:
-        certificate = pem.write("CERTIFICATE", own.read_certificate(kind)).decode()
+    text = yaml.safe_dump({"name": agent_dir.name}, allow_unicode=True)
+    for kind in agent_dir.keys:
+        certificate = pem.write("CERTIFICATE", agent_dir.read_certificate(kind)).decode()
         text += f"{kind}_certificate: |\n{textwrap.indent(certificate, '  ')}"
-    safe_files.replace(safe_files.NewFile(str(own.path / "agent.yml"), text.encode(), 0o644))
-    return own.path / "agent.yml"
+
+    path = agent_dir.path / "agent.yml"
+    safe_files.replace(safe_files.NewFile(str(path), text.encode(), 0o644))
+    return path
 
 
-def check_keys(own: AgentDirectory, options: AgentKeyOptions) -> None:
+def check_keys(agent_dir: AgentDirectory, options: AgentKeyOptions) -> None:
     """Raise KeyopsError unless each key works, and is that of its certificate."""
     with keys_of_agent.opened(options) as keys:
-        if (keys.agent_id, keys.signer_id) != own.ids:
-            raise KeyUnreadable(f"the keys in {own.path} do not match the certificates there")
-        for kind, trial in (("encryption", agent_trial.try_share), ("wrapping", agent_trial.try_session_key)):
-            if kind in own.keys:
-                certificate = x509.load_der_x509_certificate(own.read_certificate(kind))
-                trial(f"{kind}_key", certificate, getattr(keys, f"{kind}_key"))
-        if keys.load_post_quantum_key and "post_quantum" in own.keys:
-            certified = post_quantum_layer.read_recipient(own.read_certificate("post_quantum")).public_key
-            if post_quantum_keys.encode_public_key(keys.load_post_quantum_key()) != certified:
-                raise KeyUnreadable(f"{own.keys['post_quantum']} does not match its certificate")
+        if (keys.agent_id, keys.signer_id) != agent_dir.ids:
+            raise KeyUnreadable(f"the keys in {agent_dir.path} do not match the certificates there")
+
+        trials = {"encryption": agent_trial.try_share, "wrapping": agent_trial.try_session_key}
+        for kind, try_key in trials.items():
+            if kind in agent_dir.keys:
+                certificate = x509.load_der_x509_certificate(agent_dir.read_certificate(kind))
+                try_key(f"{kind}_key", certificate, getattr(keys, f"{kind}_key"))
+
+        if keys.load_post_quantum_key and "post_quantum" in agent_dir.keys:
+            certified = post_quantum_layer.read_recipient(agent_dir.read_certificate("post_quantum")).public_key
+            actual = post_quantum_keys.encode_public_key(keys.load_post_quantum_key())
+            if actual != certified:
+                raise KeyUnreadable(f"{agent_dir.keys['post_quantum']} does not match its certificate")

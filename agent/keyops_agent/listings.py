@@ -51,11 +51,15 @@ def summarize(lines: Iterable[Line]) -> Summary:
             texts.append(line)
         elif line.entries:
             entries = _sort_entries(line)
-            omitted = len(entries[_SHOWN_ENTRIES:])
-            rest = f" and {omitted} more" if omitted else ""
-            texts.append(f"{line.lead} {', '.join(entries[:_SHOWN_ENTRIES])}{rest}{line.end}")
-            is_cut |= omitted > 0
-    is_cut |= any(len(text) > _LONGEST_LINE for text in texts)
+            shown = ", ".join(entries[:_SHOWN_ENTRIES])
+            omitted = len(entries) - _SHOWN_ENTRIES
+            if omitted > 0:
+                shown += f" and {omitted} more"
+                is_cut = True
+            texts.append(f"{line.lead} {shown}{line.end}")
+
+    if any(len(text) > _LONGEST_LINE for text in texts):
+        is_cut = True
     return Summary([_shorten(text) for text in texts], is_cut)
 
 

@@ -25,38 +25,44 @@ _MARKER = "passphrase-changed"
 _NEW = ".new-passphrase"
 
 
-def change(own: AgentDirectory, old: str | None, new: str) -> None:
+def change(agent_dir: AgentDirectory, old: str | None, new: str) -> None:
     """Raises KeyopsError, before anything is written, if one file does not decrypt."""
-    with _locked(own):
-        files = []
-        for path in own.key_files:
+    with _locked(agent_dir):
+        new_files = []
+        for path in agent_dir.key_files:
             content = safe_files.read_file(path)
             try:
                 key_file.check_only_key(content)
                 key = pkcs8.compose(key_file.read_parts(content, old))  # with its attributes, which bind its usage
             except KeyopsError as error:
                 raise type(error)(f"{path}: {error}. Nothing was changed") from error
-            files.append(safe_files.NewFile(path + _NEW, key_file.serialize_pkcs8(key, new)))
-        safe_files.replace_all(files)
-        safe_files.replace(safe_files.NewFile(str(own.path / _MARKER), b""))
-    settle(own)
+            new_files.append(safe_files.NewFile(path + _NEW, key_file.serialize_pkcs8(key, new)))
+
+        safe_files.replace_all(new_files)
+        safe_files.replace(safe_files.NewFile(str(agent_dir.path / _MARKER), b""))
+    settle(agent_dir)
 
 
-def settle(own: AgentDirectory) -> bool:
+def settle(agent_dir: AgentDirectory) -> bool:
     """Finish or discard an interrupted change; returns whether one was finished."""
-    with _locked(own):
-        is_committed = (own.path / _MARKER).exists()
-        for path in (path for path in own.key_files if os.path.exists(path + _NEW)):
+    marker = agent_dir.path / _MARKER
+    with _locked(agent_dir):
+        is_committed = marker.exists()
+        for path in agent_dir.key_files:
+            new_path = path + _NEW
+            if not os.path.exists(new_path):
+                continue
             if is_committed:
-                safe_files.replace(safe_files.NewFile(path, safe_files.read_file(path + _NEW)))
-            safe_files.remove(path + _NEW)
+                safe_files.replace(safe_files.NewFile(path, safe_files.read_file(new_path)))
+            safe_files.remove(new_path)
+
         if is_committed:
-            safe_files.remove(str(own.path / _MARKER))
+            safe_files.remove(str(marker))
     return is_committed
 
 
 @contextmanager
-def _locked(own: AgentDirectory) -> Iterator[None]:
-    with open(own.locate("signing", "pem"), "rb") as file:
+def _locked(agent_dir: AgentDirectory) -> Iterator[None]:
+    with open(agent_dir.locate("signing", "pem"), "rb") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         yield

@@ -46,6 +46,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import dec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from keyops_agent.listings import Line, Listing
 
+#: The callers who give the agent a code, as the prompt names them.
+_OFFICER = "the officer"
+_REQUESTER = "the requester"
+#: The purposes of the decisions that the officer requests. All other decisions have a requester of their own.
+_OFFICER_PURPOSES = (*SHARE_PURPOSES, RETIRE_REVISION)
+
+#: By purpose, the effect of a decision.
 _DECISIONS = {
     "destroy": "DESTROY the archive of {keys}. Nobody can recover them afterwards",
     "lift_hold": "release all holds on {keys}, so that they can be destroyed later",
@@ -76,7 +83,8 @@ class Question:
 
 def read_question(vault: Vault, letter: Letter) -> Question:
     """Raises KeyopsError for a letter that cannot be answered."""
-    return _READERS[letter.step.name](vault, letter.step, letter.to.agent_id)
+    build_question = _READERS[letter.step.name]
+    return build_question(vault, letter.step, letter.to.agent_id)
 
 
 def _name_key(revision: Record) -> str:
@@ -97,49 +105,62 @@ def _list_alarms(vault: Vault, key_ids: Iterable[str]) -> Listing:
 def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
     request = stored_requests.read_verified(vault, step.subject_id)
     request_statement.require_open(request, times.now())
-    revisions = records.read_valid(vault, request.key_ids)
-    valid = list(chain.from_iterable(revisions.values()))
+    revisions_by_key = records.read_valid(vault, request.key_ids)
+    revisions = list(chain.from_iterable(revisions_by_key.values()))
+    unrecorded_ids = [key_id for key_id in request.key_ids if not revisions_by_key.get(key_id)]
     requester = _name_requester(request.requester_certificate)
+
     lines: list[Line] = [
         f"{requester} asks to recover {count_keys(len(request.key_ids))} of {request.key_owner} to {request.host}.",
         f"Reason: {request.reason}",
         f"Ask the officer, who sent you this letter, which person made this request on {request.host}.",
-        Listing("Archived from:", [_name_key(item) for item in valid]),
-        Listing("Keys without a valid record:", [key_id for key_id in request.key_ids if not revisions.get(key_id)]),
-        Listing("Going to:", [place for place in request.places if place]),
+        Listing("Archived from:", [_name_key(revision) for revision in revisions]),
+        Listing("Keys without a valid record:", unrecorded_ids),
+        Listing("Going to:", [location for location in request.places if location]),
         _list_alarms(vault, request.key_ids),
         "Once a quorum has approved, that host can decrypt everything that was encrypted to these keys.",
     ]
-    if any(item.wrapping and not request.into_token(item.key_id) for item in valid):
+    if any(revision.wrapping and not request.into_token(revision.key_id) for revision in revisions):
         lines.append("WARNING: a key from a hardware token would go into a file. That needs --allow-file.")
+
     options = {"request_id": step.subject_id, "expected_owner": request.key_owner}
-    return Question("recovery_approval", options, lines, [("the requester", step.subject_id)])
+    return Question("recovery_approval", options, lines, [(_REQUESTER, step.subject_id)])
 
 
 def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
     decision = decisions.read(vault, step.subject_id)
-    about = decision_approval.About("")
+    collector = decision_approval.About("")
     decision_statement.require_open(decision)
-    keys: list[str] = []
+
+    key_names: list[str] = []
     key_ids: list[str] = []
     new_agents: set[str] = set()
     for page in decisions.read_targets(vault, decision):
-        present = about.add(vault, page, decision.purpose)
-        keys += [_name_key(revisions[-1]) for revisions in present.values()]
-        key_ids += present
-        for target in page if decision.purpose == RETIRE_REVISION else ():
-            agents = records.list_agents(present[target.key_id])
-            new_agents.update(agent.name for agent in agents if agent.share in target.sealed_keys)
-    shown = about.show()
-    caller = "the officer" if decision.purpose in (*SHARE_PURPOSES, RETIRE_REVISION) else "the requester"
-    requester = _name_requester(decision.requester_certificate) if caller == "the requester" else "The officer"
+        in_use = collector.add(vault, page, decision.purpose)
+        for key_id, revisions in in_use.items():
+            key_names.append(_name_key(revisions[-1]))
+            key_ids.append(key_id)
+        if decision.purpose == RETIRE_REVISION:
+            for target in page:
+                agents = records.list_agents(in_use[target.key_id])
+                new_agents.update(agent.name for agent in agents if agent.share in target.sealed_keys)
+    facts = collector.show()
+
+    if decision.purpose in _OFFICER_PURPOSES:
+        caller = _OFFICER
+        requester = "The officer"
+    else:
+        caller = _REQUESTER
+        requester = _name_requester(decision.requester_certificate)
+
+    effect = _DECISIONS[decision.purpose].format(keys=count_keys(facts["key_count"]))
     lines: list[Line] = [
-        f"{requester} asks to {_DECISIONS[decision.purpose].format(keys=count_keys(shown['key_count']))}.",
+        f"{requester} asks to {effect}.",
         f"Reason: {decision.reason}",
-        Listing("Key owners:", [row["key_owner"] for row in shown["key_owners"]]),
-        Listing("Keys:", keys),
-        Listing("Holds:", [row["reason"] for row in shown["holds"]]),
-        Listing("Old shares of:", [row["name"] for row in shown["former_agents"]]),
+        Listing("Key owners:", [row["key_owner"] for row in facts["key_owners"]]),
+        Listing("Keys:", key_names),
+        Listing("Holds:", [row["reason"] for row in facts["holds"]]),
+        Listing("Old shares of:", [row["name"] for row in facts["former_agents"]]),
         Listing("New agents:", new_agents),
         _list_alarms(vault, key_ids),
     ]
@@ -154,9 +175,12 @@ def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
 
 def _ask_unfreezing(vault: Vault, step: Step, _own_id: str) -> Question:
     contents = freezes.read_contents(vault, [step.key_id])[step.key_id]
-    reasons = [freeze.parse(step.key_id, number, content).reason for number, content in enumerate(contents, 1)]
-    valid = records.read_valid(vault, [step.key_id])[step.key_id]
-    locations = [f"{item.host}:{item.place} of {item.key_owner}" for item in valid]
+    reasons = []
+    for number, content in enumerate(contents, 1):
+        reasons.append(freeze.parse(step.key_id, number, content).reason)
+
+    revisions = records.read_valid(vault, [step.key_id])[step.key_id]
+    locations = [f"{revision.host}:{revision.place} of {revision.key_owner}" for revision in revisions]
     lines: list[Line] = [
         Listing("The officer asks to unfreeze", locations or [f"key {step.key_id}"], "."),
         Listing("It was frozen because:", reasons),
@@ -165,7 +189,7 @@ def _ask_unfreezing(vault: Vault, step: Step, _own_id: str) -> Question:
         "Once a quorum has agreed, it can be recovered again. Agree only if it has never been used to sign.",
     ]
     options = {"key_id": step.key_id, "freeze_id": step.subject_id, "reason": step.reason}
-    return Question("freeze_lift", options, lines, [("the officer", step.subject_id)])
+    return Question("freeze_lift", options, lines, [(_OFFICER, step.subject_id)])
 
 
 def _ask_proof(_vault: Vault, _step: Step, _own_id: str) -> Question:
@@ -179,23 +203,26 @@ def _ask_proof(_vault: Vault, _step: Step, _own_id: str) -> Question:
 class _Concerned:
     """The groups in use that have an agent, or a name; their keys, and their agents by ID."""
 
-    def __init__(self, vault: Vault, agent_id: str, name: str = "") -> None:
+    def __init__(self, vault: Vault, agent_id: str, group_name: str = "") -> None:
         self._agents: dict[str, RecordedAgent] = {}
-        latest: dict[str, Record] = {}
-        groups = set()
-        for valid, present in current_revisions.walk_present(vault):
-            for place, group in handovers.list_groups(present):
+        latest_revisions: dict[str, Record] = {}
+        group_descriptions = set()
+        for valid, in_use in current_revisions.walk_present(vault):
+            for (key_id, _number, _name), group in handovers.list_groups(in_use):
                 agents = {agent.agent_id: agent for agent in group.agents}
-                if group.name == name or agent_id in agents:
-                    self._agents.update(agents)
-                    latest[place[0]] = valid[place[0]][-1]
-                    groups.add(
-                        f"{group.name} ({group.threshold} of {', '.join(sorted(one.name for one in group.agents))})"
-                    )
+                if group.name != group_name and agent_id not in agents:
+                    continue
+                self._agents.update(agents)
+                latest_revisions[key_id] = valid[key_id][-1]
+                agent_names = sorted(agent.name for agent in group.agents)
+                group_descriptions.add(f"{group.name} ({group.threshold} of {', '.join(agent_names)})")
+
+        key_owners = [revision.key_owner for revision in latest_revisions.values()]
+        key_names = [_name_key(revision) for revision in latest_revisions.values()]
         self.lines: list[Line] = [
-            Listing("Today:", groups),
-            Listing(f"It concerns {count_keys(len(latest))} of", [item.key_owner for item in latest.values()], "."),
-            Listing("Keys:", [_name_key(item) for item in latest.values()]),
+            Listing("Today:", group_descriptions),
+            Listing(f"It concerns {count_keys(len(latest_revisions))} of", key_owners, "."),
+            Listing("Keys:", key_names),
         ]
 
     def find(self, agent_id: str) -> RecordedAgent:
@@ -204,12 +231,13 @@ class _Concerned:
         return self._agents[agent_id]
 
 
-def _confirm(people: Iterable[RecordedAgent | Successor], own_id: str) -> list[tuple[str, str]]:
-    others = (each for each in people if each.agent_id != own_id)
-    return [
-        (one.name, spoken_code.hash_agent(one.agent_id, key_id_of_certificate(one.signing_certificate)))
-        for one in others
-    ]
+def _confirm(agents: Iterable[RecordedAgent | Successor], own_id: str) -> list[tuple[str, str]]:
+    codes = []
+    for agent in agents:
+        if agent.agent_id != own_id:
+            signer_id = key_id_of_certificate(agent.signing_certificate)
+            codes.append((agent.name, spoken_code.hash_agent(agent.agent_id, signer_id)))
+    return codes
 
 
 def _warn(agent: RecordedAgent | Successor, own_id: str) -> str:
@@ -218,82 +246,106 @@ def _warn(agent: RecordedAgent | Successor, own_id: str) -> str:
 
 
 def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
-    option = step.new_agents[0].as_option()
-    old_id = own_id if step.name == "hand_over" else step.subject_id
-    new = read_successor(option)
-    concerned = _Concerned(vault, old_id)
-    old = concerned.find(old_id)
+    successor_option = step.new_agents[0].as_option()
+    predecessor_id = own_id if step.name == "hand_over" else step.subject_id
+    successor = read_successor(successor_option)
+    affected = _Concerned(vault, predecessor_id)
+    predecessor = affected.find(predecessor_id)
+
     lines: list[Line]
     if step.name == "take_over":
-        lines = [f"The officer asks you to take over the shares of {old.name}.", *concerned.lines]
-        lines.append("This machine verifies each share. You are then an agent of these keys.")
-        return Question("share_takeover", share_takeover.SourceOptions(predecessor=old_id, group=None), lines)
+        lines = [
+            f"The officer asks you to take over the shares of {predecessor.name}.",
+            *affected.lines,
+            "This machine verifies each share. You are then an agent of these keys.",
+        ]
+        takeover_options = share_takeover.SourceOptions(predecessor=predecessor_id, group=None)
+        return Question("share_takeover", takeover_options, lines)
+
     if step.name == "hand_over":
-        lines = [f"The officer asks you to hand your shares over to {new.name}.", *concerned.lines]
-        lines.append(
-            f"{new.name} can then approve in your place. Keep your keys until the officer says it is complete."
-        )
-        return Question(
-            "share_handover", share_handover.SuccessorOptions(successor=option), lines, _confirm([new], own_id)
-        )
-    recipient = concerned.find(step.recipient_id)
-    lines = [f"The officer says that {old.name} is lost, and asks to restore their shares for {new.name}."]
-    lines += [*concerned.lines, _warn(recipient, own_id)]
-    options = share_repair.LetterOptions(
-        lost=old_id,
-        successor=option,
+        lines = [
+            f"The officer asks you to hand your shares over to {successor.name}.",
+            *affected.lines,
+            f"{successor.name} can then approve in your place. Keep your keys until the officer says it is complete.",
+        ]
+        handover_options = share_handover.SuccessorOptions(successor=successor_option)
+        return Question("share_handover", handover_options, lines, _confirm([successor], own_id))
+
+    recipient = affected.find(step.recipient_id)
+    lines = [
+        f"The officer says that {predecessor.name} is lost, and asks to restore their shares for {successor.name}.",
+        *affected.lines,
+        _warn(recipient, own_id),
+    ]
+    repair_options = share_repair.LetterOptions(
+        lost=predecessor_id,
+        successor=successor_option,
         recipient=recipient.agent_id,
         new_group=None,
         prover=None,
         minimum_threshold=1,
         old_group_id=step.old_group_id,
     )
-    return Question("share_repair", options, lines, _confirm([recipient, new], own_id))
+    return Question("share_repair", repair_options, lines, _confirm([recipient, successor], own_id))
 
 
 def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
-    group = GroupOption(
+    group_option = GroupOption(
         name=step.group,
         threshold=step.threshold,
-        agents=[one.as_option() for one in step.new_agents],
+        agents=[agent.as_option() for agent in step.new_agents],
         lost=None,
         successors=None,
         recipient=None,
         prover=None,
     )
-    new = change_options.read_new_group(group, step.prover, minimum_threshold=1)[0]
-    concerned = _Concerned(vault, "", step.group)
-    recipient = concerned.find(step.recipient_id)
-    codes = [("the officer", new.agent_id)]
-    what = "help change" if step.name == "reshare" else "take your shares in the changed group"
-    names = ", ".join(agent.name for agent in new.agents)
-    lines: list[Line] = [f"The officer asks you to {what} {new.name}. New: {new.threshold} of {names}."]
-    lines += concerned.lines
-    lines += ["WARNING: each of these agents could then recover every key ALONE."] if new.threshold == 1 else []
-    lines += [
-        _warn(agent, own_id) for agent in (recipient, new.prover) if step.name == "reshare" or agent is new.prover
-    ]
-    if step.name == "reshare":
-        codes += _confirm(new.agents if recipient.agent_id == own_id else [recipient], own_id)
-        repair_options = share_repair.LetterOptions(
-            lost=None,
-            successor=None,
-            recipient=recipient.agent_id,
-            new_group=group,
-            prover=step.prover,
-            minimum_threshold=1,
-            old_group_id=step.old_group_id,
-        )
-        return Question("share_repair", repair_options, lines, codes)
-    options = share_takeover.LetterOptions(group=new.name, predecessor=None, confirmed_group=new)
-    return Question("share_takeover", options, lines, [*codes, *_confirm([new.prover], own_id)])
+    new_group = change_options.read_new_group(group_option, step.prover, minimum_threshold=1)[0]
+    affected = _Concerned(vault, "", step.group)
+    recipient = affected.find(step.recipient_id)
+    is_helper = step.name == "reshare"
+
+    action = "help change" if is_helper else "take your shares in the changed group"
+    names = ", ".join(agent.name for agent in new_group.agents)
+    lines: list[Line] = [f"The officer asks you to {action} {new_group.name}. New: {new_group.threshold} of {names}."]
+    lines += affected.lines
+    if new_group.threshold == 1:
+        lines.append("WARNING: each of these agents could then recover every key ALONE.")
+    if is_helper:
+        lines.append(_warn(recipient, own_id))
+    lines.append(_warn(new_group.prover, own_id))
+
+    codes = [(_OFFICER, new_group.agent_id)]
+    if not is_helper:
+        codes += _confirm([new_group.prover], own_id)
+        options = share_takeover.LetterOptions(group=new_group.name, predecessor=None, confirmed_group=new_group)
+        return Question("share_takeover", options, lines, codes)
+
+    # The agent confirms everyone to whom this machine will send shares.
+    if recipient.agent_id == own_id:
+        codes += _confirm(new_group.agents, own_id)
+    else:
+        codes += _confirm([recipient], own_id)
+    repair_options = share_repair.LetterOptions(
+        lost=None,
+        successor=None,
+        recipient=recipient.agent_id,
+        new_group=group_option,
+        prover=step.prover,
+        minimum_threshold=1,
+        old_group_id=step.old_group_id,
+    )
+    return Question("share_repair", repair_options, lines, codes)
 
 
+#: By the name of a letter's step, the function that builds its question.
 _READERS = {
     "approve": _ask_recovery,
     "decide": _ask_decision,
     "unfreeze": _ask_unfreezing,
     "prove": _ask_proof,
-    **dict.fromkeys(("hand_over", "repair", "take_over"), _ask_succession),
-    **dict.fromkeys(("reshare", "take_new_shares"), _ask_resharing),
+    "hand_over": _ask_succession,
+    "repair": _ask_succession,
+    "take_over": _ask_succession,
+    "reshare": _ask_resharing,
+    "take_new_shares": _ask_resharing,
 }

@@ -82,118 +82,175 @@ class Agenda:
 
 def read_agenda(vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mapping[str, Step]) -> Agenda:
     """Compare; ``unfreezing`` has the steps that the officer has asked for, by key ID."""
-    reader = _Reader(vault, groups)
-    reader.agenda.problems += [*known_heads.list_warnings(vault), *reader.list_lost()]
-    is_changing = reader.add_changes()
-    reader.add_revision_retirements()
-    reader.add_requests()
-    reader.add_unfreezing(unfreezing.values())
+    builder = _Reader(vault, groups)
+    agenda = builder.agenda
+    agenda.problems.extend(known_heads.list_warnings(vault))
+    agenda.problems.extend(builder.list_lost())
+
+    is_changing = builder.add_changes()
+    builder.add_revision_retirements()
+    builder.add_requests()
+    builder.add_unfreezing(unfreezing.values())
+
     if is_changing:
-        reader.agenda.plan.append("Then the agents prove their keys, and decide to destroy the replaced shares.")
+        agenda.plan.append("Then the agents prove their keys, and decide to destroy the replaced shares.")
     else:
-        reader.add_proofs()
-        reader.add_retirement()
-        reader.agenda.problems += reader.list_unrecoverable()
-    return reader.agenda
+        builder.add_proofs()
+        builder.add_retirement()
+        agenda.problems.extend(builder.list_unrecoverable())
+    return agenda
 
 
 class _Reader:
+
     def __init__(self, vault: Vault, groups: Sequence[DesiredGroup]) -> None:
         self._vault = vault
-        self._groups = {each.group.name: each for each in groups}
-        self._survey = read_survey(vault, [each.option for each in groups])
+        self._groups = {desired.group.name: desired for desired in groups}
+        self._survey = read_survey(vault, [desired.option for desired in groups])
         self.agenda = Agenda(self._survey)
-        keys = [found.key for found in self._survey.keys.values()]
+
         for name, desired in self._groups.items():
-            recorded = (group for key in keys for item in key.revisions for group in item.groups if group.name == name)
-            change_plan.check_names(desired, {agent.name for group in recorded for agent in group.agents})
-        self._valid = {key.key_id: list(key.revisions) for key in keys if not (key.is_destroyed or key.condemned_by)}
+            change_plan.check_names(desired, self._collect_recorded_names(name))
+
+        #: The valid revisions of the keys that are neither destroyed nor approved for destruction.
+        self._valid: Sound = {}
+        for status in self._survey.keys.values():
+            key = status.key
+            if not key.is_destroyed and not key.condemned_by:
+                self._valid[key.key_id] = list(key.revisions)
+
+        #: The valid revisions that no later revision supersedes.
+        self._present: Sound = {}
         superseded = current_revisions.find_superseded(vault, self._valid)
-        self._present = {
-            key_id: [item for item in revisions if item.number not in superseded[key_id]]
-            for key_id, revisions in self._valid.items()
-        }
+        for key_id, revisions in self._valid.items():
+            self._present[key_id] = [revision for revision in revisions if revision.number not in superseded[key_id]]
+
         self._obsolete = find_obsolete(vault, self._survey)
-        self._written_off = {key_id for key_id, found in self._survey.keys.items() if found.is_written_off}
+        self._written_off = {key_id for key_id, status in self._survey.keys.items() if status.is_written_off}
+
+    def _collect_recorded_names(self, group_name: str) -> set[str]:
+        """Return the names of all agents whom any archive record lists in the recovery group of this name."""
+        names: set[str] = set()
+        for status in self._survey.keys.values():
+            for revision in status.key.revisions:
+                for group in revision.groups:
+                    if group.name == group_name:
+                        names.update(agent.name for agent in group.agents)
+        return names
 
     def list_lost(self) -> Iterator[str]:
-        for name in (agent.name for agent in self._survey.roster.agents if agent.is_lost):
-            yield f"{name} is lost. Replace them in agents, and add 'successors: {{{name}: NAME}}' to the group."
+        for agent in self._survey.roster.agents:
+            if agent.is_lost:
+                name = agent.name
+                yield f"{name} is lost. Replace them in agents, and add 'successors: {{{name}: NAME}}' to the group."
 
     def list_unrecoverable(self) -> list[str]:
-        found = (
-            each
-            for each in self._survey.keys.values()
-            if each.needs_attention and each.obstacle in (NO_QUORUM, DAMAGED)
-        )
-        causes = Counter(explanations.explain_obstacle(each, self._survey.roster).text for each in found)
-        return [
-            f"{count_keys(count)} NOT recoverable: {text}. See the playbook status." for text, count in causes.items()
-        ]
+        causes: Counter[str] = Counter()
+        for status in self._survey.keys.values():
+            if status.needs_attention and status.obstacle in (NO_QUORUM, DAMAGED):
+                explanation = explanations.explain_obstacle(status, self._survey.roster)
+                causes[explanation.text] += 1
+
+        problems = []
+        for text, count in causes.items():
+            problems.append(f"{count_keys(count)} NOT recoverable: {text}. See the playbook status.")
+        return problems
 
     def add_changes(self) -> bool:
         changeable = self._list_changeable()
         differences = change_plan.find_differences(self._groups, changeable)
-        changes, problems = change_plan.plan(differences, self._survey.roster)
-        unlisted, self.agenda.remarks = change_plan.explain_unlisted(self._groups, changeable)
-        self.agenda.problems += [*problems, *unlisted]
-        self.agenda.remarks += self._describe_written_off()
+        changes, blocked_problems = change_plan.plan(differences, self._survey.roster)
+        unlisted_problems, unlisted_notes = change_plan.explain_unlisted(self._groups, changeable)
+        self.agenda.problems += blocked_problems + unlisted_problems
+        self.agenda.remarks = unlisted_notes + self._describe_written_off()
+
         for change in changes:
             self.agenda.plan.append(change.describe())
             self.agenda.incoming |= change.list_incoming()
-            if change.is_next and not Rounds(self._vault, change, self._valid, self.agenda.wanted).ask_next():
-                group = None if change.leaving else change.difference.group.name
-                agent = change.leaving.name if change.leaving else None
-                self.agenda.completions.append(CompletionOptions(agent=agent, group=group))
-        resharing = (step for dummy, step in self.agenda.wanted if step.group)
-        self.agenda.codes.update({step.subject_id: f"the new group {step.group}" for step in resharing})
+            if change.is_next:
+                self._add_next_round(change)
+
+        for _addressee, step in self.agenda.wanted:
+            if step.group:  # only the steps of a resharing name a group
+                self.agenda.codes[step.subject_id] = f"the new group {step.group}"
         return bool(changes)
 
+    def _add_next_round(self, change: change_plan.AgentChange) -> None:
+        """Add the letters that a change of agents needs next, or its completion if it has all its signatures."""
+        rounds = Rounds(self._vault, change, self._valid, self.agenda.wanted)
+        needs_letters = rounds.ask_next()
+        if needs_letters:
+            return
+
+        if change.leaving:
+            completion = CompletionOptions(agent=change.leaving.name, group=None)
+        else:
+            completion = CompletionOptions(agent=None, group=change.difference.group.name)
+        self.agenda.completions.append(completion)
+
     def _describe_written_off(self) -> list[str]:
-        former = {name for key_id in self._written_off for name in self._survey.keys[key_id].former_quorum}
-        if not former:
+        former_names: set[str] = set()
+        for key_id in self._written_off:
+            former_names.update(self._survey.keys[key_id].former_quorum)
+        if not former_names:
             return []
-        return [f"Written-off keys keep their shares, so {', '.join(sorted(former))} still form a quorum for them."]
+
+        names = ", ".join(sorted(former_names))
+        return [f"Written-off keys keep their shares, so {names} still form a quorum for them."]
 
     def _list_changeable(self) -> Sound:
         """Return the revisions in use, without those that no quorum can hand over and that need no handover."""
         obsolete = {(archive.key_id, archive.sealed_key) for archive in self._obsolete}
-        return {
-            key_id: [item for item in revisions if (key_id, item.sealed_key) not in obsolete]
-            for key_id, revisions in self._present.items()
-            if key_id not in self._written_off
-        }
+        changeable: Sound = {}
+        for key_id, revisions in self._present.items():
+            if key_id not in self._written_off:
+                changeable[key_id] = [item for item in revisions if (key_id, item.sealed_key) not in obsolete]
+        return changeable
 
     def add_revision_retirements(self) -> None:
         """Ask the new agents to verify their shares. Notify all old agents: one who is not really lost can object."""
         roster = self._survey.roster
         self.agenda.revision_retirements = revision_retirement.read(self._vault, self._obsolete, roster)
-        for found in self.agenda.revision_retirements:
-            text = revision_retiring.describe(found, roster)
-            (self.agenda.remarks if found.is_waiting else self.agenda.plan).append(text)
-            if found.decision_id is None or found.is_due:
+        for pending in self.agenda.revision_retirements:
+            text = revision_retiring.describe(pending, roster)
+            if pending.is_waiting:
+                self.agenda.remarks.append(text)
+            else:
+                self.agenda.plan.append(text)
+            if pending.decision_id is None or pending.is_due:
                 continue
-            step = Step("decide", found.decision_id)
-            key_ids = self._list_targets(found.decision_id)
-            self.agenda.optional.update(want(self.agenda.wanted, agent, step, key_ids) for agent in found.unanswered)
-            self.agenda.optional -= {want(self.agenda.wanted, agent, step, key_ids) for agent in found.verifiers}
-            self.agenda.codes[found.decision_id] = f"retiring {', '.join(found.list_former_names(roster))}"
+
+            step = Step("decide", pending.decision_id)
+            key_ids = self._list_targets(pending.decision_id)
+            for old_agent in pending.unanswered:
+                letter = want(self.agenda.wanted, old_agent, step, key_ids)
+                self.agenda.optional.add(letter)
+            for verifier in pending.verifiers:
+                letter = want(self.agenda.wanted, verifier, step, key_ids)
+                self.agenda.optional.discard(letter)
+
+            former_names = ", ".join(pending.list_former_names(roster))
+            self.agenda.codes[pending.decision_id] = f"retiring {former_names}"
 
     def add_requests(self) -> None:
         """Their codes are not shown: anybody with a credential can store a request, so the requester must call."""
         events = activity.read_events(self._vault)
         self.agenda.logged_alarms = alarms.find_in_events(events)
-        found = activity.read_activity(self._vault, self._survey, events)
-        for row in (row for row in found.requests if row["possible"]):
-            key_ids = stored_requests.read_verified(self._vault, row["id"]).key_ids
+        open_items = activity.read_activity(self._vault, self._survey, events)
+
+        for request in open_items.requests:
+            if not request["possible"]:
+                continue
+            key_ids = stored_requests.read_verified(self._vault, request["id"]).key_ids
             self._add_vote(
-                row,
+                request,
                 "approve",
                 key_ids,
-                f"Recovery request {row['id'][:8]} for {row['host']}",
-                f"recover -e keyops_host={row['host']} -e keyops_request_id={row['id']}",
+                f"Recovery request {request['id'][:8]} for {request['host']}",
+                f"recover -e keyops_host={request['host']} -e keyops_request_id={request['id']}",
             )
-        for decision in found.decisions:
+
+        for decision in open_items.decisions:
             if not decision["possible"] or decision["purpose"] in retirement.REASONS:
                 continue
             self._add_vote(
@@ -204,80 +261,129 @@ class _Reader:
                 f"decide -e keyops_purpose={decision['purpose']} -e keyops_decision_id={decision['id']}",
             )
 
-    def _add_vote(self, row: OpenRow, step: str, key_ids: Sequence[str], what: str, playbook: str) -> None:
-        state = f"needs {row['needed']} of {', '.join(row['awaited'])}, who get the code from the requester"
-        self.agenda.plan.append(
-            f"{what} {state}." if row["needed"] else f"{what} is approved. Run the playbook {playbook}"
-        )
-        for agent, today in self._list_voters(key_ids):
-            if today.name in row["awaited"]:
-                want(self.agenda.wanted, agent, Step(step, row["id"]), key_ids)
+    def _add_vote(self, row: OpenRow, step_name: str, key_ids: Sequence[str], title: str, playbook: str) -> None:
+        if row["needed"]:
+            state = f"needs {row['needed']} of {', '.join(row['awaited'])}, who get the code from the requester"
+            self.agenda.plan.append(f"{title} {state}.")
+        else:
+            self.agenda.plan.append(f"{title} is approved. Run the playbook {playbook}")
+
+        for recorded, current in self._list_voters(key_ids):
+            if current.name in row["awaited"]:
+                want(self.agenda.wanted, recorded, Step(step_name, row["id"]), key_ids)
 
     def add_unfreezing(self, steps: Iterable[Step]) -> None:
         for step in steps:
-            freeze = self._survey.keys[step.key_id].key.freeze if step.key_id in self._valid else None
+            if step.key_id not in self._valid:
+                continue
+            freeze = self._survey.keys[step.key_id].key.freeze
             if not freeze or freeze.freeze_id != step.subject_id or freeze.lifted_for:
                 continue
-            voters = [agent for agent, dummy in self._list_voters([step.key_id])]
-            ids = {step.key_id: [agent.agent_id for agent in voters]}
-            lifts = freezes.read_lifts(self._vault, {step.key_id: step.subject_id}, ids)[step.key_id]
-            poll = lift_statement.make_poll(step.key_id, step.subject_id, lifts)
-            for agent in (agent for agent in voters if not has_voted(agent, poll)):
-                want(self.agenda.wanted, agent, step, [step.key_id])
+
+            voters = [recorded for recorded, _current in self._list_voters([step.key_id])]
+            voter_ids = [agent.agent_id for agent in voters]
+            approvals = freezes.read_lifts(self._vault, {step.key_id: step.subject_id}, {step.key_id: voter_ids})
+            poll = lift_statement.make_poll(step.key_id, step.subject_id, approvals[step.key_id])
+            for agent in voters:
+                if not has_voted(agent, poll):
+                    want(self.agenda.wanted, agent, step, [step.key_id])
+
             self.agenda.plan.append(f"Unfreezing key {step.key_id[:16]} needs a quorum of its agents.")
             self.agenda.codes[step.subject_id] = f"unfreezing key {step.key_id[:16]}"
 
     def add_proofs(self) -> None:
-        since = times.write_time(times.now() - _PROOF_INTERVAL)
+        cutoff = times.write_time(times.now() - _PROOF_INTERVAL)
         roster = self._survey.roster
-        due = {
-            one
-            for one in roster.agents
-            if not one.is_lost and not (one.proof and one.is_proven and one.proof.created > since)
-        }
+        due_agents = {agent for agent in roster.agents if _is_proof_due(agent, cutoff)}
+        if not due_agents:
+            return
+
         holders: dict[str, tuple[RecordedAgent, set[str]]] = {}
-        for key_id, revisions in self._list_changeable().items() if due else ():
-            for agent in (agent for agent in records.list_agents(revisions) if roster.find(agent) in due):
-                holders.setdefault(agent.agent_id, (agent, set()))[1].add(key_id)
-        for agent, key_ids in holders.values():
-            want(self.agenda.wanted, agent, Step("prove"), key_ids)
+        for key_id, revisions in self._list_changeable().items():
+            for recorded in records.list_agents(revisions):
+                if roster.find(recorded) in due_agents:
+                    _holder, key_ids = holders.setdefault(recorded.agent_id, (recorded, set()))
+                    key_ids.add(key_id)
+
+        for holder, key_ids in holders.values():
+            want(self.agenda.wanted, holder, Step("prove"), key_ids)
 
     def add_retirement(self) -> None:
+        old_shares = self._find_old_shares()
+        if not old_shares:
+            return
+        reason = retirement.REASONS[old_shares.purpose]
+        self.agenda.plan.append(f"{count_keys(len(old_shares.targets))}: the agents decide to {reason}.")
+
+        unproven_ids = {agent.agent_id for agent in self._survey.roster.agents if not agent.is_proven}
+        if old_shares.heirs & unproven_ids or self.agenda.problems:
+            return
+
+        self.agenda.old_shares = old_shares
+        if old_shares.decision_id:
+            self._add_destruction_votes(old_shares, old_shares.decision_id)
+
+    def _find_old_shares(self) -> Retirement | None:
+        """Return the next set of unneeded shares whose destruction a quorum can approve, or None."""
         # No quorum can decide about these keys yet, or ever. They must not hold up the others.
         undecidable = self._written_off.union(archive.key_id for archive in self._obsolete)
-        valid = {key_id: revisions for key_id, revisions in self._valid.items() if key_id not in undecidable}
-        if not (found := retirement.find(self._vault, valid, {key_id: self._present[key_id] for key_id in valid})):
-            return
-        self.agenda.plan.append(
-            f"{count_keys(len(found.targets))}: the agents decide to {retirement.REASONS[found.purpose]}."
-        )
-        unproven = {agent.agent_id for agent in self._survey.roster.agents if not agent.is_proven}
-        if found.heirs & unproven or self.agenda.problems:
-            return
-        self.agenda.old_shares = found
-        if not (decision_id := found.decision_id):
-            return
-        key_ids = [target.key_id for target in found.targets]
-        present = {key_id: self._present[key_id] for key_id in key_ids}
-        poll = decisions.read_poll(self._vault, decision_id, decisions.read(self._vault, decision_id), present)
-        self.agenda.is_approved = all(decisions.is_decided(poll, revisions) for revisions in present.values())
-        groups = {
-            name for agent in self._survey.roster.agents if agent.agent_id in found.heirs for name in agent.groups
-        }
-        for agent, today in self._list_voters(key_ids):
-            is_needed = agent.agent_id in found.heirs or (not self.agenda.is_approved and groups & set(today.groups))
-            if is_needed and not has_voted(agent, poll):
-                want(self.agenda.wanted, agent, Step("decide", decision_id), self._list_targets(decision_id))
+        valid: Sound = {}
+        in_use: Sound = {}
+        for key_id, revisions in self._valid.items():
+            if key_id not in undecidable:
+                valid[key_id] = revisions
+                in_use[key_id] = self._present[key_id]
+        return retirement.find(self._vault, valid, in_use)
+
+    def _add_destruction_votes(self, old_shares: Retirement, decision_id: str) -> None:
+        """Record whether the decision to destroy old shares is approved, and add letters for the missing approvals.
+
+        Every agent who holds a replacement share is asked. The other members of these agents' groups are asked only
+        until the decision has a quorum.
+        """
+        key_ids = [target.key_id for target in old_shares.targets]
+        in_use = {key_id: self._present[key_id] for key_id in key_ids}
+        decision = decisions.read(self._vault, decision_id)
+        poll = decisions.read_poll(self._vault, decision_id, decision, in_use)
+        self.agenda.is_approved = all(decisions.is_decided(poll, revisions) for revisions in in_use.values())
+
+        successor_groups: set[str] = set()
+        for agent in self._survey.roster.agents:
+            if agent.agent_id in old_shares.heirs:
+                successor_groups.update(agent.groups)
+
+        for recorded, current in self._list_voters(key_ids):
+            is_successor = recorded.agent_id in old_shares.heirs
+            is_needed_for_quorum = not self.agenda.is_approved and not successor_groups.isdisjoint(current.groups)
+            if (is_successor or is_needed_for_quorum) and not has_voted(recorded, poll):
+                want(self.agenda.wanted, recorded, Step("decide", decision_id), self._list_targets(decision_id))
                 self.agenda.codes[decision_id] = "destroying old shares"
 
     def _list_targets(self, decision_id: str) -> list[str]:
-        pages = decisions.read_targets(self._vault, decisions.read(self._vault, decision_id))
-        return [target.key_id for page in pages for target in page]
+        decision = decisions.read(self._vault, decision_id)
+        key_ids: list[str] = []
+        for page in decisions.read_targets(self._vault, decision):
+            key_ids.extend(target.key_id for target in page)
+        return key_ids
 
     def _list_voters(self, key_ids: Iterable[str]) -> list[tuple[RecordedAgent, Agent]]:
         """Today's agents of these keys, as a record has them and as the inventory does."""
-        agents = records.list_agents(item for key_id in key_ids for item in self._present.get(key_id, ()))
-        distinct = {(agent.agent_id, agent.name): agent for agent in agents}.values()
-        return [
-            (agent, today) for agent in distinct if (today := self._survey.roster.find(agent)) and today.can_approve
-        ]
+        distinct: dict[tuple[str, str], RecordedAgent] = {}
+        for key_id in key_ids:
+            for recorded in records.list_agents(self._present.get(key_id, ())):
+                distinct[recorded.agent_id, recorded.name] = recorded
+
+        voters = []
+        for recorded in distinct.values():
+            current = self._survey.roster.find(recorded)
+            if current and current.can_approve:
+                voters.append((recorded, current))
+        return voters
+
+
+def _is_proof_due(agent: Agent, cutoff: str) -> bool:
+    """Return whether an agent who is not lost lacks a passed proof that is newer than the cutoff time."""
+    if agent.is_lost:
+        return False
+    has_recent_proof = agent.proof and agent.is_proven and agent.proof.created > cutoff
+    return not has_recent_proof

@@ -30,13 +30,18 @@ LETTER = "LETTER"
 REPLY = "REPLY"
 #: Compressed bytes in one file: about 20,000 keys with the post-quantum layer. A larger message has several parts.
 PART_LIMIT = 48 * 1024 * 1024
-#: Bytes of a file as it arrives, and of a whole message when it is unpacked.
-FILE_LIMIT, _MESSAGE_LIMIT = 4 * PART_LIMIT, 2 * 1024**3
-_OUTSIDE = bytes(sorted(set(range(256)) - set(f"{string.ascii_letters}{string.digits}+/".encode())))
+#: The maximum size in bytes of a file as it arrives.
+FILE_LIMIT = 4 * PART_LIMIT
+#: The maximum size in bytes of a whole message after decompression.
+_MESSAGE_LIMIT = 2 * 1024**3
+_BASE64_ALPHABET = f"{string.ascii_letters}{string.digits}+/".encode()
+_OUTSIDE = bytes(sorted(set(range(256)) - set(_BASE64_ALPHABET)))
 _MARKUP = re.compile(rb"&(?:gt|nbsp);|</?(?:br|div|p|pre)\b[^<>]{0,200}>")
 #: SHA-256 of the whole compressed message, number of the part, number of parts.
 _PREFIX = struct.Struct(">32sHH")
+#: The length in bytes of the checksum at the end of each block.
 _CHECKSUM = 8
+_BYTES_PER_LINE = 48
 
 
 @dataclass(frozen=True)
@@ -60,26 +65,37 @@ class Part:
 def write(kind: str, message: Message, path: str, greeting: str) -> list[str]:
     """Write ``PATH.txt``, or ``PATH.1of2.txt`` and so on, with mode 0600; returns the paths."""
     packed = _pack(message)
-    starts = range(0, len(packed), PART_LIMIT)
-    digest = hashlib.sha256(packed).digest()
-    names = (
-        [f"{path}.{index + 1}of{len(starts)}.txt" for index in range(len(starts))] if starts[1:] else [f"{path}.txt"]
-    )
-    for number, (start, name) in enumerate(zip(starts, names), start=1):
-        block = _PREFIX.pack(digest, number, len(starts)) + packed[start : start + PART_LIMIT]
+    offsets = range(0, len(packed), PART_LIMIT)
+    total = len(offsets)
+    message_id = hashlib.sha256(packed).digest()
+
+    file_paths = []
+    for number, offset in enumerate(offsets, start=1):
+        block = _PREFIX.pack(message_id, number, total) + packed[offset : offset + PART_LIMIT]
         block += hashlib.sha256(block).digest()[:_CHECKSUM]
-        text = io.BytesIO()
-        text.write(f"{greeting}\n\n-----BEGIN KEYOPS {kind}-----\n".encode())
-        text.writelines(base64.b64encode(block[at : at + 48]).rstrip(b"=") + b"\n" for at in range(0, len(block), 48))
-        text.write(f"-----END KEYOPS {kind}-----\n".encode())
-        safe_files.replace(safe_files.NewFile(name, text.getvalue()))
-    return names
+
+        file_path = f"{path}.{number}of{total}.txt" if total > 1 else f"{path}.txt"
+        safe_files.replace(safe_files.NewFile(file_path, _encode_block(kind, block, greeting)))
+        file_paths.append(file_path)
+    return file_paths
+
+
+def _encode_block(kind: str, block: bytes, greeting: str) -> bytes:
+    """Return the text of one file: the greeting, and the block in unpadded base64 between BEGIN and END markers."""
+    text = io.BytesIO()
+    text.write(f"{greeting}\n\n-----BEGIN KEYOPS {kind}-----\n".encode())
+    for offset in range(0, len(block), _BYTES_PER_LINE):
+        line = base64.b64encode(block[offset : offset + _BYTES_PER_LINE])
+        text.write(line.rstrip(b"=") + b"\n")
+    text.write(f"-----END KEYOPS {kind}-----\n".encode())
+    return text.getvalue()
 
 
 def _pack(message: Message) -> bytes:
+    entries = [("header", message.header), *message.objects.items()]
     packed = io.BytesIO()
     with gzip.GzipFile(fileobj=packed, mode="wb", compresslevel=6, mtime=0) as stream:
-        for path, content in (("header", message.header), *message.objects.items()):
+        for path, content in entries:
             stream.write(f"{path} {len(content)}\n".encode() + content)
     return packed.getvalue()
 
@@ -95,52 +111,93 @@ def read_parts(kind: str, path: str) -> list[Part]:
     try:
         return _find_parts(kind, content)
     except FormatError:
-        if not re.search(rb"(?im)^content-transfer-encoding:", content):
+        is_mail = re.search(rb"(?im)^content-transfer-encoding:", content)
+        if not is_mail:
             raise
-    bodies = (part.get_payload(decode=True) for part in email.message_from_bytes(content).walk())
-    return _find_parts(kind, b"\n".join(body for body in bodies if isinstance(body, bytes)))
+    return _find_parts(kind, _decode_mail_bodies(content))
+
+
+def _decode_mail_bodies(mail: bytes) -> bytes:
+    """Return the bodies of all MIME parts of a mail, joined and with their transfer encoding removed."""
+    bodies = []
+    for mime_part in email.message_from_bytes(mail).walk():
+        body = mime_part.get_payload(decode=True)
+        if isinstance(body, bytes):
+            bodies.append(body)
+    return b"\n".join(bodies)
 
 
 def _find_parts(kind: str, content: bytes) -> list[Part]:
-    before, *blocks = _MARKUP.sub(b"", content).translate(None, _OUTSIDE).split(f"BEGINKEYOPS{kind}".encode())
-    if not blocks and f"ENDKEYOPS{kind}".encode() not in before:
-        other = REPLY if kind == LETTER else LETTER
-        found = f"a {other.lower()}, " if f"BEGINKEYOPS{other}".encode() in before else ""
-        older = "; files ending in .request and .approval are for the playbooks approve and recover"
-        raise FormatError(f"it is {found}not a {kind.lower()}{'' if found else older}")
-    return [_decode(block.partition(f"ENDKEYOPS{kind}".encode())[0]) for block in blocks or [b""]]
+    begin_marker = f"BEGINKEYOPS{kind}".encode()
+    end_marker = f"ENDKEYOPS{kind}".encode()
+    preamble, *blocks = _keep_base64_characters(content).split(begin_marker)
+    if not blocks:
+        if end_marker not in preamble:
+            raise FormatError(_explain_wrong_kind(kind, preamble))
+        blocks = [b""]  # the beginning is cut off, which is reported as damage
+
+    parts = []
+    for block in blocks:
+        encoded, _marker, _rest = block.partition(end_marker)
+        parts.append(_decode(encoded))
+    return parts
+
+
+def _keep_base64_characters(content: bytes) -> bytes:
+    """Remove the HTML that mail programs add, and then every character outside the base64 alphabet."""
+    return _MARKUP.sub(b"", content).translate(None, _OUTSIDE)
+
+
+def _explain_wrong_kind(expected_kind: str, text: bytes) -> str:
+    """Return the error message for a text that has no marker of the expected kind, letter or reply."""
+    other_kind = REPLY if expected_kind == LETTER else LETTER
+    if f"BEGINKEYOPS{other_kind}".encode() in text:
+        return f"it is a {other_kind.lower()}, not a {expected_kind.lower()}"
+
+    hint = "; files ending in .request and .approval are for the playbooks approve and recover"
+    return f"it is not a {expected_kind.lower()}{hint}"
 
 
 def _decode(text: bytes) -> Part:
-    block = memoryview(base64.b64decode(text + b"==") if len(text) % 4 != 1 else b"")
+    has_valid_length = len(text) % 4 != 1
+    block = memoryview(base64.b64decode(text + b"==") if has_valid_length else b"")
     body = block[:-_CHECKSUM]
     checksum = block[-_CHECKSUM:]
     if len(body) < _PREFIX.size or hashlib.sha256(body).digest()[:_CHECKSUM] != checksum:
         raise FormatError("it is damaged: text is missing or was changed. Have it sent again, as an attachment")
+
     message_id, number, total = _PREFIX.unpack_from(body)
     return Part(message_id, number, total, bytes(body[_PREFIX.size :]))
 
 
 def join(parts: Sequence[Part]) -> Message:
     """The message of these parts, in any order; raises FormatError."""
-    if len({part.message_id for part in parts}) > 1:
+    message_ids = {part.message_id for part in parts}
+    if len(message_ids) > 1:
         raise FormatError("there are several messages; take one at a time")
-    data = {part.number: part.data for part in parts}
+
+    data_by_number = {part.number: part.data for part in parts}
     numbers = range(1, parts[0].total + 1)
-    if missing := [str(number) for number in numbers if number not in data]:
+    missing = [str(number) for number in numbers if number not in data_by_number]
+    if missing:
         raise FormatError(f"it is incomplete: part {', '.join(missing[:10])} of {len(numbers)} is missing")
+
     try:
-        objects = dict(_unpack(b"".join(data[number] for number in numbers)))
-        return Message(objects.pop("header"), objects)
+        packed = b"".join(data_by_number[number] for number in numbers)
+        objects = dict(_unpack(packed))
+        header = objects.pop("header")
+        return Message(header, objects)
     except (OSError, EOFError, KeyError, ValueError, zlib.error) as error:
         raise FormatError("it is damaged: it cannot be unpacked. Have it sent again") from error
 
 
 def _unpack(packed: bytes) -> Iterator[tuple[str, bytes]]:
+    # Records compress about tenfold. A far higher ratio is meant to exhaust the memory.
+    max_size = min(_MESSAGE_LIMIT, 100 * len(packed) + 2**22)
     with gzip.GzipFile(fileobj=io.BytesIO(packed)) as stream:
         while line := stream.readline(400):
-            path, size = line.decode("ascii").split()
-            # Records compress about tenfold. Far more than that is meant to exhaust the memory.
-            if not 0 <= int(size) <= CONTENT_LIMIT or stream.tell() > min(_MESSAGE_LIMIT, 100 * len(packed) + 2**22):
+            path, size_text = line.decode("ascii").split()
+            size = int(size_text)
+            if not 0 <= size <= CONTENT_LIMIT or stream.tell() > max_size:
                 raise FormatError("it is too large when unpacked")
-            yield path, stream.read(int(size))
+            yield path, stream.read(size)

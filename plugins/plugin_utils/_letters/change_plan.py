@@ -11,7 +11,7 @@ no machine holds a quorum of shares; a repair, in which one does; or resharing, 
 from __future__ import annotations
 
 import functools
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from itertools import product
 
@@ -31,6 +31,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 _read_signer = functools.lru_cache(maxsize=1024)(key_id_of_certificate)
 
+#: The properties that make recorded groups equal: the name, the threshold, and the sorted IDs and names of the agents.
+_GroupShape = tuple[str, int, tuple[tuple[str, str], ...]]
+
 
 @dataclass(frozen=True)
 class DesiredGroup:
@@ -42,26 +45,33 @@ class DesiredGroup:
     @property
     def successors(self) -> dict[str, str | None]:
         """By the name of an agent who leaves, that of the successor."""
-        return {str(old): new and str(new) for old, new in (self.option["successors"] or {}).items()}
+        declared = self.option["successors"] or {}
+        successors: dict[str, str | None] = {}
+        for departing, successor in declared.items():
+            successors[str(departing)] = str(successor) if successor else successor
+        return successors
 
     def has(self, agent: RecordedAgent) -> bool:
         """Whether both keys of a recorded agent are a member's."""
-        keys = (agent.agent_id, _read_signer(agent.signing_certificate))
-        return any((member.agent_id, member.signer_id) == keys for member in self.group.agents)
+        key_ids = (agent.agent_id, _read_signer(agent.signing_certificate))
+        return any((member.agent_id, member.signer_id) == key_ids for member in self.group.agents)
 
     def matches(self, group: RecordedGroup) -> bool:
         """Whether a recorded group is this one."""
-        return self.has_size_of(group) and all(map(self.has, group.agents))
+        return self.has_size_of(group) and all(self.has(agent) for agent in group.agents)
 
     def has_size_of(self, group: RecordedGroup) -> bool:
         """Whether both are m of n."""
-        return (group.threshold, len(group.agents)) == (self.group.threshold, len(self.group.agents))
+        return group.threshold == self.group.threshold and len(group.agents) == len(self.group.agents)
 
     def enrolments_of(self, *agents: RecoveryAgent) -> tuple[Enrolment, ...]:
         """These members, for a letter."""
-        options = {option["name"]: option for option in self.option["agents"]}
-        names = sorted(agent.name for agent in agents)
-        return tuple(Enrolment(**{key: str(text or "") for key, text in options[name].items()}) for name in names)
+        options_by_name = {option["name"]: option for option in self.option["agents"]}
+        enrolments = []
+        for name in sorted(agent.name for agent in agents):
+            fields = {key: str(text or "") for key, text in options_by_name[name].items()}
+            enrolments.append(Enrolment(**fields))
+        return tuple(enrolments)
 
 
 @dataclass
@@ -98,104 +108,160 @@ class AgentChange:
     def list_incoming(self) -> set[str]:
         """Return the IDs of the agents who get shares by it, and have none in the old group."""
         new_agents = [self.receiver] if self.leaving else self.difference.desired.group.agents
-        return {agent.agent_id for agent in new_agents} - {agent.agent_id for agent in self.difference.group.agents}
+        new_ids = {agent.agent_id for agent in new_agents}
+        old_ids = {agent.agent_id for agent in self.difference.group.agents}
+        return new_ids - old_ids
 
     def describe(self) -> str:
         """All its rounds."""
-        old = self.difference.group
-        new = self.difference.desired.group
+        new_group = self.difference.desired.group
         receiver = self.receiver.name
-        about = f"{new.name}, {count_keys(len({place[0] for place in self.difference.places}))}"
+        key_ids = {key_id for key_id, _number, _group_name in self.difference.places}
+        subject = f"{new_group.name}, {count_keys(len(key_ids))}"
         if self.leaving and not self.helpers:
-            return f"{about}: {self.leaving.name} hands over, then {receiver} takes over."
-        recipient, *others = (agent.name for agent in self.helpers)
-        some = "" if old.threshold > len(others) else f"{old.threshold - 1} of "
-        first = f"First, {some}{', '.join(others)} must contribute shares. " if old.threshold > 1 else ""
+            return f"{subject}: {self.leaving.name} hands over, then {receiver} takes over."
+
+        recipient = self.helpers[0].name
+        first_round = self._describe_contributions()
         risk = "Meanwhile, the recipient's machine could decrypt every key of the group."
         if self.leaving:
             rounds = f"The recipient, {recipient}, restores the lost shares. Then {receiver} takes over."
-            return f"{about}: {self.leaving.name} is lost. {first}{rounds} {risk}"
+            return f"{subject}: {self.leaving.name} is lost. {first_round}{rounds} {risk}"
+
         rounds = (
             f"The recipient, {recipient}, creates new shares. All agents take over theirs. "
             f"Then the prover, {receiver}, verifies them."
         )
-        return f"{about}: reshare to {new.threshold} of {len(new.agents)}. {first}{rounds} {risk}"
+        return f"{subject}: reshare to {new_group.threshold} of {len(new_group.agents)}. {first_round}{rounds} {risk}"
+
+    def _describe_contributions(self) -> str:
+        """Return a sentence about the agents who must first contribute shares, or "" if one share is a quorum."""
+        needed = self.difference.group.threshold - 1
+        if needed < 1:
+            return ""
+
+        names = [agent.name for agent in self.helpers[1:]]
+        how_many = f"{needed} of " if needed < len(names) else ""
+        return f"First, {how_many}{', '.join(names)} must contribute shares. "
 
 
-def find_differences(desired: Mapping[str, DesiredGroup], present: Sound) -> list[Difference]:
+def find_differences(desired: Mapping[str, DesiredGroup], in_use: Sound) -> list[Difference]:
     """Compare the revisions in use with the inventory. For groups that it lacks, see ``explain_unlisted``."""
-    found: dict[tuple[str, int, tuple[tuple[str, str], ...]], Difference] = {}
-    for key_id, revisions in present.items():
-        groups = [item for item in handovers.list_groups({key_id: revisions}) if item[1].name in desired]
-        current = {place for place, group in groups if desired[group.name].matches(group)}
-        for place, group in (item for item in groups if item[0] not in current):
+    differences: dict[_GroupShape, Difference] = {}
+    for key_id, revisions in in_use.items():
+        listed = []
+        up_to_date = set()
+        for group_ref, group in handovers.list_groups({key_id: revisions}):
+            if group.name in desired:
+                listed.append((group_ref, group))
+                if desired[group.name].matches(group):
+                    up_to_date.add(group_ref)
+        up_to_date_names = {group_name for _key_id, _number, group_name in up_to_date}
+
+        for group_ref, group in listed:
+            if group_ref in up_to_date:
+                continue
             members = sorted((agent.agent_id, agent.name) for agent in group.agents)
             shape = (group.name, group.threshold, tuple(members))
-            difference = found.setdefault(shape, Difference(desired[group.name], group))
-            difference.places.add(place)
-            difference.is_archived_again &= any(other[2] == group.name for other in current)
-    return [found[shape] for shape in sorted(found)]
+            difference = differences.setdefault(shape, Difference(desired[group.name], group))
+            difference.places.add(group_ref)
+            if group.name not in up_to_date_names:
+                difference.is_archived_again = False
+    return [differences[shape] for shape in sorted(differences)]
 
 
-def explain_unlisted(desired: Mapping[str, DesiredGroup], present: Sound) -> tuple[list[str], list[str]]:
+def explain_unlisted(desired: Mapping[str, DesiredGroup], in_use: Sound) -> tuple[list[str], list[str]]:
     """Problems and remarks about groups in use whose names the inventory lacks.
 
     A group that was dropped from keys that have others is a remark. One that was renamed is a problem, unless the
     name is all that has changed.
     """
-    found: dict[tuple[str, bool], set[str]] = {}
-    for revision in (revision for revisions in present.values() for revision in revisions):
-        names = {group.name for group in revision.groups}
-        others = [each for name, each in desired.items() if name not in names]
-        for group in (group for group in revision.groups if group.name not in desired):
-            if not any(each.matches(group) for each in others):
-                is_renamed = names.isdisjoint(desired) or any(any(map(each.has, group.agents)) for each in others)
-                text = f"{group.name} ({group.threshold} of {', '.join(sorted(one.name for one in group.agents))})"
-                found.setdefault((text, is_renamed), set()).add(revision.key_id)
+    affected_keys: dict[tuple[str, bool], set[str]] = {}
+    for revisions in in_use.values():
+        for revision in revisions:
+            for description, is_renamed in _find_unlisted_groups(desired, revision.groups):
+                affected_keys.setdefault((description, is_renamed), set()).add(revision.key_id)
+
     problems = []
-    remarks = []
-    for (text, is_renamed), key_ids in sorted(found.items()):
-        fact = f"The group {text} can decrypt {count_keys(len(key_ids))}, and the inventory has no group of that name."
+    notes = []
+    for (description, is_renamed), key_ids in sorted(affected_keys.items()):
+        keys = count_keys(len(key_ids))
+        fact = f"The group {description} can decrypt {keys}, and the inventory has no group of that name."
         if is_renamed:
             problems.append(f"{fact} Undo the renaming, or list it again with today's agents, who then take it over.")
         else:
-            remarks.append(f"{fact} Its shares are kept.")
-    return problems, remarks
+            notes.append(f"{fact} Its shares are kept.")
+    return problems, notes
+
+
+def _find_unlisted_groups(
+    desired: Mapping[str, DesiredGroup], groups: Sequence[RecordedGroup]
+) -> list[tuple[str, bool]]:
+    """Describe each of a revision's recovery groups that the inventory lacks, and state whether it seems renamed."""
+    recorded_names = {group.name for group in groups}
+    candidates = [candidate for name, candidate in desired.items() if name not in recorded_names]
+
+    unlisted = []
+    for group in groups:
+        if group.name in desired or any(candidate.matches(group) for candidate in candidates):
+            continue
+        is_renamed = recorded_names.isdisjoint(desired) or _has_common_agent(group, candidates)
+        agent_names = sorted(agent.name for agent in group.agents)
+        unlisted.append((f"{group.name} ({group.threshold} of {', '.join(agent_names)})", is_renamed))
+    return unlisted
+
+
+def _has_common_agent(group: RecordedGroup, candidates: Iterable[DesiredGroup]) -> bool:
+    """Return whether any agent of a recorded group is a member of any of these groups of the inventory."""
+    return any(candidate.has(agent) for candidate, agent in product(candidates, group.agents))
 
 
 def plan(differences: Sequence[Difference], roster: Roster) -> tuple[list[AgentChange], list[str]]:
     """The changes, and a sentence for each difference that no procedure can end."""
-    lost = {agent.agent_id for agent in roster.agents if not agent.can_approve}
-    for each in differences:
-        names = each.desired.option["lost"] or ()
-        lost.update(
-            agent.agent_id for agent in each.group.agents if agent.name in names and not each.desired.has(agent)
-        )
-    pairs = [_pair(each) for each in differences]
-    # A handover moves all of an agent's shares: they must leave every group, with one successor in all of them.
-    heirs: dict[str, set[str | None]] = {agent_id: {None} for agent_id in roster.agent_ids}
-    for each, paired in zip(differences, pairs):
-        for agent in each.group.agents:
-            heirs.setdefault(agent.agent_id, set()).add(paired[agent].agent_id if agent in paired else None)
+    lost_ids = _collect_lost_ids(differences, roster)
+    pairings = [_pair(difference) for difference in differences]
+
+    # A handover moves all of an agent's shares, so the agent must leave every group, with the same successor in each.
+    # None represents a group in which the agent stays or has no successor.
+    successor_ids: dict[str, set[str | None]] = {agent_id: {None} for agent_id in roster.agent_ids}
+    for difference, pairing in zip(differences, pairings):
+        for agent in difference.group.agents:
+            successor_id = pairing[agent].agent_id if agent in pairing else None
+            successor_ids.setdefault(agent.agent_id, set()).add(successor_id)
+
     changes: list[AgentChange] = []
     problems = []
-    for each, paired in zip(differences, pairs):
-        is_paired = paired and all(len(heirs[agent.agent_id]) == 1 for agent in paired)
-        planned = _plan_successions(each, paired, lost) if is_paired else _plan_resharing(each, lost)
+    for difference, pairing in zip(differences, pairings):
+        if pairing and all(len(successor_ids[agent.agent_id]) == 1 for agent in pairing):
+            planned = _plan_successions(difference, pairing, lost_ids)
+        else:
+            planned = _plan_resharing(difference, lost_ids)
         _require_recipient(planned)
+
         changes += planned
-        if not planned and not each.is_archived_again:
-            problems.append(_explain_blocked(each, lost))
+        if not planned and not difference.is_archived_again:
+            problems.append(_explain_blocked(difference, lost_ids))
     return changes, problems
 
 
-def _explain_blocked(difference: Difference, lost: Set[str]) -> str:
-    what = f"{difference.group.name}: {len(difference.places)} record(s) cannot be changed"
-    unable = [agent.name for agent in difference.desired.group.agents if agent.agent_id in lost]
-    if unable and _choose_helpers(difference, lost):
-        return f"{what} while the group lists {', '.join(unable)}: lost, or with a failed proof. Replace them."
+def _collect_lost_ids(differences: Sequence[Difference], roster: Roster) -> set[str]:
+    """Return the IDs of the current agents who cannot approve, and of the former agents who are reported as lost."""
+    lost_ids = {agent.agent_id for agent in roster.agents if not agent.can_approve}
+    for difference in differences:
+        lost_names = difference.desired.option["lost"] or ()
+        for agent in difference.group.agents:
+            if agent.name in lost_names and not difference.desired.has(agent):
+                lost_ids.add(agent.agent_id)
+    return lost_ids
+
+
+def _explain_blocked(difference: Difference, lost_ids: Set[str]) -> str:
+    fact = f"{difference.group.name}: {len(difference.places)} record(s) cannot be changed"
+    lost_members = [agent.name for agent in difference.desired.group.agents if agent.agent_id in lost_ids]
+    if lost_members and _choose_helpers(difference, lost_ids):
+        return f"{fact} while the group lists {', '.join(lost_members)}: lost, or with a failed proof. Replace them."
     return (
-        f"{what}, because too many of their agents are lost or have failed a proof. Replace lost agents in the "
+        f"{fact}, because too many of their agents are lost or have failed a proof. Replace lost agents in the "
         "inventory, and run the playbook archive for keys that are still on their hosts. Write off the others with "
         "keyops_write_off and keyops_reason."
     )
@@ -203,93 +269,127 @@ def _explain_blocked(difference: Difference, lost: Set[str]) -> str:
 
 def _require_recipient(changes: Sequence[AgentChange]) -> None:
     """The recipient's machine could decrypt every key, so nobody stands in for the one whom the inventory names."""
-    for change in (change for change in changes if change.helpers and change.is_next):
+    for change in changes:
+        if not change.helpers or not change.is_next:
+            continue
         chosen = change.difference.desired.option["recipient"]
         if chosen and chosen != change.helpers[0].name:
+            helper_names = ", ".join(agent.name for agent in change.helpers)
             raise RecoveryGroupError(
                 f"recovery_groups: group {change.difference.group.name!r}: recipient: {chosen!r} has no usable shares "
-                f"of these keys, or must be the prover; name one of {', '.join(one.name for one in change.helpers)}"
+                f"of these keys, or must be the prover; name one of {helper_names}"
             )
 
 
 def _pair(difference: Difference) -> dict[RecordedAgent, RecoveryAgent]:
     """The successor of each agent who leaves: as declared, else of the same name, else in the order of the names."""
     desired = difference.desired
-    ids = {agent.agent_id for agent in difference.group.agents}
-    leaving = sorted((agent for agent in difference.group.agents if not desired.has(agent)), key=lambda one: one.name)
-    joining = {agent.name: agent for agent in desired.group.agents if agent.agent_id not in ids}
+    old_agents = difference.group.agents
+    old_ids = {agent.agent_id for agent in old_agents}
+    leaving = [agent for agent in old_agents if not desired.has(agent)]
+    leaving.sort(key=lambda agent: agent.name)
+    joining = {agent.name: agent for agent in desired.group.agents if agent.agent_id not in old_ids}
     if not desired.has_size_of(difference.group) or len(leaving) != len(joining):
         return {}
-    declared = [desired.successors[agent.name] for agent in leaving if agent.name in desired.successors]
-    if None in declared:
+
+    successors = desired.successors
+    declared_names = [successors[agent.name] for agent in leaving if agent.name in successors]
+    if None in declared_names:
         return {}
-    staying = {agent.name for agent in difference.group.agents if desired.has(agent)}
-    for wrong in (name for name in declared if name in staying or declared.count(name) > 1):
-        raise RecoveryGroupError(
-            f"recovery_groups: group {desired.group.name!r}: successors: {wrong!r} would have two shares; give each "
-            f"departing agent a different successor from {', '.join(sorted(joining))}"
-        )
-    paired = {}
+
+    staying_names = {agent.name for agent in old_agents if desired.has(agent)}
+    for declared in declared_names:
+        if declared in staying_names or declared_names.count(declared) > 1:
+            raise RecoveryGroupError(
+                f"recovery_groups: group {desired.group.name!r}: successors: {declared!r} would have two shares; "
+                f"give each departing agent a different successor from {', '.join(sorted(joining))}"
+            )
+
+    pairing = {}
     for agent in leaving:
-        if (name := desired.successors.get(agent.name) or agent.name) in joining:
-            paired[agent] = joining.pop(name)
-    others = [agent for agent in leaving if agent not in paired]
-    return {**paired, **{agent: joining[name] for agent, name in zip(others, sorted(joining))}}
+        name = successors.get(agent.name) or agent.name
+        if name in joining:
+            pairing[agent] = joining.pop(name)
+
+    unpaired = [agent for agent in leaving if agent not in pairing]
+    for agent, name in zip(unpaired, sorted(joining)):
+        pairing[agent] = joining[name]
+    return pairing
 
 
 def _plan_successions(
-    difference: Difference, paired: Mapping[RecordedAgent, RecoveryAgent], lost: Set[str]
+    difference: Difference, pairing: Mapping[RecordedAgent, RecoveryAgent], lost_ids: Set[str]
 ) -> list[AgentChange]:
     """All handovers at once; then one repair after the other."""
-    able = {old: new for old, new in paired.items() if new.agent_id not in lost}
-    changes = [AgentChange(difference, new, old) for old, new in able.items() if old.agent_id not in lost]
-    helpers = _choose_helpers(difference, lost)
-    for old, new in able.items():
-        if old.agent_id in lost and helpers:
-            changes.append(AgentChange(difference, new, old, helpers, is_next=not changes))
+    feasible = {old: new for old, new in pairing.items() if new.agent_id not in lost_ids}
+    changes = []
+    for departing, successor in feasible.items():
+        if departing.agent_id not in lost_ids:
+            changes.append(AgentChange(difference, successor, departing))
+
+    helpers = _choose_helpers(difference, lost_ids)
+    for departing, successor in feasible.items():
+        if departing.agent_id in lost_ids and helpers:
+            changes.append(AgentChange(difference, successor, departing, helpers, is_next=not changes))
     return changes
 
 
-def _plan_resharing(difference: Difference, lost: Set[str]) -> list[AgentChange]:
+def _plan_resharing(difference: Difference, lost_ids: Set[str]) -> list[AgentChange]:
     desired = difference.desired
-    helpers = _choose_helpers(difference, lost)
-    if any(agent.agent_id in lost for agent in desired.group.agents):  # each new agent must take their shares
+    helpers = _choose_helpers(difference, lost_ids)
+    if any(agent.agent_id in lost_ids for agent in desired.group.agents):  # each new agent must take their shares
         return []
+
     provers = [agent for agent in desired.group.agents if desired.option["prover"] in (None, agent.name)]
-    for recipient, prover in product(helpers, sorted(provers, key=lambda agent: agent.name)):
+    provers.sort(key=lambda agent: agent.name)
+    for recipient, prover in product(helpers, provers):
         if recipient.agent_id != prover.agent_id:
-            return [AgentChange(difference, prover, helpers=tuple(dict.fromkeys([recipient, *helpers])))]
+            others = [agent for agent in helpers if agent != recipient]
+            return [AgentChange(difference, prover, helpers=(recipient, *others))]
     return []
 
 
-def _choose_helpers(difference: Difference, lost: Set[str]) -> tuple[RecordedAgent, ...]:
+def _choose_helpers(difference: Difference, lost_ids: Set[str]) -> tuple[RecordedAgent, ...]:
     """Empty without a quorum. Agents who leave are asked only if those who stay are too few."""
     desired = difference.desired
-    chosen = difference.desired.option["recipient"]
-    able = [agent for agent in difference.group.agents if agent.agent_id not in lost]
-    able.sort(key=lambda agent: (agent.name != chosen, not desired.has(agent), agent.name))
-    staying = [agent for agent in able if desired.has(agent) or agent.name == chosen]
+    recipient_name = desired.option["recipient"]
+    available = [agent for agent in difference.group.agents if agent.agent_id not in lost_ids]
+    available.sort(key=lambda agent: (agent.name != recipient_name, not desired.has(agent), agent.name))
+
+    staying = [agent for agent in available if desired.has(agent) or agent.name == recipient_name]
     if len(desired.group.agents) > 1 and could_agree(difference.group, staying):
         return tuple(staying)
-    return tuple(able) if could_agree(difference.group, able) else ()
+    if could_agree(difference.group, available):
+        return tuple(available)
+    return ()
 
 
-def check_names(desired: DesiredGroup, recorded: Set[str]) -> None:
+def check_names(desired: DesiredGroup, recorded_names: Set[str]) -> None:
     """Raise RecoveryGroupError for a name in ``successors``, ``recipient`` or ``prover`` that is nobody's."""
-    members = {agent.name for agent in desired.group.agents}
-    option = desired.option
-    where = f"recovery_groups: group {desired.group.name!r}"
-    for member, names, known in (
-        ("successors", desired.successors if recorded else (), recorded),
-        ("successors", desired.successors.values(), members | desired.successors.keys()),
-        ("recipient", [option["recipient"]], members | recorded),
-        ("prover", [option["prover"]], members),
-    ):
-        for name in (name for name in names if name and name not in known):
+    member_names = {agent.name for agent in desired.group.agents}
+    successors = desired.successors
+    recipient = desired.option["recipient"]
+    prover = desired.option["prover"]
+    context = f"recovery_groups: group {desired.group.name!r}"
+
+    if recorded_names:
+        _require_known_names(context, "successors", successors.keys(), recorded_names)
+    _require_known_names(context, "successors", successors.values(), member_names | successors.keys())
+    _require_known_names(context, "recipient", [recipient], member_names | recorded_names)
+    _require_known_names(context, "prover", [prover], member_names)
+
+    for departing, successor in successors.items():
+        if departing in member_names and departing != successor:
+            raise RecoveryGroupError(
+                f"{context}: {departing!r} is leaving according to successors; remove them from agents"
+            )
+    if prover and prover == recipient:
+        raise RecoveryGroupError(f"{context}: the prover verifies the recipient's work; name two different agents")
+
+
+def _require_known_names(context: str, option_name: str, names: Iterable[str | None], known: Set[str]) -> None:
+    """Raise RecoveryGroupError for the first agent name in an option that is neither empty nor known."""
+    for name in names:
+        if name and name not in known:
             remedy = suggest(name, known) or "; correct it, or remove it if that change is complete"
-            raise RecoveryGroupError(f"{where}: {member}: {name!r} is not one of its agents{remedy}")
-    for old, new in desired.successors.items():
-        if old in members and old != new:
-            raise RecoveryGroupError(f"{where}: {old!r} is leaving according to successors; remove them from agents")
-    if option["prover"] and option["prover"] == option["recipient"]:
-        raise RecoveryGroupError(f"{where}: the prover verifies the recipient's work; name two different agents")
+            raise RecoveryGroupError(f"{context}: {option_name}: {name!r} is not one of its agents{remedy}")

@@ -37,102 +37,166 @@ class _Sent:
     statements: dict[str, set[Place]] = field(default_factory=dict)
     shares: dict[Place, set[str]] = field(default_factory=dict)
 
-    def select(self, places: Set[Place]) -> dict[str, set[Place]]:
+    def select(self, group_refs: Set[Place]) -> dict[str, set[Place]]:
         """The statements with a share of one of these places."""
-        return {path: own for path, own in self.statements.items() if own & places}
+        return {path: covered for path, covered in self.statements.items() if covered & group_refs}
 
 
 class Rounds:
     """The rounds of one change."""
 
-    def __init__(self, vault: Vault, change: AgentChange, valid: Sound, wanted: Wanted) -> None:
+    def __init__(self, vault: Vault, change: AgentChange, valid: Sound, due_letters: Wanted) -> None:
         self._vault = vault
         self._change = change
         self._valid = valid
-        self._wanted = wanted
+        self._wanted = due_letters
         self._places = change.difference.places
+
         desired = change.difference.desired
         receiver = change.receiver
         recipient_id = change.helpers[0].agent_id if change.helpers else ""
         self._new: Successor | NewGroup
         if change.leaving:
             self._old_id = change.leaving.agent_id
-            certificates = receiver.encryption_certificate, receiver.signing_certificate, receiver.wrapping_certificate
-            self._new = Successor(receiver.name, *certificates)
-            name = "repair" if change.helpers else "hand_over"
-            self._step = Step(name, self._old_id, desired.enrolments_of(receiver), recipient_id)
+            self._new = Successor(
+                receiver.name,
+                receiver.encryption_certificate,
+                receiver.signing_certificate,
+                receiver.wrapping_certificate,
+            )
+            step_name = "repair" if change.helpers else "hand_over"
+            self._step = Step(step_name, self._old_id, desired.enrolments_of(receiver), recipient_id)
         else:
             group = desired.group
-            text = desired.enrolments_of(receiver)[0].post_quantum_certificate
-            layer = post_quantum_layer.read_certificate(text, "post_quantum_certificate", None) if text else b""
-            self._new = make_new_group(group, receiver.agent_id, layer)
-            self._old_id = self._new.agent_id
+            prover_pem = desired.enrolments_of(receiver)[0].post_quantum_certificate
+            prover_certificate = b""
+            if prover_pem:
+                prover_certificate = post_quantum_layer.read_certificate(prover_pem, "post_quantum_certificate", None)
+            self._new = make_new_group(group, receiver.agent_id, prover_certificate)
+            self._old_id = self._new.agent_id  # a resharing's statements name the new group instead of a predecessor
             agents = desired.enrolments_of(*group.agents)
             self._step = Step("reshare", self._old_id, agents, recipient_id, group.name, group.threshold, receiver.name)
 
     def ask_next(self) -> bool:
         """Add the letters of the round that is due; returns False if only the completion is left."""
         change = self._change
-        maker = change.leaving if change.leaving and not change.helpers else change.helpers[0]
+        is_handover = not change.helpers
+        sender = change.leaving if change.leaving and is_handover else change.helpers[0]
         receivers = [change.receiver] if change.leaving else change.difference.desired.group.agents
-        made = {agent: self._read(paths.handover, agent.agent_id, [maker]) for agent in receivers}
-        sources = {place: self._list_sources(place) for place in self._places}
-        unmade = {place for place in sources for sent in made.values() if sent.shares.keys().isdisjoint(sources[place])}
-        if unmade:
-            self._ask_makers(maker, unmade)
+        sent_to = {agent: self._read(paths.handover, agent.agent_id, [sender]) for agent in receivers}
+        equivalents = {group_ref: self._list_sources(group_ref) for group_ref in self._places}
+
+        unsent = set()
+        for group_ref, same_share in equivalents.items():
+            if any(sent.shares.keys().isdisjoint(same_share) for sent in sent_to.values()):
+                unsent.add(group_ref)
+        if unsent:
+            self._ask_makers(sender, unsent)
             return True
-        others = [self._ask_receiver(agent, made[agent], sources) for agent in receivers if agent != change.receiver]
-        return any(others) or self._ask_receiver(change.receiver, made[change.receiver], sources)
 
-    def _list_sources(self, place: Place) -> set[Place]:
+        # In a resharing, the prover acts after all other new agents.
+        is_waiting = False
+        for agent in receivers:
+            if agent != change.receiver:
+                is_waiting |= self._ask_receiver(agent, sent_to[agent], equivalents)
+        if is_waiting:
+            return True
+        return self._ask_receiver(change.receiver, sent_to[change.receiver], equivalents)
+
+    def _list_sources(self, group_ref: Place) -> set[Place]:
         """Where the same share is: another agent's handover may have added a revision since this one began."""
-        shares = {
-            other: agent.share
-            for other, group in handovers.list_groups({place[0]: self._valid[place[0]]})
-            for agent in group.agents
-            if agent.agent_id == self._old_id
-        }
-        return {place, *(other for other, share in shares.items() if share == shares.get(place))}
+        key_id, _number, _group_name = group_ref
+        shares = {}
+        for other_ref, group in handovers.list_groups({key_id: self._valid[key_id]}):
+            for agent in group.agents:
+                if agent.agent_id == self._old_id:
+                    shares[other_ref] = agent.share
 
-    def _ask_makers(self, maker: RecordedAgent, places: set[Place]) -> None:
-        helpers = self._change.helpers[1:]
-        old = self._change.difference.group
-        step = replace(self._step, old_group_id=successions.identify_group(old) if self._change.helpers else "")
-        released = {agent: self._read(paths.replacement, maker.agent_id, [agent]) for agent in helpers}
-        needed = old.threshold - 1 if self._change.helpers else 0
-        short = {place for place in places if sum(place in sent.shares for sent in released.values()) < needed}
-        for agent, sent in released.items():
-            if missing := short - sent.shares.keys():
-                want(self._wanted, agent, step, (place[0] for place in missing))
-        if not short:
-            statements = [path for sent in released.values() for path in sent.select(places)]
-            want(self._wanted, maker, step, (place[0] for place in places), statements)
+        same_share = {group_ref}
+        for other_ref, share in shares.items():
+            if share == shares.get(group_ref):
+                same_share.add(other_ref)
+        return same_share
 
-    def _ask_receiver(self, agent: RecoveryAgent, made: _Sent, sources: Mapping[Place, set[Place]]) -> bool:
+    def _ask_makers(self, sender: RecordedAgent, group_refs: set[Place]) -> None:
+        old_group = self._change.difference.group
+        old_group_id = ""
+        needed = 0
+        if self._change.helpers:
+            old_group_id = successions.identify_group(old_group)
+            needed = old_group.threshold - 1
+        step = replace(self._step, old_group_id=old_group_id)
+
+        contributors = self._change.helpers[1:]
+        contributions = {agent: self._read(paths.replacement, sender.agent_id, [agent]) for agent in contributors}
+        without_quorum = set()
+        for group_ref in group_refs:
+            count = sum(group_ref in sent.shares for sent in contributions.values())
+            if count < needed:
+                without_quorum.add(group_ref)
+
+        if without_quorum:
+            for agent, sent in contributions.items():
+                missing = without_quorum - sent.shares.keys()
+                if missing:
+                    want(self._wanted, agent, step, _collect_key_ids(missing))
+            return
+
+        statement_paths: list[str] = []
+        for sent in contributions.values():
+            statement_paths.extend(sent.select(group_refs))
+        want(self._wanted, sender, step, _collect_key_ids(group_refs), statement_paths)
+
+    def _ask_receiver(self, agent: RecoveryAgent, sent: _Sent, equivalents: Mapping[Place, set[Place]]) -> bool:
         is_prover = not self._change.leaving and agent == self._change.receiver
-        series = paths.succession if is_prover else paths.takeover
-        signed = handovers.walk_signed_for(self._vault, self._old_id, agent, series)
-        taken = {share.place for share in signed if share.share in made.shares.get(share.place, ())}
-        waiting = {place for each in sources.values() if not each & taken for place in each}
+        path_of = paths.succession if is_prover else paths.takeover
+        accepted = set()
+        for taken in handovers.walk_signed_for(self._vault, self._old_id, agent, path_of):
+            if taken.share in sent.shares.get(taken.place, ()):
+                accepted.add(taken.place)
+
+        waiting: set[Place] = set()
+        for same_share in equivalents.values():
+            if same_share.isdisjoint(accepted):
+                waiting |= same_share
         if not waiting:
             return False
-        statements = made.select(waiting)
-        places = set[Place]().union(*statements.values())
-        more = [] if self._change.leaving else self._vault.list(f"approvals/succession/{self._old_id}/")
+
+        statements = sent.select(waiting)
+        group_refs: set[Place] = set()
+        for covered in statements.values():
+            group_refs |= covered
+
+        statement_paths = list(statements)
+        if not self._change.leaving:
+            statement_paths.extend(self._vault.list(f"approvals/succession/{self._old_id}/"))
         if is_prover:
             senders: list[RecordedAgent | RecoveryAgent] = [self._change.helpers[0]]
             senders += self._change.difference.desired.group.agents
-            more += self._read(paths.replacement, agent.agent_id, senders).select(places)
-        step = replace(self._step, name="take_over" if self._change.leaving else "take_new_shares")
-        want(self._wanted, agent, step, (place[0] for place in places), [*statements, *more])
+            sent_to_prover = self._read(paths.replacement, agent.agent_id, senders)
+            statement_paths.extend(sent_to_prover.select(group_refs))
+
+        step_name = "take_over" if self._change.leaving else "take_new_shares"
+        step = replace(self._step, name=step_name)
+        want(self._wanted, agent, step, _collect_key_ids(group_refs), statement_paths)
         return True
 
-    def _read(self, path_of: handovers.PathOf, to_id: str, senders: Iterable[RecordedAgent | RecoveryAgent]) -> _Sent:
+    def _read(
+        self, path_of: handovers.PathOf, receiver_id: str, senders: Iterable[RecordedAgent | RecoveryAgent]
+    ) -> _Sent:
         sent = _Sent()
-        for agent_id, certificate in {(agent.agent_id, agent.signing_certificate) for agent in senders}:
-            for path, envelope in thinned_series.walk(self._vault, path_of(to_id, agent_id, 1)[:-1]):
-                for item in Handover.list_verified([envelope], certificate, agent_id=self._old_id, successor=self._new):
-                    sent.statements[path] = {share.place for share in item.shares}
-                    for share in item.shares:
+        signers = {(agent.agent_id, agent.signing_certificate) for agent in senders}
+        for sender_id, certificate in signers:
+            prefix = path_of(receiver_id, sender_id, 1)[:-1]  # without the sequence number
+            for path, envelope in thinned_series.walk(self._vault, prefix):
+                verified = Handover.list_verified([envelope], certificate, agent_id=self._old_id, successor=self._new)
+                for handover in verified:
+                    sent.statements[path] = {share.place for share in handover.shares}
+                    for share in handover.shares:
                         sent.shares.setdefault(share.place, set()).add(share.digest)
         return sent
+
+
+def _collect_key_ids(group_refs: Iterable[Place]) -> set[str]:
+    """Return the IDs of the keys to which these recorded groups belong."""
+    return {key_id for key_id, _number, _group_name in group_refs}

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: Keys whose records are parsed at once.
 _KEYS = 256
+#: The steps in which agents decrypt their own shares.
 _WITH_SHARES = ("approve", "prove", "hand_over", "repair", "reshare")
 
 
@@ -46,47 +47,63 @@ Wanted = dict[tuple[Addressee, Step], Scope]
 
 
 def want(
-    wanted: Wanted, agent: Any, step: Step, key_ids: Iterable[str], statements: Iterable[str] = ()
+    due_letters: Wanted, agent: Any, step: Step, key_ids: Iterable[str], statements: Iterable[str] = ()
 ) -> tuple[Addressee, Step]:
     """Ask an agent of a record or of the inventory; one step for more keys is one letter. Return its key."""
-    to = Addressee(agent.name, agent.agent_id, key_id_of_certificate(agent.signing_certificate))
-    scope = wanted.setdefault((to, step), Scope())
+    signer_id = key_id_of_certificate(agent.signing_certificate)
+    addressee = Addressee(agent.name, agent.agent_id, signer_id)
+    scope = due_letters.setdefault((addressee, step), Scope())
     scope.key_ids.update(key_ids)
     scope.statements.update(statements)
-    return to, step
+    return addressee, step
 
 
-def read(source: Vault, to: Addressee, step: Step, scope: Scope) -> dict[str, bytes]:
+def read(source: Vault, addressee: Addressee, step: Step, scope: Scope) -> dict[str, bytes]:
     """The objects, noted while the readers of the agent's machine run here."""
     vault = RememberingVault(source)
     vault.read(scope.statements)
-    if step.name in ("approve", "unfreeze"):  # these statements name the head of the log
+    if step.name in ("approve", "unfreeze"):  # these statements name the head of the event log
         event_log.read_head(vault)
     if step.name == "approve":
         vault.read([paths.request(step.subject_id)])
-    named = _read_decision(vault, step.subject_id) if step.name == "decide" else set()
-    decrypts_named = bool(named) and decisions.read(vault, step.subject_id).purpose == RETIRE_REVISION
+
+    named_digests: set[str] = set()
+    if step.name == "decide":
+        named_digests = _read_decision(vault, step.subject_id)
+    decrypts_named = False
+    if named_digests:
+        decrypts_named = decisions.read(vault, step.subject_id).purpose == RETIRE_REVISION
+
+    agent_id = addressee.agent_id
     key_ids = sorted(scope.key_ids)
     for start in range(0, len(key_ids), _KEYS):
-        valid, present = current_revisions.read_revisions(vault, key_ids[start : start + _KEYS])
-        revisions = chain.from_iterable((valid if step.name == "approve" else present).values())
-        own = {agent.share for agent in records.list_agents(revisions) if agent.agent_id == to.agent_id}
+        valid, in_use = current_revisions.read_revisions(vault, key_ids[start : start + _KEYS])
+        relevant = valid if step.name == "approve" else in_use
+        agents = records.list_agents(chain.from_iterable(relevant.values()))
+        own_digests = {agent.share for agent in agents if agent.agent_id == agent_id}
+        own_named_digests = own_digests & named_digests
+
         if step.name in _WITH_SHARES:
-            stored_shares.read(vault, [paths.share(to.agent_id, digest) for digest in own])
+            stored_shares.read(vault, [paths.share(agent_id, digest) for digest in own_digests])
         if step.name in ("approve", "unfreeze"):
             freezes.find_frozen(vault, valid)
         if step.name in ("approve", "unfreeze", "decide"):
             alarms.read(vault, valid)
         if step.name == "decide":
             decisions.find_held(vault, valid)
-            vault.read(map(paths.destroyed, destroyed_archives.find(source, valid)))
-            vault.read(paths.layered_share(to.agent_id, digest) for digest in own & named)
-        if decrypts_named:  # the decision names no old share, so the letter of a lost agent has none
-            stored_shares.read(vault, [paths.share(to.agent_id, digest) for digest in own & named])
+            destroyed_ids = destroyed_archives.find(source, valid)
+            vault.read(paths.destroyed(key_id) for key_id in destroyed_ids)
+            vault.read(paths.layered_share(agent_id, digest) for digest in own_named_digests)
+        if decrypts_named:  # the decision names no old share, so the letter to a lost agent has none
+            stored_shares.read(vault, [paths.share(agent_id, digest) for digest in own_named_digests])
     return dict(sorted(vault.objects.items()))
 
 
 def _read_decision(vault: Vault, decision_id: str) -> set[str]:
     """The digests that it names."""
-    pages = decisions.read_targets(vault, decisions.read(vault, decision_id))
-    return {digest for page in pages for target in page for digest in target.sealed_keys}
+    decision = decisions.read(vault, decision_id)
+    digests: set[str] = set()
+    for page in decisions.read_targets(vault, decision):
+        for target in page:
+            digests.update(target.sealed_keys)
+    return digests

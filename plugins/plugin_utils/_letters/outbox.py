@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import Scope, Wanted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
+#: The name of a letter's file. The groups are the first 12 digits of the letter's ID, and the number of its parts.
 _OWN_FILE = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")
 
 
@@ -41,53 +42,76 @@ class Outbox:
     directory: str | None
     check_mode: bool
 
-    def write(self, wanted: Wanted, optional: Collection[tuple[Addressee, Step]]) -> tuple[list[Row], bool]:
+    def write(self, due_letters: Wanted, optional: Collection[tuple[Addressee, Step]]) -> tuple[list[Row], bool]:
         """Return a row for each open letter, and whether any letter is new or withdrawn.
 
         An unanswered letter stays as it is: new keys join the next round.
         """
-        files = self._list_files()
-        earlier = {(sent.letter.to, sent.letter.step): sent for sent in mailbox.read_open(self.vault)}
+        existing_files = self._list_files()
+        open_letters = {(sent.letter.to, sent.letter.step): sent for sent in mailbox.read_open(self.vault)}
+
         rows: dict[str, Row] = {}
-        for (to, step), scope in sorted(wanted.items(), key=lambda item: item[0][0].name):
-            sent = earlier.get((to, step))
-            own = files.get(sent.letter_id[:12], []) if sent else []
-            if sent is None or (self.directory and (not _is_whole(own) or sent.state == FAILED)):
-                sent, own = self._write_letter(to, step, scope, sent)
+        for addressee, step in sorted(due_letters, key=lambda letter: letter[0].name):
+            sent = open_letters.get((addressee, step))
+            files = existing_files.get(sent.letter_id[:12], []) if sent else []
+            if sent is None or self._needs_new_files(sent, files):
+                sent, files = self._write_letter(addressee, step, due_letters[addressee, step], sent)
             rows[sent.letter_id] = {
                 **sent.describe(),
-                "files": own,
-                "new": own != files.get(sent.letter_id[:12], []),
-                "optional": (to, step) in optional,
+                "files": files,
+                "new": files != existing_files.get(sent.letter_id[:12], []),
+                "optional": (addressee, step) in optional,
             }
-        changed = mailbox.publish(self.vault, rows) or any(row["new"] for row in rows.values())
+
+        has_new_list = mailbox.publish(self.vault, rows)
+        has_new_files = any(row["new"] for row in rows.values())
+
         if not self.check_mode:
-            for name in files.keys() - {letter_id[:12] for letter_id in rows}:
-                for path in files[name]:
+            open_ids = {letter_id[:12] for letter_id in rows}
+            for withdrawn_id in existing_files.keys() - open_ids:
+                for path in existing_files[withdrawn_id]:
                     safe_files.remove(path)
-        return list(rows.values()), changed
+        return list(rows.values()), has_new_list or has_new_files
+
+    def _needs_new_files(self, sent: SentLetter, files: Sequence[str]) -> bool:
+        """Return whether an open letter must be written again, because a file is missing or the agent's step failed."""
+        if not self.directory:
+            return False
+        return not _is_whole(files) or sent.state == FAILED
 
     def _write_letter(
-        self, to: Addressee, step: Step, scope: Scope, sent: SentLetter | None
+        self, addressee: Addressee, step: Step, scope: Scope, sent: SentLetter | None
     ) -> tuple[SentLetter, list[str]]:
-        objects = excerpts.read(self.vault, to, step, scope) if self.directory else {}
-        contents = hash_contents(objects) if self.directory else ""
-        if sent is None or sent.letter.contents != contents:
-            letter = Letter(to, step, times.write_time(times.now()), os.urandom(16).hex(), contents)
+        objects: dict[str, bytes] = {}
+        contents_digest = ""
+        if self.directory:
+            objects = excerpts.read(self.vault, addressee, step, scope)
+            contents_digest = hash_contents(objects)
+
+        if sent is None or sent.letter.contents != contents_digest:
+            created = times.write_time(times.now())
+            nonce = os.urandom(16).hex()
+            letter = Letter(addressee, step, created, nonce, contents_digest)
             sent = SentLetter(letter.make_id(), letter)
             self.vault.create({paths.letter(sent.letter_id): letter.dump()})
         if not self.directory or self.check_mode:
             return sent, []
+
         name = sent.letter.make_file_name()
-        greeting = f"For {to.name}. Save this text in a file, and run: keyops-agent answer FILE"
+        greeting = f"For {addressee.name}. Save this text in a file, and run: keyops-agent answer FILE"
         message = Message(sent.letter.dump(), objects)
-        return sent, armour.write(armour.LETTER, message, f"{self.directory}/outbox/{name}.letter", greeting)
+        files = armour.write(armour.LETTER, message, f"{self.directory}/outbox/{name}.letter", greeting)
+        return sent, files
 
     def _list_files(self) -> dict[str, list[str]]:
         """Return the files of letters, by the beginning of their IDs."""
+        if not self.directory:
+            return {}
+
         files: dict[str, list[str]] = {}
-        for path in sorted(Path(self.directory, "outbox").glob("*.txt")) if self.directory else ():
-            if match := _OWN_FILE.fullmatch(path.name):
+        for path in sorted(Path(self.directory, "outbox").glob("*.txt")):
+            match = _OWN_FILE.fullmatch(path.name)
+            if match:
                 files.setdefault(match[1], []).append(str(path))
         return files
 
@@ -96,26 +120,37 @@ class Outbox:
         lines = []
         for row in letters:
             lines.append(mailbox.write_line(row))
-            lines += [f"  {'send' if row['new'] else 'sent'}: {path}" for path in row["files"]]
+            label = "send" if row["new"] else "sent"
+            for path in row["files"]:
+                lines.append(f"  {label}: {path}")
+
         if any(row["state"] == DECLINED and row["step"] in ("repair", "reshare") for row in letters):
             lines.append(
                 "If the recipient or the prover has declined, set another in the group (docs/reference/agents.md)."
             )
-        lines += [f"Code for {what}; tell it by telephone: {code}" for what, code in codes.items()]
+        for purpose, code in codes.items():
+            lines.append(f"Code for {purpose}; tell it by telephone: {code}")
         if not letters:
             return lines
+
         if self.check_mode:
             lines.append("(check mode) No letter was written. Run without --check to write the new ones.")
         elif self.directory:
             lines.append(f"Save the replies in {self.directory}/inbox.")
         else:
             lines.append("Each runs: keyops-agent answer")
+
         if self.directory:
-            misplaced = sorted(Path(self.directory, "outbox").glob("*.reply*.txt"))
-            lines += [f"{path} is a reply. Move it to the inbox." for path in misplaced]
+            for misplaced in sorted(Path(self.directory, "outbox").glob("*.reply*.txt")):
+                lines.append(f"{misplaced} is a reply. Move it to the inbox.")
         return lines
 
 
 def _is_whole(files: Sequence[str]) -> bool:
-    match = _OWN_FILE.fullmatch(files[0]) if files else None
-    return bool(match and len(files) == int(match[2] or 1))
+    if not files:
+        return False
+    match = _OWN_FILE.fullmatch(files[0])
+    if not match:
+        return False
+    part_count = int(match[2] or 1)
+    return len(files) == part_count

@@ -49,42 +49,71 @@ class Reply:
 
 def walk_inbox(vault: Vault, inbox: str, rejected: dict[str, str]) -> Iterator[Reply]:
     """The replies, whatever their files are called; ``rejected`` gets each other file with the reason."""
-    names = sorted(name for name in os.listdir(inbox) if not name.startswith(".")) if os.path.isdir(inbox) else []
-    files: dict[bytes, list[str]] = {}
-    for path in (os.path.join(inbox, name) for name in names):
+    files_by_message: dict[bytes, list[str]] = {}
+    for path in _list_inbox(inbox):
         try:
-            for message_id in dict.fromkeys(part.message_id for part in armour.read_parts(armour.REPLY, path)):
-                files.setdefault(message_id, []).append(path)
+            for message_id in _read_message_ids(path):
+                files_by_message.setdefault(message_id, []).append(path)
         except (FormatError, FileError) as error:
             rejected[path] = str(error)
-    for message_id, own in files.items():  # read again, so that one reply at a time is in memory
-        parts = (part for path in own for part in armour.read_parts(armour.REPLY, path))
+
+    # The files are read again, so that only one reply at a time is in memory.
+    for message_id, files in files_by_message.items():
         try:
-            yield _verify(vault, tuple(own), armour.join([part for part in parts if part.message_id == message_id]))
+            yield _verify(vault, tuple(files), _read_message(files, message_id))
         except (FormatError, RecoveryError) as error:
-            rejected.update(dict.fromkeys(own, str(error)))
+            for path in files:
+                rejected[path] = str(error)
+
+
+def _list_inbox(inbox: str) -> list[str]:
+    """Return the sorted paths in the inbox directory, without hidden files. A missing directory counts as empty."""
+    if not os.path.isdir(inbox):
+        return []
+    return [os.path.join(inbox, name) for name in sorted(os.listdir(inbox)) if not name.startswith(".")]
+
+
+def _read_message_ids(path: str) -> list[bytes]:
+    """Return the distinct IDs of the replies that have a part in this file, in the order of their appearance."""
+    message_ids = [part.message_id for part in armour.read_parts(armour.REPLY, path)]
+    return list(dict.fromkeys(message_ids))
+
+
+def _read_message(files: list[str], message_id: bytes) -> Message:
+    """Reassemble the reply with this ID from its parts in these files."""
+    parts: list[armour.Part] = []
+    for path in files:
+        parts.extend(part for part in armour.read_parts(armour.REPLY, path) if part.message_id == message_id)
+    return armour.join(parts)
 
 
 def _verify(vault: Vault, files: tuple[str, ...], message: Message) -> Reply:
-    sent = mailbox.read_letter(vault, LetterAnswer.read_unverified(message.header).letter_id)
+    letter_id = LetterAnswer.read_unverified(message.header).letter_id
+    sent = mailbox.read_letter(vault, letter_id)
     if sent is None:
         raise RequestMismatch("it is misaddressed: this vault never issued its letter, or the letter was altered")
+
     answer = verify_answer(message.header, sent.letter)
-    own = re.compile(rf"(approvals|lifts)(/[0-9a-z]{{1,64}}){{2}}/{sent.letter.to.agent_id}/[0-9]+")
-    if answer.contents != hash_contents(message.objects) or not all(map(own.fullmatch, message.objects)):
+    allowed_path = re.compile(rf"(approvals|lifts)(/[0-9a-z]{{1,64}}){{2}}/{sent.letter.to.agent_id}/[0-9]+")
+    are_objects_signed = answer.contents == hash_contents(message.objects)
+    if not are_objects_signed or not all(allowed_path.fullmatch(path) for path in message.objects):
         raise SignatureInvalid(f"it contains objects that {sent.letter.to.name} has not signed, or may not write")
     return Reply(files, sent, answer, message)
 
 
 def is_duplicate(vault: Vault, reply: Reply) -> bool:
     """Whether the vault has this answer, or another one that did the work."""
-    return reply.sent.state == DONE or reply.message.header in mailbox.read_answers(vault, reply.sent.letter)
+    if reply.sent.state == DONE:
+        return True
+    return reply.message.header in mailbox.read_answers(vault, reply.sent.letter)
 
 
 def explain_objection(vault: Vault, decline: Reply) -> str | None:
     """What the officer must know if the agent had agreed before they declined."""
     sent = mailbox.read_letter(vault, decline.sent.letter_id)
-    if sent is None or sent.answer is None or sent.state != DONE or decline.answer.created <= sent.answer.created:
+    if sent is None or sent.answer is None or sent.state != DONE:
+        return None
+    if decline.answer.created <= sent.answer.created:
         return None
     return (
         f"{sent.letter.to.name} agreed to {STEPS[sent.letter.step.name]}, and then DECLINED: {decline.answer.reason}. "
@@ -95,11 +124,12 @@ def explain_objection(vault: Vault, decline: Reply) -> str | None:
 
 def store(vault: Vault, reply: Reply) -> None:
     """Append the statements in the order in which they were signed, then the answer. It can be repeated."""
-    known: dict[str, set[str]] = {}
+    stored_digests: dict[str, set[str]] = {}
     for path, content in reply.message.objects.items():
-        series = path.rpartition("/")[0] + "/"
-        if series not in known:
-            known[series] = {canonical.hash_bytes(stored) for dummy, stored in thinned_series.walk(vault, series)}
-        if canonical.hash_bytes(content) not in known[series]:
-            thinned_series.add(vault, series, content)
+        prefix = path.rpartition("/")[0] + "/"
+        if prefix not in stored_digests:
+            series = thinned_series.walk(vault, prefix)
+            stored_digests[prefix] = {canonical.hash_bytes(stored) for _path, stored in series}
+        if canonical.hash_bytes(content) not in stored_digests[prefix]:
+            thinned_series.add(vault, prefix, content)
     mailbox.add_answer(vault, reply.sent.letter, reply.message.header)

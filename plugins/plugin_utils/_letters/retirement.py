@@ -57,36 +57,60 @@ class Retirement:
     decision_id: str | None
 
 
-def find(vault: Vault, valid: Sound, present: Sound) -> Retirement | None:
+def find(vault: Vault, valid: Sound, in_use: Sound) -> Retirement | None:
     """The next one, if any."""
     for purpose in REASONS:
         shares = NamedShares(vault, purpose)
-        named = {key_id: set(digests) for key_id, digests in shares.find(valid, present).items() if digests}
-        if not shares.has_work():
-            continue
-        own = [(key_id, agent) for key_id in named for agent in records.list_agents(present[key_id])]
-        heirs = frozenset(agent.agent_id for key_id, agent in own if agent.share in named[key_id])
-        holds = decisions.read_holds(vault, named)
-        targets = [
-            Target(key_id, present[key_id][-1].key_owner, tuple(sorted(digests)), len(holds[key_id]))
-            for key_id, digests in named.items()
-        ]
-        return Retirement(purpose, targets, heirs, _find_decision(vault, purpose, named))
+        named_digests = {}
+        for key_id, digests in shares.find(valid, in_use).items():
+            if digests:
+                named_digests[key_id] = set(digests)
+
+        if shares.has_work():
+            return _build_retirement(vault, purpose, named_digests, in_use)
     return None
 
 
-def _find_decision(vault: Vault, purpose: str, named: Mapping[str, set[str]]) -> str | None:
+def _build_retirement(vault: Vault, purpose: str, named_digests: Mapping[str, set[str]], in_use: Sound) -> Retirement:
+    """Describe the decision that names these share digests: its targets, the successors, and its ID if it exists."""
+    successor_ids = set()
+    for key_id, digests in named_digests.items():
+        for agent in records.list_agents(in_use[key_id]):
+            if agent.share in digests:
+                successor_ids.add(agent.agent_id)
+
+    holds = decisions.read_holds(vault, named_digests)
+    targets = []
+    for key_id, digests in named_digests.items():
+        key_owner = in_use[key_id][-1].key_owner
+        targets.append(Target(key_id, key_owner, tuple(sorted(digests)), len(holds[key_id])))
+
+    decision_id = _find_decision(vault, purpose, named_digests)
+    return Retirement(purpose, targets, frozenset(successor_ids), decision_id)
+
+
+def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[str]]) -> str | None:
     """The newest one that has not expired and names all of this."""
-    found = []
+    candidates = []
     for path, content in paging.walk_objects(vault, "decisions/"):
-        with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):  # a page of targets, or expired
+        # Skip pages of targets, which have the same prefix, and expired decisions.
+        with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):
             decision = decision_statement.verify(content, path.partition("/")[2])
             decision_statement.require_open(decision)
-            pages = decisions.read_targets(vault, decision) if decision.purpose == purpose else ()
-            theirs = {target.key_id: target.sealed_keys for page in pages for target in page}
-            if all(digests.issubset(theirs.get(key_id, ())) for key_id, digests in named.items()):
-                found.append((decision.created, decision.make_id()))
-    return max(found)[1] if found else None
+
+            covered: dict[str, Sequence[str]] = {}
+            if decision.purpose == purpose:
+                for page in decisions.read_targets(vault, decision):
+                    for target in page:
+                        covered[target.key_id] = target.sealed_keys
+
+            if all(digests.issubset(covered.get(key_id, ())) for key_id, digests in named_digests.items()):
+                candidates.append((decision.created, decision.make_id()))
+
+    if not candidates:
+        return None
+    _created, decision_id = max(candidates)
+    return decision_id
 
 
 def sign(
@@ -98,7 +122,8 @@ def sign(
     name = x509.Name.from_rfc4514_string("CN=playbook agents")
     builder = x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
     certificate = builder.not_valid_before(now).not_valid_after(now + validity).sign(key, hashes.SHA256())
-    der = certificate.public_bytes(serialization.Encoding.DER)
+    certificate_der = certificate.public_bytes(serialization.Encoding.DER)
+
     expires = times.write_time(now + validity)
-    decision = decision_statement.make(purpose, targets, reason, expires, der)
+    decision = decision_statement.make(purpose, targets, reason, expires, certificate_der)
     return decision.make_id(), decision.sign(key)

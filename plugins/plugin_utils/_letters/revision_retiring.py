@@ -33,58 +33,66 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _VALIDITY = datetime.timedelta(days=90)
 
 
-def describe(found: RevisionRetirement, roster: Roster) -> str:
+def describe(pending: RevisionRetirement, roster: Roster) -> str:
     """Return the state of a retirement, with the names of the former agents."""
-    names = ", ".join(found.list_former_names(roster))
-    fact = f"The former agents {names} still have shares of {count_keys(len(found.key_ids))}, and may form a quorum."
-    if not found.is_waiting or found.wait.end is None:
+    names = ", ".join(pending.list_former_names(roster))
+    keys = count_keys(len(pending.key_ids))
+    fact = f"The former agents {names} still have shares of {keys}, and may form a quorum."
+    if not pending.is_waiting or pending.wait.end is None:
         return f"{fact} The new agents verify their shares, and decide to destroy the old ones."
-    end = times.write_time(found.wait.end)
+
+    end = times.write_time(pending.wait.end)
     text = f"{fact} A run after {end} destroys these shares; keep the names in lost until then."
-    if found.wait.objection:
+    if pending.wait.objection:
         remedy = "If they are not lost, put them back into the inventory, and run this again."
-        return f"{text} OBJECTION by {found.wait.objection}. {remedy}"
+        return f"{text} OBJECTION by {pending.wait.objection}. {remedy}"
     return text
 
 
-def _write_event(log: TaskLog, found: RevisionRetirement, outcome: str, step: str, detail: str) -> None:
+def _write_event(log: TaskLog, pending: RevisionRetirement, outcome: str, step: str, detail: str) -> None:
     if not log.check_mode:
-        log.write(RETIRE_REVISION, outcome, [(key_id, step) for key_id in found.key_ids], detail)
+        keys = [(key_id, step) for key_id in pending.key_ids]
+        log.write(RETIRE_REVISION, outcome, keys, detail)
 
 
-def ask(vault: Vault, log: TaskLog, found: RevisionRetirement) -> str:
+def ask(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
     """Create the decision."""
-    targets = found.make_targets()
+    targets = pending.make_targets()
     decision_id, envelope = retirement.sign(RETIRE_REVISION, targets, REASON, _VALIDITY)
-    _write_event(log, found, "success", "asked for", f"decision {decision_id}: {REASON}")
+    _write_event(log, pending, "success", "asked for", f"decision {decision_id}: {REASON}")
     decisions.create(vault, decision_id, envelope, targets)
     return f"Requested a decision to retire the old revisions of {count_keys(len(targets))}."
 
 
-def start_wait(vault: Vault, log: TaskLog, found: RevisionRetirement) -> str:
+def start_wait(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
     """Start the waiting period."""
-    _write_event(log, found, "success", "waiting", f"decision {found.decision_id}: the new agents have approved")
-    retirement_waits.start(vault, str(found.decision_id))
-    return f"The new agents have verified their shares of {count_keys(len(found.key_ids))}. The waiting period begins."
+    _write_event(log, pending, "success", "waiting", f"decision {pending.decision_id}: the new agents have approved")
+    retirement_waits.start(vault, str(pending.decision_id))
+    keys = count_keys(len(pending.key_ids))
+    return f"The new agents have verified their shares of {keys}. The waiting period begins."
 
 
-def is_objection(found: RevisionRetirement, declined: Letter) -> bool:
+def is_objection(pending: RevisionRetirement, declined: Letter) -> bool:
     """Return whether declining this letter is the first objection of an old agent to this retirement."""
-    if found.wait.objection is not None or declined.step.subject_id != found.decision_id:
+    if pending.wait.objection is not None or declined.step.subject_id != pending.decision_id:
         return False
-    old_agents = (agent for archive in found.archives for _group_name, agent in archive.list_old_agents())
-    return any(agent.agent_id == declined.to.agent_id for agent in old_agents)
+
+    for archive in pending.archives:
+        for _group_name, agent in archive.list_old_agents():
+            if agent.agent_id == declined.to.agent_id:
+                return True
+    return False
 
 
-def add_objection(vault: Vault, log: TaskLog, found: RevisionRetirement, agent: str, reason: str) -> str:
+def add_objection(vault: Vault, log: TaskLog, pending: RevisionRetirement, agent: str, reason: str) -> str:
     """Extend the waiting period."""
-    _write_event(log, found, "refused", "objection", f"decision {found.decision_id}: {agent} objects: {reason}")
-    retirement_waits.add_objection(vault, str(found.decision_id), agent, reason)
+    _write_event(log, pending, "refused", "objection", f"decision {pending.decision_id}: {agent} objects: {reason}")
+    retirement_waits.add_objection(vault, str(pending.decision_id), agent, reason)
     return f"{agent} OBJECTS to retiring the old revisions, so the wait is extended: {reason}."
 
 
 def destroy(
-    vault: Vault, destroyer: Vault, log: TaskLog, found: RevisionRetirement, everything: Iterable[Record]
+    vault: Vault, destroyer: Vault, log: TaskLog, pending: RevisionRetirement, all_revisions: Iterable[Record]
 ) -> str | None:
     """Destroy the shares, and mark the revisions as retired. A killed run is repeated.
 
@@ -95,15 +103,16 @@ def destroy(
     Returns:
         None if an earlier run has done all that can be done.
     """
-    objects = revision_retirement.find_objects(vault, found, everything)
-    revisions = revision_retirement.list_revisions(found)
+    objects = revision_retirement.find_objects(vault, pending, all_revisions)
+    revisions = revision_retirement.list_revisions(pending)
     numbers = {(revision.key_id, revision.number) for revision in revisions}
     if not objects and retired_revisions.find_marked(vault, numbers) == numbers:
         return None
+
     if not log.check_mode:
         with destroyer.destroying():
-            _write_event(log, found, "success", "old shares", f"decision {found.decision_id}: {REASON}")
+            _write_event(log, pending, "success", "old shares", f"decision {pending.decision_id}: {REASON}")
             # The mark comes last, so that the next run still finds the shares that a killed run has left.
             destroyer.destroy(objects)
-            retired_revisions.mark(destroyer, revisions, str(found.decision_id))
-    return f"Destroyed the shares of the old revisions of {count_keys(len(found.key_ids))}."
+            retired_revisions.mark(destroyer, revisions, str(pending.decision_id))
+    return f"Destroyed the shares of the old revisions of {count_keys(len(pending.key_ids))}."

@@ -34,12 +34,22 @@ def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[st
         raise OptionError("reason: is required with write_off; add -e keyops_reason=REASON")
     check_reason(reason)
     known_heads.require_current(vault)
-    chosen = {found.key.key_id: found for selector in selectors for found in _select(survey, selector)}
-    new = {key_id: found.key for key_id, found in chosen.items() if not found.is_written_off}
-    if new and not log.check_mode:
-        log.write("write_off", "success", [(key_id, "") for key_id in new], reason)
-    write_offs.add(vault, {key_id: key.revisions for key_id, key in new.items()}, reason)
-    return [f"Wrote off {explanations.name_key(key)} (key {key_id[:16]})." for key_id, key in new.items()]
+
+    new_keys = {}
+    for selector in selectors:
+        for status in _select(survey, selector):
+            if not status.is_written_off:
+                new_keys[status.key.key_id] = status.key
+
+    if new_keys and not log.check_mode:
+        log.write("write_off", "success", [(key_id, "") for key_id in new_keys], reason)
+    revisions = {key_id: key.revisions for key_id, key in new_keys.items()}
+    write_offs.add(vault, revisions, reason)
+
+    messages = []
+    for key_id, key in new_keys.items():
+        messages.append(f"Wrote off {explanations.name_key(key)} (key {key_id[:16]}).")
+    return messages
 
 
 def end_outdated(vault: Vault, log: TaskLog, survey: Survey) -> list[str]:
@@ -47,16 +57,21 @@ def end_outdated(vault: Vault, log: TaskLog, survey: Survey) -> list[str]:
 
     Modules without recovery groups cannot see that such a write-off no longer counts.
     """
-    ended = {}
-    for key_id, found in survey.keys.items():
-        if found.key.write_off and not found.is_written_off and not found.key.is_destroyed:
-            ended[key_id] = found.key
-    if ended and not log.check_mode:
-        log.write("write_off", "success", [(key_id, "ended") for key_id in ended], "the keys can be recovered again")
-    write_offs.add(vault, {key_id: key.revisions for key_id, key in ended.items()}, "")
-    return [
-        f"Ended the write-off of {explanations.name_key(key)} (key {key_id[:16]})." for key_id, key in ended.items()
-    ]
+    recoverable = {}
+    for key_id, status in survey.keys.items():
+        if status.key.write_off and not status.is_written_off and not status.key.is_destroyed:
+            recoverable[key_id] = status.key
+
+    if recoverable and not log.check_mode:
+        logged_keys = [(key_id, "ended") for key_id in recoverable]
+        log.write("write_off", "success", logged_keys, "the keys can be recovered again")
+    revisions = {key_id: key.revisions for key_id, key in recoverable.items()}
+    write_offs.add(vault, revisions, "")
+
+    messages = []
+    for key_id, key in recoverable.items():
+        messages.append(f"Ended the write-off of {explanations.name_key(key)} (key {key_id[:16]}).")
+    return messages
 
 
 def _select(survey: Survey, selector: str) -> list[Recoverability]:
@@ -64,11 +79,12 @@ def _select(survey: Survey, selector: str) -> list[Recoverability]:
         matches = key_lookup.find_keys(survey, selector)
     except ObjectNotFound as error:
         raise ObjectNotFound(f"write_off: {str(error).removeprefix('find: ')}") from error
-    lost = [found for found in matches if assessment.is_beyond_recovery(found.key, survey.roster)]
-    if not lost:
+
+    unrecoverable = [status for status in matches if assessment.is_beyond_recovery(status.key, survey.roster)]
+    if not unrecoverable:
         raise OptionError(
             f"write_off: no key of {selector!r} is beyond recovery, so nothing was written off. The playbook status "
             "shows what to do. If former agents cannot hand over their shares, list them in the group's lost and "
             "successors"
         )
-    return lost
+    return unrecoverable

@@ -15,7 +15,7 @@ The vault has all the state, so a killed run is repeated. In check mode, replies
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import freeze_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
     handover_completion as completion_protocol,
@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_destruction as destruction_protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_agents as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_protection as protection_protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
@@ -80,6 +80,7 @@ _OptionsT = TypeVar("_OptionsT")
 
 #: The event log's words, where they differ from those of letters.
 _ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
+#: By a reply's outcome, the outcome in the event log.
 _OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
 _BACKUPS = "Earlier backups, deposits and letters still contain them."
 _NAMED_TWICE = (
@@ -91,17 +92,20 @@ _NO_DESTROYER = "Old shares can now be destroyed: set keyops_destroyer_vault to 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of recovery_agents."""
-    options = task.params["recovery_groups"] or []
-    groups = list(map(DesiredGroup, parse_groups(options, task.params["minimum_threshold"], None), options))
+    group_options = task.params["recovery_groups"] or []
+    parsed_groups = parse_groups(group_options, task.params["minimum_threshold"], None)
+    groups = [DesiredGroup(group, option) for group, option in zip(parsed_groups, group_options)]
     directory = _choose_directory(task)
     event_log.require_open(task.vault)
     if task.check_mode:
         task = replace(task, vault=PredictedVault(task.vault, {}))
+
     work = _Round(task, groups)
     outbox = Outbox(task.vault, directory, task.check_mode)
     if directory:
         work.take_replies(os.path.join(directory, "inbox"))
     work.take_objections()
+
     if not work.has_objection:
         work.write_off()
         work.complete_changes()
@@ -110,6 +114,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         work.retire()
     work.close_outdated()
     work.note_alarms()
+
     letters = work.write_letters(outbox)
     work.note_agents()
     return work.make_result(letters, outbox)
@@ -117,30 +122,39 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 def _choose_directory(task: ControllerTask[protocol.Options]) -> str | None:
     """None: the letters travel only through the vault server."""
-    directory, (backend, dummy, location) = task.params["letters_dir"], task.vault.place.partition(" ")
+    directory = task.params["letters_dir"]
+    backend, _space, address = task.vault.place.partition(" ")
     if directory and not os.path.isabs(directory):
         raise OptionError("letters_dir: is not an absolute path")
-    directory = directory or (os.path.join(os.path.dirname(location), "letters") if backend == "sqlite" else None)
-    for name in ("inbox", "outbox") if directory and not task.check_mode else ():
-        safe_files.make_private_folder(f"{directory}/{name}")
+    if not directory:
+        if backend != "sqlite":
+            return None
+        directory = os.path.join(os.path.dirname(address), "letters")
+
+    if not task.check_mode:
+        for name in ("inbox", "outbox"):
+            safe_files.make_private_folder(f"{directory}/{name}")
     return directory
 
 
 def _read_unfreezing(task: ControllerTask[protocol.Options]) -> dict[str, Step]:
     """Those of open letters, and the one that the task asks for."""
-    steps = (sent.letter.step for sent in mailbox.read_last_round(task.vault))
-    found = {step.key_id: step for step in steps if step.name == "unfreeze"}
+    steps = {}
+    for sent in mailbox.read_last_round(task.vault):
+        step = sent.letter.step
+        if step.name == "unfreeze":
+            steps[step.key_id] = step
+
     if task.params["unfreeze"]:
         key_id = check_id(task.params["unfreeze"], "unfreeze")
         reason = task.params["reason"] or ""
         check_reason(reason)
         contents = freezes.read_contents(task.vault, [key_id])[key_id]
         if not contents:
-            raise ObjectNotFound(
-                f"unfreeze: key {key_id} is not frozen{suggest_stored(task.vault, 'freezes/', key_id)}"
-            )
-        found[key_id] = Step("unfreeze", freeze_id(key_id, contents), key_id=key_id, reason=reason)
-    return found
+            suggestion = suggest_stored(task.vault, "freezes/", key_id)
+            raise ObjectNotFound(f"unfreeze: key {key_id} is not frozen{suggestion}")
+        steps[key_id] = Step("unfreeze", freeze_id(key_id, contents), key_id=key_id, reason=reason)
+    return steps
 
 
 class _Round:
@@ -150,8 +164,12 @@ class _Round:
         self._task = task
         self._read = partial(read_agenda, task.vault, groups, _read_unfreezing(task))
         self._agenda = self._read()
-        self._has_new_letters = self._has_new_notes = self.has_objection = False
+        self.has_objection = False
+        self._has_new_letters = False
+        self._has_new_notes = False
+        #: The letters that replies in the inbox have declined, each with the agent's reason.
         self._declines: list[tuple[Letter, str]] = []
+        #: A sentence for each change that this run has made.
         self._done: list[str] = []
         self._problems: list[str] = []
         self._warnings: list[str] = []
@@ -167,123 +185,157 @@ class _Round:
 
     def take_replies(self, inbox: str) -> None:
         rejected: dict[str, str] = {}
-        used: set[str] = set()
-        declines: list[Reply] = []
+        used_files: set[str] = set()
+        declining_replies: list[Reply] = []
         for reply in replies.walk_inbox(self._task.vault, inbox, rejected):
-            self._done.append(f"{', '.join(map(os.path.basename, reply.files))}: {self._take(reply)}.")
-            used.update(reply.files)
-            declines += [reply] if reply.answer.outcome == DECLINED else []
-        for reply in declines:
+            outcome = self._take(reply)
+            file_names = ", ".join(os.path.basename(path) for path in reply.files)
+            self._done.append(f"{file_names}: {outcome}.")
+            used_files.update(reply.files)
+            if reply.answer.outcome == DECLINED:
+                declining_replies.append(reply)
+
+        for reply in declining_replies:
             self._declines.append((reply.sent.letter, reply.answer.reason))
-            if objection := replies.explain_objection(self._task.vault, reply):
-                rejected.update(dict.fromkeys(reply.files, objection))
+            objection = replies.explain_objection(self._task.vault, reply)
+            if objection:
+                for path in reply.files:
+                    rejected[path] = objection
                 self.has_objection = True
-        self._problems += [f"{path}: {reason}. Remove it from the inbox." for path, reason in rejected.items()]
-        for path in used - rejected.keys() if not self._task.check_mode else ():
-            safe_files.remove(path)  # its shares must not outlive those in the vault
-        if used:
+
+        for path, reason in rejected.items():
+            self._problems.append(f"{path}: {reason}. Remove it from the inbox.")
+        if not self._task.check_mode:
+            for path in used_files - rejected.keys():
+                safe_files.remove(path)  # the shares in a reply must not outlive those in the vault
+        if used_files:
             self._agenda = self._read()
 
     def _take(self, reply: Reply) -> str:
-        to = reply.sent.letter.to
+        addressee = reply.sent.letter.to
         step = reply.sent.letter.step
         answer = reply.answer
         reason = f" ({answer.outcome}: {answer.reason})" if answer.reason else ""
         if replies.is_duplicate(self._task.vault, reply):
-            return f"duplicate; {to.name} has already answered this letter{reason}"
-        if (to, step) not in self._agenda.wanted:
-            return f"stale; {to.name} is no longer asked to {STEPS[step.name]}{reason}"
-        keys = [(key_id, f"agent {to.name}") for key_id in sorted(self._agenda.wanted[to, step].key_ids)]
+            return f"duplicate; {addressee.name} has already answered this letter{reason}"
+        if (addressee, step) not in self._agenda.wanted:
+            return f"stale; {addressee.name} is no longer asked to {STEPS[step.name]}{reason}"
+
+        keys = []
+        if step.name != "prove":
+            scope = self._agenda.wanted[addressee, step]
+            keys = [(key_id, f"agent {addressee.name}") for key_id in sorted(scope.key_ids)]
         action = _ACTIONS.get(step.name, step.name)
-        outcome = _OUTCOMES[answer.outcome]
-        detail = f"{to.name} ({to.agent_id[:16]}) by letter {answer.letter_id[:12]} {step.subject_id} {answer.reason}"
-        self._log(action, outcome, [] if step.name == "prove" else keys, " ".join(detail.split()))
+        detail = (
+            f"{addressee.name} ({addressee.agent_id[:16]}) by letter {answer.letter_id[:12]} "
+            f"{step.subject_id} {answer.reason}"
+        )
+        self._log(action, _OUTCOMES[answer.outcome], keys, " ".join(detail.split()))
+
         replies.store(self._task.vault, reply)
         if answer.outcome == DONE:
-            del self._agenda.wanted[to, step]
-        return f"{to.name} was asked to {STEPS[step.name]}: {answer.outcome}"
+            del self._agenda.wanted[addressee, step]
+        return f"{addressee.name} was asked to {STEPS[step.name]}: {answer.outcome}"
 
     def take_objections(self) -> None:
         """Extend the wait of each retirement that an old agent has declined, by a file or through the server."""
         if not self._agenda.revision_retirements:
             return
-        answered = (sent for sent in mailbox.read_open(self._task.vault) if sent.state == DECLINED)
-        declines = [*self._declines, *((sent.letter, sent.answer.reason) for sent in answered if sent.answer)]
+
+        vault = self._task.vault
+        declines = list(self._declines)
+        for sent in mailbox.read_open(vault):
+            if sent.state == DECLINED and sent.answer:
+                declines.append((sent.letter, sent.answer.reason))
+
         for letter, reason in declines:
-            for found in self._agenda.revision_retirements:
-                if revision_retiring.is_objection(found, letter):
-                    vault = self._task.vault
-                    self._done.append(
-                        revision_retiring.add_objection(vault, self._task.log, found, letter.to.name, reason)
-                    )
+            for pending in self._agenda.revision_retirements:
+                if revision_retiring.is_objection(pending, letter):
+                    message = revision_retiring.add_objection(vault, self._task.log, pending, letter.to.name, reason)
+                    self._done.append(message)
                     self._agenda = self._read()
 
     def write_off(self) -> None:
         task = self._task
-        if task.params["write_off"]:
-            survey = self._agenda.survey
-            self._done += writing_off.write_off(
-                task.vault, task.log, survey, task.params["write_off"], task.params["reason"]
-            )
-            self._agenda = self._read()
+        selectors = task.params["write_off"]
+        if not selectors:
+            return
+        messages = writing_off.write_off(task.vault, task.log, self._agenda.survey, selectors, task.params["reason"])
+        self._done.extend(messages)
+        self._agenda = self._read()
 
     def retire_revisions(self) -> None:
         """Take the next step for each group that has lost its quorum."""
         vault = self._task.vault
-        steps = len(self._done)
-        for found in self._agenda.revision_retirements:
-            if found.decision_id is None:
-                self._done.append(revision_retiring.ask(vault, self._task.log, found))
-            elif found.is_due:
-                self._destroy_revisions(found)
-            elif found.is_verified and not found.wait.is_started:
-                self._done.append(revision_retiring.start_wait(vault, self._task.log, found))
-        if len(self._done) > steps:
+        changes_before = len(self._done)
+        for pending in self._agenda.revision_retirements:
+            if pending.decision_id is None:
+                message = revision_retiring.ask(vault, self._task.log, pending)
+                self._done.append(message)
+            elif pending.is_due:
+                self._destroy_revisions(pending)
+            elif pending.is_verified and not pending.wait.is_started:
+                message = revision_retiring.start_wait(vault, self._task.log, pending)
+                self._done.append(message)
+        if len(self._done) > changes_before:
             self._agenda = self._read()
-        if (
-            not self._task.check_mode
-            and not self._problems
-            and any(each.is_due for each in self._agenda.revision_retirements)
-        ):
+
+        if self._task.check_mode or self._problems:
+            return
+        if any(pending.is_due for pending in self._agenda.revision_retirements):
             self._problems.append(_NAMED_TWICE)
 
-    def _destroy_revisions(self, found: RevisionRetirement) -> None:
+    def _destroy_revisions(self, pending: RevisionRetirement) -> None:
         destroyer = self._find_destroyer()
         if destroyer is None:
             return
-        known_heads.require_current(self._task.vault, key_destruction.read_expected_heads(self._task.params))
-        everything = (revision for each in self._agenda.survey.keys.values() for revision in each.key.revisions)
-        done = revision_retiring.destroy(self._task.vault, destroyer, self._task.log, found, everything)
-        if done:
-            self._done.append(f"{done} {_BACKUPS}")
+        expected_heads = key_destruction.read_expected_heads(self._task.params)
+        known_heads.require_current(self._task.vault, expected_heads)
+
+        all_revisions = self._walk_all_revisions()
+        message = revision_retiring.destroy(self._task.vault, destroyer, self._task.log, pending, all_revisions)
+        if message:
+            self._done.append(f"{message} {_BACKUPS}")
+
+    def _walk_all_revisions(self) -> Iterator[Record]:
+        """Yield all valid revisions of all archived keys."""
+        for status in self._agenda.survey.keys.values():
+            yield from status.key.revisions
 
     def note_alarms(self) -> None:
         """Give alarms that only the log has a note, so that letters and recovery requests show them."""
         logged = self._agenda.logged_alarms
-        archived = {key_id: logged[key_id] for key_id in logged.keys() & self._agenda.survey.keys.keys()}
-        self._has_new_notes |= alarms.add_logged(self._task.vault, archived)
+        archived_ids = logged.keys() & self._agenda.survey.keys.keys()
+        archived_alarms = {key_id: logged[key_id] for key_id in archived_ids}
+        self._has_new_notes |= alarms.add_logged(self._task.vault, archived_alarms)
 
     def close_outdated(self) -> None:
         """End the waits and the write-offs whose reason has gone."""
         vault = self._task.vault
-        current = {found.decision_id for found in self._agenda.revision_retirements}
-        self._has_new_notes |= retirement_waits.close_others(vault, current)
-        self._done += writing_off.end_outdated(vault, self._task.log, self._agenda.survey)
+        current_ids = {pending.decision_id for pending in self._agenda.revision_retirements}
+        self._has_new_notes |= retirement_waits.close_others(vault, current_ids)
+
+        messages = writing_off.end_outdated(vault, self._task.log, self._agenda.survey)
+        self._done.extend(messages)
 
     def note_agents(self) -> None:
         vault = self._task.vault
-        survey = self._agenda.survey
-        revisions = [revision for found in survey.keys.values() for revision in found.key.revisions]
+        roster = self._agenda.survey.roster
+        revisions = list(self._walk_all_revisions())
         groups = self._task.params["recovery_groups"] or []
         self._has_new_notes |= absence_recording.record_absent(vault, groups, revisions, has_all_groups=True)
-        self._has_new_notes |= absence_recording.record_proofs(vault, survey.roster)
-        handover_states.record(vault, survey.roster.agent_ids, self._agenda.incoming, freezes.agents_of(revisions))
+        self._has_new_notes |= absence_recording.record_proofs(vault, roster)
+        handover_states.record(vault, roster.agent_ids, self._agenda.incoming, freezes.agents_of(revisions))
 
     def complete_changes(self) -> None:
         while self._agenda.completions:
             options = self._agenda.completions[0]
-            what = f"the replacement of {options['agent']}" if options["agent"] else f"the new group {options['group']}"
-            self._task.show(f"recovery_agents: completing {what}")
+            if options["agent"]:
+                subject = f"the replacement of {options['agent']}"
+            else:
+                subject = f"the new group {options['group']}"
+            self._task.show(f"recovery_agents: completing {subject}")
+
             params = completion_protocol.Options(
                 recovery_groups=self._task.params["recovery_groups"],
                 minimum_threshold=self._task.params["minimum_threshold"],
@@ -291,41 +343,50 @@ class _Round:
             )
             result = handover_completion.run(self._make_task(params))
             if not result["changed"]:
-                self._problems.append(f"Cannot complete {what}: {result.get('msg')}")
+                self._problems.append(f"Cannot complete {subject}: {result.get('msg')}")
                 return
+
             rows: list[completion_protocol.Row] = result["results"]
-            completed = {row["key_id"] for row in rows if row["changed"]}
-            self._done.append(f"Completed {what} for {count_keys(len(completed))}.")
+            completed_ids = {row["key_id"] for row in rows if row["changed"]}
+            self._done.append(f"Completed {subject} for {count_keys(len(completed_ids))}.")
             if self._task.check_mode:
                 return
             self._agenda = self._read()
 
     def add_layers(self) -> None:
-        groups = self._task.params["recovery_groups"] or []
-        if not any(agent["post_quantum_certificate"] for group in groups for agent in group["agents"]):
+        if not _has_post_quantum_agent(self._task.params["recovery_groups"] or []):
             return
         try:
             rows: list[protection_protocol.Row] = share_protection.run(self._task)["results"]
         except MissingLibrary as error:
             self._warnings.append(str(error))
             return
+
         added = sum(row["added"] for row in rows)
         if added:
             self._done.append(f"Added the post-quantum layer to {added} share(s).")
             self._agenda = self._read()
 
     def retire(self) -> None:
-        while found := self._agenda.old_shares:
-            if not found.decision_id:
-                decision_id, envelope = retirement.sign(found.purpose, found.targets, retirement.REASONS[found.purpose])
-                keys = [(target.key_id, "asked for") for target in found.targets]
-                self._log(
-                    found.purpose, "success", keys, f"decision {decision_id}: {retirement.REASONS[found.purpose]}"
-                )
-                decisions.create(self._task.vault, decision_id, envelope, found.targets)
-            elif not (self._agenda.is_approved and self._destroy(found)) or self._task.check_mode:
+        while self._agenda.old_shares:
+            old_shares = self._agenda.old_shares
+            if not old_shares.decision_id:
+                self._request_destruction(old_shares)
+            elif self._agenda.is_approved:
+                has_destroyed = self._destroy(old_shares)
+                if not has_destroyed or self._task.check_mode:
+                    return
+            else:
                 return
             self._agenda = self._read()
+
+    def _request_destruction(self, old_shares: Retirement) -> None:
+        """Log and store a new decision to destroy these shares, for the agents to approve."""
+        reason = retirement.REASONS[old_shares.purpose]
+        decision_id, envelope = retirement.sign(old_shares.purpose, old_shares.targets, reason)
+        keys = [(target.key_id, "asked for") for target in old_shares.targets]
+        self._log(old_shares.purpose, "success", keys, f"decision {decision_id}: {reason}")
+        decisions.create(self._task.vault, decision_id, envelope, old_shares.targets)
 
     def _find_destroyer(self) -> Vault | None:
         """Return the vault with the right to destroy; or report that the task has none."""
@@ -333,48 +394,78 @@ class _Round:
         vault = self._task.vaults.get("destroyer_vault") if is_server else self._task.vault
         if vault is not None and vault.place == self._task.vault.place:
             return vault
+
         if _NO_DESTROYER not in self._problems:
             self._problems.append(_NO_DESTROYER)
         return None
 
-    def _destroy(self, found: Retirement) -> bool:
+    def _destroy(self, old_shares: Retirement) -> bool:
         """Whether anything went."""
         vault = self._find_destroyer()
         if vault is None:
             return False
+
         params = destruction_protocol.Options(
             recovery_groups=self._task.params["recovery_groups"] or [],
             expected_heads=self._task.params["expected_heads"],
-            decision_id=found.decision_id or "",
-            purpose=found.purpose,
+            decision_id=old_shares.decision_id or "",
+            purpose=old_shares.purpose,
             certificate=None,
             signing_key=None,
             signing_key_passphrase=None,
         )
         task = replace(self._make_task(params), vault=vault)
         rows: list[destruction_protocol.Row] = key_destruction.run(task)["results"]
-        if count := sum(row["changed"] for row in rows):
+
+        count = sum(row["changed"] for row in rows)
+        if count:
             self._done.append(f"Destroyed the old shares of {count_keys(count)}. {_BACKUPS}")
         return bool(count)
 
     def write_letters(self, outbox: Outbox) -> list[protocol.Row]:
         """Return a row for each open letter."""
-        letters, self._has_new_letters = outbox.write(self._agenda.wanted, self._agenda.optional)
+        letters, has_changed = outbox.write(self._agenda.wanted, self._agenda.optional)
+        self._has_new_letters = has_changed
         return letters
 
     def make_result(self, letters: list[protocol.Row], outbox: Outbox) -> TaskResult:
         agenda = self._agenda
         check_mode = self._task.check_mode
-        problems = [*self._problems, *agenda.problems]
-        awaited = [row for row in letters if not row["optional"]]
-        if agenda.old_shares and not (awaited or problems or check_mode):
+        problems = self._problems + agenda.problems
+        awaits_replies = any(not row["optional"] for row in letters)
+        if agenda.old_shares and not (awaits_replies or problems or check_mode):
             problems.append("Old shares remain, but none of today's agents can approve more. See the playbook status.")
-        codes = {} if check_mode else {what: spoken_code.write(digest) for digest, what in agenda.codes.items()}
-        lines = [f"{'(check mode) ' if check_mode else ''}{text}" for text in self._done]
+        converged = not (awaits_replies or problems or agenda.completions)
+
+        codes = {}
+        if not check_mode:
+            for digest, purpose in agenda.codes.items():
+                codes[purpose] = spoken_code.write(digest)
+
+        prefix = "(check mode) " if check_mode else ""
+        lines = [f"{prefix}{text}" for text in self._done]
         lines += [f"Plan: {text}" for text in agenda.plan]
         lines += outbox.describe(letters, codes)
-        converged = not (awaited or problems or agenda.completions)
-        lines += [*agenda.remarks, *problems, *(["The vault and the inventory agree."] if converged else [])]
-        changed = bool(self._done) or self._has_new_letters or self._has_new_notes
-        result = {"changed": changed, "converged": converged, "results": letters, "problems": problems}
-        return {**result, "codes": codes or None, "lines": list(map(show, lines)), "warnings": self._warnings}
+        lines += agenda.remarks
+        lines += problems
+        if converged:
+            lines.append("The vault and the inventory agree.")
+
+        return {
+            "changed": bool(self._done) or self._has_new_letters or self._has_new_notes,
+            "converged": converged,
+            "results": letters,
+            "problems": problems,
+            "codes": codes or None,
+            "lines": [show(line) for line in lines],
+            "warnings": self._warnings,
+        }
+
+
+def _has_post_quantum_agent(groups: Iterable[GroupOption]) -> bool:
+    """Return whether any agent of these recovery groups has a post-quantum certificate."""
+    for group in groups:
+        for agent in group["agents"]:
+            if agent["post_quantum_certificate"]:
+                return True
+    return False

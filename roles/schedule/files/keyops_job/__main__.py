@@ -30,25 +30,39 @@ from job_metric import metric_of
 from job_run import CALLBACK, call_hook, play
 from job_secret_id import refuse_what_ends_soon, renew
 
-LOG_CUT = 65  # the event log ended before the head that the last run saw
-NO_STATISTICS = 70  # the callback plugin did not run, or the head of the event log is missing
-NOT_WRITTEN = 74  # state or metric could not be written
+LOG_CUT = 65  # the event log no longer contains the head that the last run saw
+NO_STATISTICS = 70  # the callback plugin did not run, or the event log head is missing
+NOT_WRITTEN = 74  # the state or the metric could not be written
 INTERRUPTED = 143
 
 
-def judge(job: Job, status: int, statistics: dict, head: dict | None) -> None:
+def judge(job: Job, status: int, statistics: dict, previous_head: dict | None) -> None:
     """Raise Problem unless the run was a success."""
     if status:
         raise Problem(status, "failed", f"ansible-playbook exited with status {status}")
     if not statistics:
         text = f"the callback plugin {CALLBACK} wrote no statistics: check that ansible-playbook finds the collection"
         raise Problem(NO_STATISTICS, "statistics", text)
-    seen = (statistics.get("log") or {}).get("head")
-    if not seen and (statistics.get("log") or job.options["playbook"] == "keyops.lifecycle.verify_log"):
-        text = f"the run left no verified head of the event log, so truncation would go undetected; see {job.log}"
-        raise Problem(NO_STATISTICS, "statistics", text)
-    if head and seen and (seen["number"] < head["number"] or (seen["number"] == head["number"] and seen != head)):
-        raise Problem(LOG_CUT, "log", f"the event log no longer has event {head['number']} as the last run saw it")
+
+    head = get_event_log_head(statistics)
+    if not head:
+        if statistics.get("log") or job.options["playbook"] == "keyops.lifecycle.verify_log":
+            text = f"the run left no verified head of the event log, so truncation would go undetected; see {job.log}"
+            raise Problem(NO_STATISTICS, "statistics", text)
+        return
+
+    if previous_head:
+        is_shorter = head["number"] < previous_head["number"]
+        is_rewritten = head["number"] == previous_head["number"] and head != previous_head
+        if is_shorter or is_rewritten:
+            text = f"the event log no longer has event {previous_head['number']} as the last run saw it"
+            raise Problem(LOG_CUT, "log", text)
+
+
+def get_event_log_head(statistics: dict) -> dict | None:
+    """Return the number and digest of the event log's latest event from a run's statistics, or None."""
+    verification = statistics.get("log") or {}
+    return verification.get("head")
 
 
 def numbers_of(job: Job, log: TextIO) -> dict:
@@ -65,13 +79,13 @@ def unwritten(error: OSError) -> Problem:
     return Problem(NOT_WRITTEN, "metric", f"{error.filename} cannot be written: {error.strerror}")
 
 
-def see_to_login(job: Job, run: dict, log: TextIO) -> Problem | None:
+def see_to_login(job: Job, run_metrics: dict, log: TextIO) -> Problem | None:
     """Renew the job's secret ID where it is time, also after a run that failed; its end goes to the numbers ``run``."""
     try:
-        kept = renew(job, log)
-        if kept.get("ends"):
-            run["secret_id_end_timestamp_seconds"] = kept["ends"]
-            refuse_what_ends_soon(job, kept)
+        renewal_state = renew(job, log)
+        if renewal_state.get("ends"):
+            run_metrics["secret_id_end_timestamp_seconds"] = renewal_state["ends"]
+            refuse_what_ends_soon(job, renewal_state)
     except Problem as problem:
         return problem
     except OSError as error:
@@ -81,47 +95,57 @@ def see_to_login(job: Job, run: dict, log: TextIO) -> Problem | None:
 
 def run_locked(job: Job, lock: int, log: TextIO) -> None:
     """One run, for the holder of the lock; raises Problem."""
-    began = time.time()
-    clock = time.monotonic()
+    start_time = time.time()
+    start_clock = time.monotonic()
     state: dict = {}
     statistics: dict = {}
     problem = None
     say(log, f"{job.name} started")
+
     try:
         state = job.state()
-        head = state.get("head")
+        previous_head = state.get("head")
         try:
-            status = play(job, head, lock, log)
+            status = play(job, previous_head, lock, log)
         finally:
             statistics = numbers_of(job, log)
-        judge(job, status, statistics, head)
-        reached = {"last_success": round(began, 3), "head": (statistics.get("log") or {}).get("head") or head}
-        write_whole(job.state_file, json.dumps(reached))
-        state = reached
+        judge(job, status, statistics, previous_head)
+
+        head = get_event_log_head(statistics) or previous_head
+        new_state = {"last_success": round(start_time, 3), "head": head}
+        write_whole(job.state_file, json.dumps(new_state))
+        state = new_state
     except Problem as error:
         problem = error
     except OSError as error:
         problem = unwritten(error)
-    took = round(time.monotonic() - clock, 3)
-    run = {"last_run_timestamp_seconds": round(began, 3), "last_duration_seconds": took}
-    if not problem or problem.status != INTERRUPTED:
-        login = see_to_login(job, run, log)
-        problem = problem or login
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)  # what is left takes a moment
-    run["last_exit_status"] = problem.status if problem else 0
+
+    duration = round(time.monotonic() - start_clock, 3)
+    run_metrics = {"last_run_timestamp_seconds": round(start_time, 3), "last_duration_seconds": duration}
+    if problem is None or problem.status != INTERRUPTED:
+        renewal_problem = see_to_login(job, run_metrics, log)
+        if problem is None:
+            problem = renewal_problem
+
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the remaining steps are brief
+    run_metrics["last_exit_status"] = problem.status if problem else 0
     try:
-        write_over(job.metric, metric_of(job, state, run, statistics))
+        write_over(job.metric, metric_of(job, state, run_metrics, statistics))
     except OSError as error:
-        say(log, str(unwritten(error)))
-        problem = problem or unwritten(error)
-    counts = ", ".join(f"{name} {count}" for name, count in (statistics.get("keys") or {}).items())
-    say(log, f"{job.name} finished after {took} s, keys: {counts or 'none'}; {problem or 'success'}")
+        metric_problem = unwritten(error)
+        say(log, str(metric_problem))
+        if problem is None:
+            problem = metric_problem
+
+    key_counts = statistics.get("keys") or {}
+    counts = ", ".join(f"{name} {count}" for name, count in key_counts.items())
+    say(log, f"{job.name} finished after {duration} s, keys: {counts or 'none'}; {problem or 'success'}")
     if problem:
         call_hook(job, problem, log)
         raise problem
 
 
-def interrupted(dummy_number: int, dummy_frame: object) -> NoReturn:
+def interrupted(_signal_number: int, _frame: object) -> NoReturn:
     """SIGTERM: from systemd, or a shutdown."""
     raise Problem(INTERRUPTED, "interrupted", "terminated by SIGTERM")
 
@@ -144,7 +168,9 @@ def main(arguments: list[str]) -> int:
     try:
         if arguments[:1] == ["--check"]:
             return try_job(*arguments[1:])
-        job = Job(read_json(Path(arguments[-1] if arguments else "missing"), "the configuration"))
+
+        config_path = Path(arguments[-1] if arguments else "missing")
+        job = Job(read_json(config_path, "the configuration"))
         if "--now" not in arguments:
             time.sleep(random.uniform(0, job.options["jitter"]))  # noqa: S311
         with locked(job) as lock, opened_log(job) as log:

@@ -44,18 +44,32 @@ def check(options: dict, user: str, config_dir: str) -> None:
         config_dir: the folder of that.
     """
     job = Job(options)
-    given = job.options["environment_file"]
-    secrets = parsed(Path(given), False) if given and job.options["credential"] else None  # 1
+    environment_file = job.options["environment_file"]
+    secrets = None
+    if environment_file and job.options["credential"]:
+        secrets = parsed(Path(environment_file), False)  # 1
+
     become(user)  # 2
-    wrong = list(unusable(job, config_dir))  # 3
-    if wrong:
-        raise problem(f"{user} cannot use {', '.join(wrong)}: correct the path, or give {user} access")
-    environment = {**job.options["environment"], **with_renewed(job, secrets_of(job) if secrets is None else secrets)}
-    with tempfile.TemporaryDirectory(dir=job.folder) as place:
-        tried = {**options, "environment": environment, "environment_file": "", "credential": False, "state_dir": place}
-        tried["timeout"] = min(options["timeout"], PATIENCE)
-        try_out(job, tried, options["playbook"], "--syntax-check")  # 4
-        if not try_out(job, tried, "keyops.lifecycle.check_vault", "--check"):  # 5
+
+    inaccessible = list(unusable(job, config_dir))  # 3
+    if inaccessible:
+        raise problem(f"{user} cannot use {', '.join(inaccessible)}: correct the path, or give {user} access")
+
+    if secrets is None:
+        secrets = secrets_of(job)
+    environment = {**job.options["environment"], **with_renewed(job, secrets)}
+    with tempfile.TemporaryDirectory(dir=job.folder) as state_dir:
+        trial_options = {
+            **options,
+            "environment": environment,
+            "environment_file": "",
+            "credential": False,
+            "state_dir": state_dir,
+            "timeout": min(options["timeout"], PATIENCE),
+        }
+        try_out(job, trial_options, options["playbook"], "--syntax-check")  # 4
+        statistics = try_out(job, trial_options, "keyops.lifecycle.check_vault", "--check")  # 5
+        if not statistics:
             raise problem(f"the callback plugin {CALLBACK} wrote no statistics: {COLLECTION}")
 
 
@@ -80,27 +94,41 @@ def become(user: str) -> None:
 
 def unusable(job: Job, config_dir: str) -> Iterator[str]:
     """The files and folders that this user cannot use as the job needs them."""
-    needed = {job.folder: os.W_OK | os.X_OK, job.log.parent: os.W_OK | os.X_OK, job.metric: os.W_OK}
-    needed.update({Path(config_dir): os.X_OK, Path(__file__).parent: os.R_OK | os.X_OK})
-    needed.update({Path(path): os.R_OK for path in job.options["inventory"]})
+    needed_access = {
+        job.folder: os.W_OK | os.X_OK,
+        job.log.parent: os.W_OK | os.X_OK,
+        job.metric: os.W_OK,
+        Path(config_dir): os.X_OK,
+        Path(__file__).parent: os.R_OK | os.X_OK,
+    }
+    for inventory in job.options["inventory"]:
+        needed_access[Path(inventory)] = os.R_OK
     if job.options["directory"]:
-        needed[Path(job.options["directory"])] = os.R_OK | os.X_OK
-    yield from (f"{path}" for path, right in needed.items() if not os.access(path, right))
-    hook = job.options["failure_hook"][:1]
+        needed_access[Path(job.options["directory"])] = os.R_OK | os.X_OK
+
+    for path, mode in needed_access.items():
+        if not os.access(path, mode):
+            yield str(path)
+
+    hook = job.options["failure_hook"]
     if hook and not shutil.which(hook[0], path=clean_environment(job)["PATH"]):
         yield f"the failure hook {hook[0]}"
 
 
 def try_out(job: Job, options: dict, playbook: str, argument: str) -> dict:
     """Run a playbook as the job would, with one more argument; returns the callback plugin's numbers."""
-    trial = Job({**options, "playbook": playbook, "arguments": [*options["arguments"], argument]})
+    arguments = [*options["arguments"], argument]
+    trial = Job({**options, "playbook": playbook, "arguments": arguments})
     trial.folder.mkdir(exist_ok=True)
-    with (trial.folder / "output").open("w+", encoding="utf-8", errors="replace") as output, locked(trial) as lock:
+
+    output_path = trial.folder / "output"
+    with output_path.open("w+", encoding="utf-8", errors="replace") as output, locked(trial) as lock:
         status = play(trial, None, lock, output)
         if not status:
             return trial.numbers()
         output.seek(0)
         text = output.read()
+
     with opened_log(job) as log:
         say(log, f"{job.name} failed its test run:\n{text}")
     raise problem(f"{playbook}: {cause(text, status)}. The full output is in {job.log}")
@@ -108,9 +136,13 @@ def try_out(job: Job, options: dict, playbook: str, argument: str) -> dict:
 
 def cause(output: str, status: int) -> str:
     """What Ansible says of its failure, and the remedy where it is the one that everybody needs first."""
-    found = _CAUSE.search(output)
-    if not found:
+    match = _CAUSE.search(output)
+    if not match:
         return f"ansible-playbook exited with status {status}"
-    text = (found[1] or str(json.loads(found[2])))[:500].rstrip(".")
-    missing = "could not be found" in text or "couldn't resolve" in text or "was not found" in text
-    return f"{text}; {COLLECTION}" if missing else text
+
+    message = match[1] or str(json.loads(match[2]))
+    message = message[:500].rstrip(".")
+    # Ansible reports this only as text. The wording selects a hint, and affects nothing else.
+    if "could not be found" in message or "couldn't resolve" in message or "was not found" in message:
+        return f"{message}; {COLLECTION}"
+    return message

@@ -22,8 +22,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, TextIO
 
-SKIPPED = 75  # the run before has not ended
-UNUSABLE = 78  # the configuration, the environment file or the state
+SKIPPED = 75  # the previous run is still in progress
+UNUSABLE = 78  # the configuration, the environment file or the state is unusable
 
 
 class Problem(Exception):
@@ -35,27 +35,28 @@ class Problem(Exception):
         self.reason = reason
 
 
-def read_json(path: Path, what: str) -> dict:
+def read_json(path: Path, description: str) -> dict:
     """A JSON object; raises Problem."""
     try:
-        found = json.loads(path.read_bytes())
+        value = json.loads(path.read_bytes())
     except (OSError, ValueError, RecursionError) as error:
-        raise Problem(UNUSABLE, "configuration", f"{what} {path} cannot be read: {type(error).__name__}") from error
-    if not isinstance(found, dict):
-        raise Problem(UNUSABLE, "configuration", f"{what} {path} is not a JSON object")
-    return found
+        text = f"{description} {path} cannot be read: {type(error).__name__}"
+        raise Problem(UNUSABLE, "configuration", text) from error
+    if not isinstance(value, dict):
+        raise Problem(UNUSABLE, "configuration", f"{description} {path} is not a JSON object")
+    return value
 
 
 def write_whole(path: Path, content: str, mode: int = 0o600) -> None:
     """Replace a file as a whole. Only the holder of the job's lock writes, so the name for the time between is free."""
-    between = path.with_name(f".{path.name}.tmp")
-    descriptor = os.open(between, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC, mode)
-    with os.fdopen(descriptor, "w", encoding="utf-8") as to:
+    temporary = path.with_name(f".{path.name}.tmp")
+    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC, mode)
+    with os.fdopen(descriptor, "w", encoding="utf-8") as file:
         os.fchmod(descriptor, mode)
-        to.write(content)
-        to.flush()
+        file.write(content)
+        file.flush()
         os.fsync(descriptor)
-    os.replace(between, path)
+    os.replace(temporary, path)
 
 
 def write_over(path: Path, content: str) -> None:
@@ -66,16 +67,19 @@ def write_over(path: Path, content: str) -> None:
     flags = os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
     descriptor = os.open(path, flags, 0o644)
     try:
-        facts = os.fstat(descriptor)
-        given = content.encode()
-        if not stat.S_ISREG(facts.st_mode):
+        file_stat = os.fstat(descriptor)
+        data = content.encode()
+        if not stat.S_ISREG(file_stat.st_mode):
             raise FileExistsError(errno.EEXIST, "not a regular file", str(path))
-        if stat.S_IMODE(facts.st_mode) != 0o644:  # as made just now, under the runner's mask
+        if stat.S_IMODE(file_stat.st_mode) != 0o644:  # the file was just created, under this program's umask
             os.fchmod(descriptor, 0o644)
-        if os.pwrite(descriptor, given.ljust(facts.st_size, b"\n"), 0) < len(given):
+
+        padded = data.ljust(file_stat.st_size, b"\n")
+        written = os.pwrite(descriptor, padded, 0)
+        if written < len(data):
             os.ftruncate(descriptor, 0)
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(path))
-        os.ftruncate(descriptor, len(given))
+        os.ftruncate(descriptor, len(data))
     finally:
         os.close(descriptor)
 
@@ -92,8 +96,11 @@ class Job:
             self.metric = Path(self.options["metrics_dir"]) / f"keyops_{self.name}.prom"
         except KeyError as error:
             raise Problem(UNUSABLE, "configuration", f"the configuration has no {error}") from error
-        self.state_file, self.statistics = self.folder / "state.json", self.folder / "statistics.json"
-        self.variables, self.skipped = self.folder / "variables.json", self.folder / "skipped"
+
+        self.state_file = self.folder / "state.json"
+        self.statistics = self.folder / "statistics.json"
+        self.variables = self.folder / "variables.json"
+        self.skipped = self.folder / "skipped"
         self.secret_id_file = self.folder / "secret_id.json"
         self.id_file = self.folder / "ids.jsonl"
 
@@ -101,8 +108,10 @@ class Job:
         """What the runs before left: last_success, head; raises Problem."""
         if not self.state_file.exists():
             return {}
+
         state = read_json(self.state_file, "the state")
-        if not (isinstance(state.get("last_success", 0), (int, float)) and is_head(state.get("head"))):
+        has_valid_time = isinstance(state.get("last_success", 0), (int, float))
+        if not has_valid_time or not is_head(state.get("head")):
             raise Problem(UNUSABLE, "configuration", f"the state file {self.state_file} is malformed")
         return state
 
@@ -110,48 +119,70 @@ class Job:
         """What the callback plugin left of this run; empty without any. Raises Problem when they are malformed."""
         if not self.statistics.exists():
             return {}
-        found = read_json(self.statistics, "the statistics file")
-        groups = [found.get("keys") or {}, found.get("hosts") or {}]
-        counted = all(isinstance(group, dict) and all(map(is_count, group.values())) for group in groups)
-        if not counted or not is_log(found.get("log") or None):
+
+        statistics = read_json(self.statistics, "the statistics file")
+        key_counts = statistics.get("keys") or {}
+        host_counts = statistics.get("hosts") or {}
+        verification = statistics.get("log") or None
+        if not (is_count_mapping(key_counts) and is_count_mapping(host_counts) and is_log(verification)):
             raise Problem(UNUSABLE, "statistics", f"the statistics file {self.statistics} is malformed")
+
         head = self._read_head()
         if head:
-            found["log"] = {"problems": 0, **(found.get("log") or {}), "valid": True, "head": head}
-        return found
+            reported = verification or {}
+            statistics["log"] = {"problems": 0, **reported, "valid": True, "head": head}
+        return statistics
 
     def _read_head(self) -> dict | None:
         """The head of the run's last verification, if that passed. The callback's copy may be masked."""
         try:
-            lines = self.id_file.read_bytes().splitlines() if self.id_file.exists() else []
-            logs = [entry for entry in map(json.loads, lines) if entry["module"] == "lifecycle_log_info"]
-            return logs[-1]["head"] if logs and logs[-1]["valid"] and is_head(logs[-1]["head"]) else None
+            if not self.id_file.exists():
+                return None
+
+            last_verification = None
+            for line in self.id_file.read_bytes().splitlines():
+                entry = json.loads(line)
+                if entry["module"] == "lifecycle_log_info":
+                    last_verification = entry
+
+            if last_verification and last_verification["valid"] and is_head(last_verification["head"]):
+                return last_verification["head"]
         except (OSError, ValueError, KeyError, TypeError) as error:
             raise Problem(UNUSABLE, "statistics", f"{self.id_file} cannot be read: {type(error).__name__}") from error
+        return None
 
 
-def is_count(found: object) -> bool:
+def is_count(value: object) -> bool:
     """Whether it can be a number of keys, hosts, problems or events."""
-    return isinstance(found, int) and not isinstance(found, bool) and found >= 0
+    return isinstance(value, int) and not isinstance(value, bool) and value >= 0
 
 
-def is_log(found: object) -> bool:
+def is_count_mapping(value: object) -> bool:
+    """Return whether a value is a dictionary of non-negative integers."""
+    return isinstance(value, dict) and all(is_count(count) for count in value.values())
+
+
+def is_log(value: object) -> bool:
     """Whether it can be what a run saw of the event log, or None."""
-    return found is None or (
-        isinstance(found, dict)
-        and isinstance(found.get("valid"), bool)
-        and is_count(found.get("problems"))
-        and is_head(found.get("head"))
+    if value is None:
+        return True
+    return (
+        isinstance(value, dict)
+        and isinstance(value.get("valid"), bool)
+        and is_count(value.get("problems"))
+        and is_head(value.get("head"))
     )
 
 
-def is_head(found: object) -> bool:
+def is_head(value: object) -> bool:
     """Whether it can be a head of the event log, number and digest, or None."""
-    return found is None or (
-        isinstance(found, dict)
-        and set(found) == {"number", "digest"}
-        and is_count(found["number"])
-        and bool(re.fullmatch("[0-9a-f]{64}", str(found["digest"])))
+    if value is None:
+        return True
+    return (
+        isinstance(value, dict)
+        and set(value) == {"number", "digest"}
+        and is_count(value["number"])
+        and bool(re.fullmatch("[0-9a-f]{64}", str(value["digest"])))
     )
 
 
@@ -166,7 +197,7 @@ def locked(job: Job) -> Iterator[int]:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
             with job.skipped.open("ab") as skipped:
-                skipped.write(b".")  # the file's size is the count: appending needs no lock
+                skipped.write(b".")  # the file's size is the count, because appending needs no lock
             raise Problem(SKIPPED, "skipped", "skipped, because the previous run is still in progress") from error
         yield lock.fileno()
 
@@ -174,54 +205,75 @@ def locked(job: Job) -> Iterator[int]:
 @contextlib.contextmanager
 def opened_log(job: Job) -> Iterator[TextIO]:
     """The log, after older ones were moved on where it has become too long."""
-    keep = [job.log.with_name(f"{job.log.name}.{number}") for number in range(1, job.options["log_keep"] + 1)]
+    backup_count = job.options["log_keep"]
     if job.log.exists() and job.log.stat().st_size > job.options["log_bytes"]:
-        for older, newer in zip(reversed(keep), reversed([job.log, *keep[:-1]])):
-            if newer.exists():
-                newer.replace(older)
-        if not keep:
-            job.log.unlink()
+        rotate_log(job.log, backup_count)
     with job.log.open("a", encoding="utf-8") as log:
         yield log
 
 
+def rotate_log(path: Path, backup_count: int) -> None:
+    """Rename a log file to ``NAME.1``, that file to ``NAME.2``, and so on. If no backups are kept, delete the log."""
+    if backup_count < 1:
+        path.unlink()
+        return
+
+    generations = [path]
+    for number in range(1, backup_count + 1):
+        generations.append(path.with_name(f"{path.name}.{number}"))
+    for index in reversed(range(backup_count)):
+        if generations[index].exists():
+            generations[index].replace(generations[index + 1])
+
+
 def say(log: TextIO, text: str) -> None:
     """One line of the log with its time."""
-    log.write(f"{time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime())} keyops-job: {text}\n")
+    timestamp = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+    log.write(f"{timestamp} keyops-job: {text}\n")
     log.flush()
 
 
 def secrets_of(job: Job) -> dict[str, str]:
     """The variables of the environment file, or of the credential that systemd made of it."""
-    given = job.options["environment_file"]
-    if not given:
+    environment_file = job.options["environment_file"]
+    if not environment_file:
         return {}
     if job.options["credential"]:
-        # systemd read the file as root, and lets this unit's user alone read its copy.
-        return parsed(Path(os.environ.get("CREDENTIALS_DIRECTORY", "/nowhere"), "environment"), False)
-    return parsed(Path(given), True)
+        # systemd has read the file as root, and lets only this unit's user read its copy.
+        credentials_directory = os.environ.get("CREDENTIALS_DIRECTORY", "/nowhere")
+        return parsed(Path(credentials_directory, "environment"), False)
+    return parsed(Path(environment_file), True)
 
 
-def parsed(path: Path, check: bool) -> dict[str, str]:
+def parsed(path: Path, require_private: bool) -> dict[str, str]:
     """Lines NAME=value, the value as it is or in quotes. No message has any of the content."""
     try:
-        with os.fdopen(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC), encoding="utf-8") as file:
-            facts = os.fstat(file.fileno())
-            safe = stat.S_ISREG(facts.st_mode) and facts.st_uid in (0, os.geteuid()) and not facts.st_mode & 0o077
-            if check and not safe:
-                raise Problem(
-                    UNUSABLE, "configuration", f"{path} must be a file of the job's user or root with mode 0600"
-                )
+        descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
+        with os.fdopen(descriptor, encoding="utf-8") as file:
+            file_stat = os.fstat(file.fileno())
+            if require_private and not is_private_file(file_stat):
+                text = f"{path} must be a file of the job's user or root with mode 0600"
+                raise Problem(UNUSABLE, "configuration", text)
             lines = file.read().splitlines()
     except (OSError, ValueError) as error:
         raise Problem(UNUSABLE, "configuration", f"{path} cannot be read: {type(error).__name__}") from None
-    found = {}
+
+    variables = {}
     for number, line in enumerate(lines, 1):
         name, equals, value = line.strip().partition("=")
         if not name or name.startswith("#"):
             continue
         if not equals or not re.fullmatch("[A-Za-z_][A-Za-z0-9_]*", name) or "\0" in value:
             raise Problem(UNUSABLE, "configuration", f"{path}: line {number} is not NAME=value")
-        quoted = len(value) > 1 and value[0] == value[-1] and value[0] in "\"'"
-        found[name] = value[1:-1] if quoted else value
-    return found
+
+        is_quoted = len(value) > 1 and value[0] == value[-1] and value[0] in "\"'"
+        variables[name] = value[1:-1] if is_quoted else value
+    return variables
+
+
+def is_private_file(file_stat: os.stat_result) -> bool:
+    """Return whether a file is a regular file of this user or root, without permissions for its group or others."""
+    is_regular = stat.S_ISREG(file_stat.st_mode)
+    has_trusted_owner = file_stat.st_uid in (0, os.geteuid())
+    is_shared = bool(file_stat.st_mode & 0o077)
+    return is_regular and has_trusted_owner and not is_shared

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from job_files import Job
 
+#: The name, type and help text of each metric.
 METRICS = (
     ("last_run_timestamp_seconds", "gauge", "When the last run started."),
     ("last_success_timestamp_seconds", "gauge", "When the last successful run started."),
@@ -28,22 +29,43 @@ METRICS = (
 )
 
 
-def metric_of(job: Job, state: dict, run: dict, statistics: dict) -> str:
+def metric_of(job: Job, state: dict, run_metrics: dict, statistics: dict) -> str:
     """The metric in the text format of Prometheus. Every value is a number that is made here."""
-    values: dict[str, float] = {**run, "last_success_timestamp_seconds": state.get("last_success", 0)}
-    values["skipped_runs_total"] = job.skipped.stat().st_size if job.skipped.exists() else 0
-    for group in ("keys", "hosts"):
-        values.update({f"{group}_{name}": int(count) for name, count in (statistics.get(group) or {}).items()})
-    log = statistics.get("log")
-    head = state.get("head")
-    if log:
-        values.update(log_valid=int(log["valid"]), log_problems=int(log["problems"]))
-    if head:
-        values.update(log_head_number=int(head["number"]), log_head_info=1)
+    values = collect_values(job, state, run_metrics, statistics)
+
     lines = []
-    for name, kind, text in METRICS:
-        if name in values:
-            labels = f'name="{job.name}"' + (f',digest="{head["digest"]}"' if name == "log_head_info" and head else "")
-            full = f"keyops_job_{name}"
-            lines += [f"# HELP {full} {text}", f"# TYPE {full} {kind}", f"{full}{{{labels}}} {values[name]}"]
+    for name, metric_type, help_text in METRICS:
+        if name not in values:
+            continue
+        labels = f'name="{job.name}"'
+        if name == "log_head_info":
+            labels += f',digest="{state["head"]["digest"]}"'
+
+        full_name = f"keyops_job_{name}"
+        lines.append(f"# HELP {full_name} {help_text}")
+        lines.append(f"# TYPE {full_name} {metric_type}")
+        lines.append(f"{full_name}{{{labels}}} {values[name]}")
     return "\n".join(lines) + "\n"
+
+
+def collect_values(job: Job, state: dict, run_metrics: dict, statistics: dict) -> dict[str, float]:
+    """Return the value of each of the job's metrics that is known, by name."""
+    values: dict[str, float] = dict(run_metrics)
+    values["last_success_timestamp_seconds"] = state.get("last_success", 0)
+    values["skipped_runs_total"] = job.skipped.stat().st_size if job.skipped.exists() else 0
+
+    for group in ("keys", "hosts"):
+        counts = statistics.get(group) or {}
+        for name, count in counts.items():
+            values[f"{group}_{name}"] = int(count)
+
+    verification = statistics.get("log")
+    if verification:
+        values["log_valid"] = int(verification["valid"])
+        values["log_problems"] = int(verification["problems"])
+
+    head = state.get("head")
+    if head:
+        values["log_head_number"] = int(head["number"])
+        values["log_head_info"] = 1
+    return values

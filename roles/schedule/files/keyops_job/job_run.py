@@ -26,9 +26,9 @@ from job_secret_id import with_renewed
 
 TIMED_OUT = 124
 
-GRACE = 30  # seconds between asking a playbook to end and killing it
+GRACE = 30  # seconds between SIGTERM and SIGKILL for a playbook
 HOOK_TIME = 60  # seconds for the failure hook
-SUBREAPER = 36  # PR_SET_CHILD_SUBREAPER
+SUBREAPER = 36  # the prctl option that makes a process the parent of its orphaned descendants (PR_SET_CHILD_SUBREAPER)
 SEARCH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 CALLBACK = "keyops.lifecycle.job_statistics"
 
@@ -36,35 +36,29 @@ CALLBACK = "keyops.lifecycle.job_statistics"
 def clean_environment(job: Job) -> dict[str, str]:
     """What every process of the job gets, and nothing that cron or a shell had."""
     user = pwd.getpwuid(os.geteuid())
-    search = f"{Path(job.options['ansible_playbook']).parent}:{SEARCH}"
-    return {"PATH": search, "HOME": user.pw_dir, "USER": user.pw_name, "LOGNAME": user.pw_name, "LANG": "C.UTF-8"}
+    search_path = f"{Path(job.options['ansible_playbook']).parent}:{SEARCH}"
+    return {"PATH": search_path, "HOME": user.pw_dir, "USER": user.pw_name, "LOGNAME": user.pw_name, "LANG": "C.UTF-8"}
 
 
-def play(job: Job, head: dict | None, lock: int, log: TextIO) -> int:
+def play(job: Job, previous_head: dict | None, lock: int, log: TextIO) -> int:
     """Run the playbook to its end or to the job's; returns its status."""
     secrets = with_renewed(job, secrets_of(job))
     variables = {**job.options["variables"]}
-    if head:
-        variables["keyops_expected_heads"] = [*variables.get("keyops_expected_heads", []), head]
+    if previous_head:
+        configured_heads = variables.get("keyops_expected_heads", [])
+        variables["keyops_expected_heads"] = [*configured_heads, previous_head]
     write_whole(job.variables, json.dumps(variables))
     for stale in (job.statistics, job.id_file):
         stale.unlink(missing_ok=True)
-    environment = {
-        **clean_environment(job),
-        **job.options["environment"],
-        **secrets,
-        "KEYOPS_ID_FILE": str(job.id_file),
-    }
-    enabled = [name for name in [environment.get("ANSIBLE_CALLBACKS_ENABLED"), CALLBACK] if name]
-    environment.update(ANSIBLE_CALLBACKS_ENABLED=",".join(enabled), KEYOPS_JOB_STATISTICS=str(job.statistics))
-    command = [job.options["ansible_playbook"], "--extra-vars", f"@{job.variables}"]
-    for inventory in job.options["inventory"]:
-        command += ["--inventory", inventory]
+
+    environment = build_playbook_environment(job, secrets)
+    command = build_playbook_command(job)
+
     # What was daemonised stays below this process, so that nothing outlives a run that must end.
     ctypes.CDLL(None).prctl(SUBREAPER, 1, 0, 0, 0)
     try:
         process = subprocess.Popen(  # noqa: S603
-            [*command, *job.options["arguments"], job.options["playbook"]],
+            command,
             env=environment,
             cwd=job.options["directory"] or "/",
             stdin=subprocess.DEVNULL,
@@ -75,14 +69,38 @@ def play(job: Job, head: dict | None, lock: int, log: TextIO) -> int:
         )
     except OSError as error:
         raise Problem(UNUSABLE, "configuration", f"{command[0]} cannot be started: {error.strerror}") from None
+
     try:
         return process.wait(timeout=job.options["timeout"])
     except subprocess.TimeoutExpired:
         end(process)
         raise Problem(TIMED_OUT, "timeout", f"timed out after {job.options['timeout']} seconds") from None
-    except Problem:
+    except Problem:  # from the handler of SIGTERM
         end(process)
         raise
+
+
+def build_playbook_environment(job: Job, secrets: dict[str, str]) -> dict[str, str]:
+    """Return the environment of ansible-playbook, with the job's secrets and with the statistics callback enabled."""
+    environment = {**clean_environment(job), **job.options["environment"], **secrets}
+    environment["KEYOPS_ID_FILE"] = str(job.id_file)
+
+    callbacks = [CALLBACK]
+    if environment.get("ANSIBLE_CALLBACKS_ENABLED"):
+        callbacks.insert(0, environment["ANSIBLE_CALLBACKS_ENABLED"])
+    environment["ANSIBLE_CALLBACKS_ENABLED"] = ",".join(callbacks)
+    environment["KEYOPS_JOB_STATISTICS"] = str(job.statistics)
+    return environment
+
+
+def build_playbook_command(job: Job) -> list[str]:
+    """Return the ansible-playbook command line of a job."""
+    command = [job.options["ansible_playbook"], "--extra-vars", f"@{job.variables}"]
+    for inventory in job.options["inventory"]:
+        command += ["--inventory", inventory]
+    command.extend(job.options["arguments"])
+    command.append(job.options["playbook"])
+    return command
 
 
 def end(process: subprocess.Popen) -> None:
@@ -91,17 +109,25 @@ def end(process: subprocess.Popen) -> None:
         os.killpg(process.pid, signal.SIGTERM)
     with contextlib.suppress(subprocess.TimeoutExpired):
         process.wait(timeout=GRACE)
-    for dummy in range(20):
-        below = descendants(os.getpid())
-        for pid in below:
+
+    for _attempt in range(20):
+        remaining = descendants(os.getpid())
+        for pid in remaining:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
-        with contextlib.suppress(ChildProcessError):
-            while os.waitpid(-1, os.WNOHANG)[0]:
-                pass
-        if not below:
+        reap_children()
+        if not remaining:
             return
         time.sleep(0.1)
+
+
+def reap_children() -> None:
+    """Collect the exit status of every child process that has exited, without blocking."""
+    with contextlib.suppress(ChildProcessError):
+        while True:
+            pid, _status = os.waitpid(-1, os.WNOHANG)
+            if not pid:
+                return
 
 
 def descendants(ancestor: int) -> list[int]:
@@ -109,23 +135,26 @@ def descendants(ancestor: int) -> list[int]:
     parents: dict[int, int] = {}
     for path in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(OSError):
-            # The name in parentheses may hold anything; the fields behind the last one are numbers.
-            parents[int(path.parent.name)] = int(path.read_text(errors="replace").rpartition(")")[2].split()[1])
-    found = [ancestor]
-    for one in found:
-        found += [pid for pid, parent in parents.items() if parent == one]
-    return found[1:]
+            # The process name in parentheses may contain anything. The state and the parent's ID follow the last ")".
+            fields = path.read_text(errors="replace").rpartition(")")[2].split()
+            parents[int(path.parent.name)] = int(fields[1])
+
+    family = [ancestor]
+    for member in family:  # this loop also visits the children that it appends
+        family += [pid for pid, parent in parents.items() if parent == member]
+    return family[1:]
 
 
 def call_hook(job: Job, problem: Problem, log: TextIO) -> None:
     """Tell the user's command of a failure; it gets three variables, and no secret."""
     if not job.options["failure_hook"]:
         return
-    told = {"KEYOPS_JOB": job.name, "KEYOPS_STATUS": str(problem.status), "KEYOPS_REASON": problem.reason}
+
+    failure = {"KEYOPS_JOB": job.name, "KEYOPS_STATUS": str(problem.status), "KEYOPS_REASON": problem.reason}
     try:
-        done = subprocess.run(  # noqa: S603
+        completed = subprocess.run(  # noqa: S603
             job.options["failure_hook"],
-            env={**clean_environment(job), **told},
+            env={**clean_environment(job), **failure},
             cwd="/",
             stdin=subprocess.DEVNULL,
             stdout=log,
@@ -133,6 +162,6 @@ def call_hook(job: Job, problem: Problem, log: TextIO) -> None:
             timeout=HOOK_TIME,
             check=False,
         )
-        say(log, f"the failure hook exited with status {done.returncode}")
+        say(log, f"the failure hook exited with status {completed.returncode}")
     except (OSError, subprocess.TimeoutExpired) as error:
         say(log, f"the failure hook failed: {type(error).__name__}")

@@ -28,26 +28,34 @@ from typing import Any, TextIO
 from job_files import Job, Problem, read_json, say, secrets_of, write_whole
 from job_vault import Server, variable
 
-ENDS_SOON = 77  # the secret ID ends soon, and this job cannot renew it
+ENDS_SOON = 77  # the secret ID expires soon, and this job cannot renew it
 
 #: Seconds until the server is asked again when something went wrong.
 AGAIN = 3600
 #: Seconds between tries of a new ID: a standby may know it a moment later.
 PAUSES = (0.0, 0.3, 1.0, 3.0)
+#: The properties of a secret ID that a renewed one would lack.
+RESTRICTIONS = ("secret_id_num_uses", "cidr_list", "token_bound_cidrs", "metadata")
 
 
 def with_renewed(job: Job, secrets: dict[str, str]) -> dict[str, str]:
     """The environment file's variables, with the renewed secret ID instead of the one that it came from."""
-    renewed = kept_of(job, variable(secrets, "SECRET_ID")).get("secret_id")
-    return {**secrets, "BAO_SECRET_ID": renewed} if renewed else secrets
+    renewal_state = kept_of(job, variable(secrets, "SECRET_ID"))
+    renewed_id = renewal_state.get("secret_id")
+    if not renewed_id:
+        return secrets
+    return {**secrets, "BAO_SECRET_ID": renewed_id}
 
 
-def kept_of(job: Job, given: str) -> dict[str, Any]:
+def kept_of(job: Job, original_id: str) -> dict[str, Any]:
     """What is known of the secret ID ``given`` and the one that came from it; raises Problem."""
-    if not given or not job.secret_id_file.exists():
+    if not original_id or not job.secret_id_file.exists():
         return {}
-    kept = read_json(job.secret_id_file, "the renewed secret ID")
-    return kept if kept.get("of") == digest_of(given) else {}
+
+    renewal_state = read_json(job.secret_id_file, "the renewed secret ID")
+    if renewal_state.get("of") != digest_of(original_id):
+        return {}
+    return renewal_state
 
 
 def digest_of(secret_id: str) -> str:
@@ -58,54 +66,67 @@ def digest_of(secret_id: str) -> str:
 def renew(job: Job, log: TextIO) -> dict[str, Any]:
     """See to it that the job can log in next time; returns what is known of its secret ID, if it has one."""
     environment = {**job.options["environment"], **secrets_of(job)}
-    given = variable(environment, "SECRET_ID")
-    if not (given and variable(environment, "ROLE_ID") and variable(environment, "ADDR")):
+    original_id = variable(environment, "SECRET_ID")
+    role_id = variable(environment, "ROLE_ID")
+    if not (original_id and role_id and variable(environment, "ADDR")):
         return {}
-    kept = kept_of(job, given) or {"of": digest_of(given)}
-    if time.time() >= kept.get("ask", 0):
-        kept = {**kept, "ask": time.time() + AGAIN}
-        try:
-            server = Server(environment, job.options.get("auth_mount", "approle"))
-            kept.update(looked_after(server, variable(environment, "ROLE_ID"), kept.get("secret_id") or given, log))
-        except urllib.error.HTTPError as error:
-            say(log, f"the secret ID was not renewed: the vault server returned HTTP {error.code}")
-            if error.code == 400 and "secret_id" in kept:
-                say(log, "the server rejects the renewed secret ID; the next run uses the one in the environment file")
-                kept = {"of": digest_of(given)}
-        except (OSError, ValueError, KeyError) as error:
-            say(log, f"the secret ID was not renewed: {type(error).__name__}")
-        write_whole(job.secret_id_file, json.dumps(kept))
-    return kept
+
+    renewal_state = kept_of(job, original_id)
+    if not renewal_state:
+        renewal_state = {"of": digest_of(original_id)}
+    if time.time() < renewal_state.get("ask", 0):
+        return renewal_state
+
+    renewal_state["ask"] = time.time() + AGAIN
+    current_id = renewal_state.get("secret_id") or original_id
+    try:
+        server = Server(environment, job.options.get("auth_mount", "approle"))
+        changes = looked_after(server, role_id, current_id, log)
+        renewal_state.update(changes)
+    except urllib.error.HTTPError as error:
+        say(log, f"the secret ID was not renewed: the vault server returned HTTP {error.code}")
+        if error.code == 400 and "secret_id" in renewal_state:
+            say(log, "the server rejects the renewed secret ID; the next run uses the one in the environment file")
+            renewal_state = {"of": digest_of(original_id)}
+    except (OSError, ValueError, KeyError) as error:
+        say(log, f"the secret ID was not renewed: {type(error).__name__}")
+
+    write_whole(job.secret_id_file, json.dumps(renewal_state))  # 4
+    return renewal_state
 
 
-def refuse_what_ends_soon(job: Job, kept: dict[str, Any]) -> None:
+def refuse_what_ends_soon(job: Job, renewal_state: dict[str, Any]) -> None:
     """Raise Problem when less than a quarter of the secret ID's time is left: it should have been renewed long ago."""
-    if kept["ends"] - time.time() < kept["seconds"] / 4:
-        ends = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(kept["ends"]))
+    seconds_left = renewal_state["ends"] - time.time()
+    if seconds_left < renewal_state["seconds"] / 4:
+        expiry = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(renewal_state["ends"]))
         file = job.options["environment_file"]
-        raise Problem(ENDS_SOON, "secret_id", f"the job's secret ID expires at {ends}: put a new one into {file}")
+        raise Problem(ENDS_SOON, "secret_id", f"the job's secret ID expires at {expiry}: put a new one into {file}")
 
 
-def looked_after(server: Server, role_id: str, present: str, log: TextIO) -> dict[str, Any]:
+def looked_after(server: Server, role_id: str, current_id: str, log: TextIO) -> dict[str, Any]:
     """What is known now of the ID that the next run uses, which may be a new one."""
-    with server.logged_in(role_id, present) as approle:  # 1
-        life = server.ask(f"{approle}/secret-id/lookup", {"secret_id": present})
-        seconds = life["secret_id_ttl"]
-        if not seconds:
+    with server.logged_in(role_id, current_id) as approle:  # 1
+        properties = server.ask(f"{approle}/secret-id/lookup", {"secret_id": current_id})
+        lifetime = properties["secret_id_ttl"]
+        if not lifetime:
             return {"ends": None, "ask": time.time() + 24 * AGAIN}
-        ends = calendar.timegm(time.strptime(life["expiration_time"][:19], "%Y-%m-%dT%H:%M:%S"))
-        known = {"ends": ends, "seconds": seconds}
-        if time.time() < ends - seconds / 2:
-            return {**known, "ask": ends - seconds / 2}
-        if any(life.get(limit) for limit in ("secret_id_num_uses", "cidr_list", "token_bound_cidrs", "metadata")):
+
+        expiry = calendar.timegm(time.strptime(properties["expiration_time"][:19], "%Y-%m-%dT%H:%M:%S"))
+        renewal_time = expiry - lifetime / 2
+        if time.time() < renewal_time:
+            return {"ends": expiry, "seconds": lifetime, "ask": renewal_time}
+        if any(properties.get(name) for name in RESTRICTIONS):
             say(log, "the secret ID has its own restrictions, so it must be renewed manually")
-            return {**known, "ask": ends}
-        made = server.ask(f"{approle}/secret-id", {})  # 2
-    see_it_work(server, role_id, made["secret_id"])  # 3
+            return {"ends": expiry, "seconds": lifetime, "ask": expiry}
+        issued = server.ask(f"{approle}/secret-id", {})  # 2
+
+    see_it_work(server, role_id, issued["secret_id"])  # 3
     say(log, "the secret ID was renewed")
+
     now = time.time()
-    seconds = made["secret_id_ttl"]
-    return {"secret_id": made["secret_id"], "ends": now + seconds, "seconds": seconds, "ask": now + seconds / 2}
+    lifetime = issued["secret_id_ttl"]
+    return {"secret_id": issued["secret_id"], "ends": now + lifetime, "seconds": lifetime, "ask": now + lifetime / 2}
 
 
 def see_it_work(server: Server, role_id: str, secret_id: str) -> None:

@@ -18,7 +18,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 from urllib.parse import urlsplit
 
-PATIENCE = 10  # seconds for one answer
+PATIENCE = 10  # seconds for one response
 HERE = ("localhost", "127.0.0.1", "::1")
 
 
@@ -40,52 +40,63 @@ class Server:
     def __init__(self, environment: Mapping[str, str], auth_mount: str) -> None:
         self._address = variable(environment, "ADDR").rstrip("/")
         self._login = f"auth/{auth_mount.strip('/')}"
-        parts = urlsplit(self._address)
-        if parts.scheme != "https" and not (parts.scheme == "http" and parts.hostname in HERE):
+        url = urlsplit(self._address)
+        is_local = url.hostname in HERE
+        if url.scheme != "https" and not (url.scheme == "http" and is_local):
             raise ValueError("plain http")
         self._namespace = variable(environment, "NAMESPACE")
         self._token = ""
-        # urllib looks for proxies, and for what goes past them, in the environment of this process.
-        os.environ.update({name: value for name, value in environment.items() if name.lower().endswith("_proxy")})
-        proxies = [urllib.request.ProxyHandler({})] if parts.hostname in HERE else []
-        https = urllib.request.HTTPSHandler(context=_context(environment))
-        self._opener = urllib.request.build_opener(NoRedirection, https, *proxies)
+
+        # urllib reads the proxies, and the hosts that are exempt from them, from the environment of this process.
+        for name, value in environment.items():
+            if name.lower().endswith("_proxy"):
+                os.environ[name] = value
+
+        handlers: list[urllib.request.BaseHandler] = [urllib.request.HTTPSHandler(context=_context(environment))]
+        if is_local:
+            handlers.append(urllib.request.ProxyHandler({}))  # disables all proxies
+        self._opener = urllib.request.build_opener(NoRedirection, *handlers)
 
     @contextlib.contextmanager
     def logged_in(self, role_id: str, secret_id: str) -> Iterator[str]:
         """Log in for the time of the block, and give the path of the AppRole."""
-        found = self._answer(f"{self._login}/login", {"role_id": role_id, "secret_id": secret_id})["auth"]
-        self._token = found["client_token"]
+        response = self._answer(f"{self._login}/login", {"role_id": role_id, "secret_id": secret_id})
+        auth = response["auth"]
+        self._token = auth["client_token"]
         try:
-            yield f"{self._login}/role/{found['metadata']['role_name']}"
+            yield f"{self._login}/role/{auth['metadata']['role_name']}"
         finally:
-            with contextlib.suppress(OSError):  # it ends by itself soon
+            with contextlib.suppress(OSError):  # the token expires soon anyway
                 self._answer("auth/token/revoke-self", {})
             self._token = ""
 
     def ask(self, path: str, data: dict[str, str]) -> dict[str, Any]:
         """The data of an answer."""
-        return dict(self._answer(path, data)["data"])
+        response = self._answer(path, data)
+        return dict(response["data"])
 
     def _answer(self, path: str, data: dict[str, str]) -> dict[str, Any]:
-        headers = {"X-Vault-Token": self._token, "X-Vault-Namespace": self._namespace}
-        request = urllib.request.Request(  # noqa: S310 (the scheme was checked)
-            f"{self._address}/v1/{path}",
-            json.dumps(data).encode(),
-            {name: value for name, value in headers.items() if value},
-            method="POST",
-        )
-        with self._opener.open(request, timeout=PATIENCE) as answer:
-            return dict(json.loads(answer.read() or b"{}"))
+        headers = {}
+        if self._token:
+            headers["X-Vault-Token"] = self._token
+        if self._namespace:
+            headers["X-Vault-Namespace"] = self._namespace
+
+        url = f"{self._address}/v1/{path}"
+        body = json.dumps(data).encode()
+        request = urllib.request.Request(url, body, headers, method="POST")  # noqa: S310 (the scheme was checked)
+        with self._opener.open(request, timeout=PATIENCE) as response:
+            return dict(json.loads(response.read() or b"{}"))
 
 
 def _context(environment: Mapping[str, str]) -> ssl.SSLContext:
-    authorities = variable(environment, "CACERT")
-    certificate = variable(environment, "CLIENT_CERT")
-    is_folder = os.path.isdir(authorities)
-    context = ssl.create_default_context(
-        cafile=None if is_folder else authorities or None, capath=authorities if is_folder else None
-    )
-    if certificate:
-        context.load_cert_chain(certificate, variable(environment, "CLIENT_KEY") or None)
+    ca_path = variable(environment, "CACERT")
+    if os.path.isdir(ca_path):
+        context = ssl.create_default_context(capath=ca_path)
+    else:
+        context = ssl.create_default_context(cafile=ca_path or None)
+
+    client_certificate = variable(environment, "CLIENT_CERT")
+    if client_certificate:
+        context.load_cert_chain(client_certificate, variable(environment, "CLIENT_KEY") or None)
     return context
