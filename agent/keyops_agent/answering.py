@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Reads a letter, and does its step with the entry file and the flow that the playbooks use."""
+"""Read a letter, and perform its step with the same controller and host code that the playbooks use."""
 
 from __future__ import annotations
 
@@ -54,7 +54,11 @@ class _ProblemRow(TypedDict, total=False):
 
 
 def read_letter(files: Sequence[str], signed: dict[str, bytes]) -> tuple[Letter, Vault]:
-    """The letter and its objects as a vault; ``signed`` gets the statements that are created there."""
+    """Read a letter from its files, and return it with an in-memory vault of the objects that it carries.
+
+    Args:
+        signed: Receives the statements that the agent later creates in that vault, by path.
+    """
     try:
         message = _read_message(files)
         letter = Letter.parse(message.header)
@@ -74,8 +78,8 @@ def _read_message(files: Sequence[str]) -> armour.Message:
 
 
 def open_server(path: Path) -> Vault:
-    """The vault of ``keyops_vault`` in a YAML file."""
-    # Not at the top: an agent with files loads no HTTP client.
+    """Connect to the vault that the variable ``keyops_vault`` in this YAML file describes."""
+    # Imported here, so that an agent who answers letter files does not load the optional HTTP client hvac.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
     spec: Any = _options.VAULT["vault"]["options"]
@@ -95,7 +99,11 @@ def open_server(path: Path) -> Vault:
 
 
 def carry_out(vault: Vault, question: Question, options: AgentOptions, on_rows: Callable[[int], None]) -> TaskResult:
-    """The module's result; ``on_rows`` is told how many shares each call has handled."""
+    """Run the module that performs a letter's step, with both of its sides in this process, and return its result.
+
+    Args:
+        on_rows: Is called after each call to the host side, with the number of shares that this call has handled.
+    """
     controller_side = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{question.module}")
     host_side = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{question.module}")
     params = {**options, **question.options}
@@ -118,7 +126,7 @@ def carry_out(vault: Vault, question: Question, options: AgentOptions, on_rows: 
 
 
 def explain_failure(result: TaskResult) -> str:
-    """What a step has left undone; empty if nothing."""
+    """Describe what a module's result reports as failed or left undone. Return "" if the letter's step is complete."""
     rows: Sequence[_ProblemRow] = result.get("results", ())
     if result.get("failed"):
         problems = _collect_problems(rows)
@@ -145,7 +153,12 @@ def _collect_problems(rows: Sequence[_ProblemRow]) -> list[str]:
 def sign_answer(
     agent_dir: AgentDirectory, key: Any, letter: Letter, outcome: str, reason: str, signed: Mapping[str, bytes]
 ) -> bytes:
-    """The envelope of the answer."""
+    """Sign the agent's answer to a letter, and return its envelope.
+
+    Args:
+        reason: The explanation for the officer. It is reduced to one printable line of at most 500 characters.
+        signed: By path, the statements that the reply carries. The answer contains their digest.
+    """
     one_line = " ".join(reason.split())
     short_reason = names.show(one_line)[:500].strip()
     now = times.write_time(times.now())

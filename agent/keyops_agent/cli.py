@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The commands (docs/for-agents.md). Exit status 0 means done."""
+"""Define the commands of keyops-agent (docs/for-agents.md). Exit status 0 means that a command did all its work."""
 
 from __future__ import annotations
 
@@ -66,6 +66,7 @@ class _AnswerOptions(TypedDict):
 
 
 class _Commands(click.Group):
+    """A command group that disables core dumps, and reports expected errors without a traceback."""
 
     def invoke(self, ctx: click.Context) -> object:
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
@@ -82,6 +83,7 @@ def main() -> None:
 
 
 def _list_directories(chosen: Path | None) -> list[AgentDirectory]:
+    """Return the agent's key directories, after finishing or discarding any interrupted change of a passphrase."""
     directories = directory.list_own(chosen)
     for agent_dir in directories:
         was_finished = passphrases.settle(agent_dir)
@@ -91,6 +93,7 @@ def _list_directories(chosen: Path | None) -> list[AgentDirectory]:
 
 
 def _choose_directory(chosen: Path | None) -> AgentDirectory:
+    """Return the key directory that ``--dir`` names, or the agent's only one. Raise OptionError if there are more."""
     directories = _list_directories(chosen)
     if len(directories) > 1:
         paths = ", ".join(str(agent_dir.path) for agent_dir in directories)
@@ -158,17 +161,23 @@ def show_letter(letter: tuple[str, ...], chosen: Path | None, login: Path | None
 
 
 def _print_letter(vault: Vault, letter: Letter) -> None:
+    """Print everything that a letter asks the agent to agree to, without shortening any list."""
     _say_heading(letter)
     question = read_question(vault, letter)
     dialogue.say_in_full(listings.expand(question.lines))
 
 
 def _say_heading(letter: Letter) -> None:
+    """Print a letter's date and addressee."""
     say(f"Letter of {letter.created[:10]} for {letter.to.name}.")
 
 
 def _say_summary(agent_dir: AgentDirectory, lines: Sequence[listings.Line], letter_arguments: Sequence[str]) -> None:
-    """Print a question and, if anything is cut, the command that lists it all. ``source`` selects the letter."""
+    """Print a summary of what a letter asks and, if anything is omitted, the command that lists it all.
+
+    Args:
+        letter_arguments: The command-line arguments that select the letter.
+    """
     summary = listings.summarize(lines)
     say(*summary.lines)
     if summary.is_cut:
@@ -177,11 +186,12 @@ def _say_summary(agent_dir: AgentDirectory, lines: Sequence[listings.Line], lett
 
 
 def _is_letter_id(argument: str) -> bool:
+    """Return whether a command-line argument is the 12-digit ID of a letter, and not the name of an existing file."""
     return re.fullmatch("[0-9a-f]{12}", argument) is not None and not os.path.exists(argument)
 
 
 def _find_addressee(directories: list[AgentDirectory], letter: Letter) -> AgentDirectory:
-    """Return the directory with the keys that the letter is addressed to."""
+    """Return the agent directory with the keys that the letter is addressed to, or raise AgentUnknown."""
     for agent_dir in directories:
         if agent_dir.ids == (letter.to.agent_id, letter.to.signer_id):
             return agent_dir
@@ -204,7 +214,7 @@ def _list_waiting(agent_dir: AgentDirectory, vault: Vault) -> list[mailbox.SentL
 
 
 def _find_letter(agent_dir: AgentDirectory, vault: Vault, letter_id: str) -> Letter:
-    """Return the waiting letter whose ID begins with these 12 digits."""
+    """Return the agent's unanswered letter on a vault server whose ID begins with these 12 digits."""
     for sent in _list_waiting(agent_dir, vault):
         if sent.letter_id[:12] == letter_id:
             return sent.letter
@@ -212,6 +222,11 @@ def _find_letter(agent_dir: AgentDirectory, vault: Vault, letter_id: str) -> Let
 
 
 def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, options: _AnswerOptions) -> str:
+    """Answer the letter in these files, and write the reply into the directory ``output``.
+
+    Returns:
+        A description of what the letter's step has left undone, or "" if there is nothing.
+    """
     signed: dict[str, bytes] = {}
     letter, vault = answering.read_letter(files, signed)
     agent_dir = _find_addressee(directories, letter)
@@ -235,6 +250,11 @@ def _answer_file(directories: list[AgentDirectory], files: list[str], output: Pa
 def _answer_on_server(
     agent_dir: AgentDirectory, vault: Vault, letter_id: str, login: Path | None, options: _AnswerOptions
 ) -> str:
+    """Answer a letter on the vault server. Without a letter ID or ``--decline``, list the waiting letters instead.
+
+    Returns:
+        A description of what the letter's step has left undone, or "" if there is nothing.
+    """
     if not letter_id and options["decline"] is None:
         _print_waiting_letters(agent_dir, vault)
         return ""
@@ -271,7 +291,16 @@ def _converse(
     decline: str | None,
     allow_file: bool,
 ) -> tuple[bytes, str]:
-    """Return the signed answer, and what was left undone. ``source`` has the arguments that select the letter."""
+    """Show a letter to the agent, ask for its codes and the agent's passphrase, and perform or decline its step.
+
+    Args:
+        letter_arguments: The command-line arguments that select the letter.
+        signed: The dictionary in which the vault of a letter file collects the statements that the step creates.
+        decline: The agent's reason for declining, or None to agree.
+
+    Returns:
+        The signed answer, and a description of what the step has left undone ("" if there is nothing).
+    """
     _say_heading(letter)
     with KeyRing() as ring:
         if decline:
@@ -444,6 +473,7 @@ def check(chosen: Path | None) -> None:
 
 
 def _say_code(agent_dir: AgentDirectory) -> None:
+    """Print the code with which other agents confirm this agent's public keys by telephone."""
     agent_id, signer_id = agent_dir.ids
     digest = spoken_code.hash_agent(agent_id, signer_id)
     say(f"Your code, for agents who call you: {spoken_code.write(digest)}")

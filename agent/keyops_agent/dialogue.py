@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The terminal. Texts from letters are escaped; secrets are typed, never arguments or environment."""
+"""Print to the agent's terminal, and prompt for codes, passphrases and PINs.
+
+Texts from letters are escaped. Secrets are always typed, and never taken from arguments or the environment.
+"""
 
 from __future__ import annotations
 
@@ -39,19 +42,19 @@ _FORGOTTEN = "the passphrase is wrong. If you have forgotten it, the officer mus
 
 
 class UnlockedKeyOptions(AgentKeyOptions):
-    """The options for the agent's keys, and the ring that keeps the keys loaded between calls."""
+    """The options for the agent's keys, and the key ring that keeps the keys loaded between calls."""
 
     key_ring: KeyRing
 
 
 def say(*lines: str) -> None:
-    """Print, with nothing in it that a terminal acts on."""
+    """Print lines with their control characters escaped, and cut overlong lines."""
     for line in lines:
         click.echo(show(line[:_LONGEST_LINE]))
 
 
 def say_in_full(lines: Iterable[str]) -> None:
-    """Print like ``say``, but do not cut long lines."""
+    """Print lines with their control characters escaped, without cutting them."""
     for line in lines:
         click.echo(show(line))
 
@@ -62,6 +65,7 @@ def format_command(arguments: Iterable[str]) -> str:
 
 
 def _quote(argument: str) -> str:
+    """Quote an argument for a shell, using only printable characters."""
     if show(argument) == argument:
         return shlex.quote(argument)
 
@@ -71,7 +75,7 @@ def _quote(argument: str) -> str:
 
 
 def ask(question: str, is_secret: bool = False) -> str:
-    """One line from the terminal, or from standard input if that is no terminal."""
+    """Prompt for one line on the terminal, or read it from standard input if that is not a terminal."""
     if sys.stdin.isatty():
         return click.prompt(show(question), hide_input=is_secret, default="", show_default=False)
 
@@ -83,7 +87,10 @@ def ask(question: str, is_secret: bool = False) -> str:
 
 
 def require_code(caller: str, digest: str) -> None:
-    """Raise unless the agent types the code of this digest. Only a typing error may be corrected."""
+    """Prompt for the code that a caller has read out, and raise RequestMismatch unless it matches this digest.
+
+    Only a typing error may be corrected. A well-formed code that does not match fails at once.
+    """
     for _try in range(_TRIES):
         try:
             typed = ask(f"Code from {caller}")
@@ -102,7 +109,7 @@ def require_code(caller: str, digest: str) -> None:
 
 
 def ask_new_passphrase() -> str:
-    """Twice."""
+    """Prompt for a new passphrase and its confirmation, and return it."""
     for _try in range(_TRIES):
         typed = ask("New passphrase", is_secret=True)
         if len(typed) < _SHORTEST or typed != typed.strip():
@@ -117,7 +124,10 @@ def ask_new_passphrase() -> str:
 
 
 def ask_pin(agent_dir: AgentDirectory) -> str | None:
-    """Once: a wrong PIN costs the card a try."""
+    """Prompt for the PIN of the agent's smart card, or return None if no key needs one.
+
+    There is only one prompt, because each wrong PIN uses up one of the card's attempts.
+    """
     if not any(needs_pin(key) for key in agent_dir.keys.values()):
         return None
 
@@ -128,7 +138,7 @@ def ask_pin(agent_dir: AgentDirectory) -> str | None:
 
 
 def ask_passphrase(agent_dir: AgentDirectory) -> str | None:
-    """None if no key file is encrypted."""
+    """Prompt for the passphrase of the agent's key files, or return None if no key file is encrypted."""
     for path in agent_dir.key_files:
         with contextlib.suppress(FileError, KeyUnreadable):  # the step that needs this key reports the error
             if key_file.is_encrypted(safe_files.read_file(path)):
@@ -137,7 +147,7 @@ def ask_passphrase(agent_dir: AgentDirectory) -> str | None:
 
 
 def ask_right_passphrase(agent_dir: AgentDirectory) -> str | None:
-    """One that decrypts the first key file."""
+    """Prompt until a passphrase decrypts the agent's first key file, and return it. Give up after three attempts."""
     for _try in range(_TRIES):
         typed = ask_passphrase(agent_dir)
         try:
@@ -150,7 +160,10 @@ def ask_right_passphrase(agent_dir: AgentDirectory) -> str | None:
 
 
 def unlock(agent_dir: AgentDirectory, ring: KeyRing) -> UnlockedKeyOptions:
-    """The options for the agent's keys, with the signing key and all keys on a card open in the ring."""
+    """Prompt for the agent's PIN and passphrase, and return the module options for the agent's keys.
+
+    The signing key and all keys on a smart card are loaded into the key ring at once.
+    """
     pin = ask_pin(agent_dir)
     preloaded_options = []
     for kind, key in agent_dir.keys.items():
@@ -170,7 +183,7 @@ def unlock(agent_dir: AgentDirectory, ring: KeyRing) -> UnlockedKeyOptions:
 
 @contextmanager
 def counting() -> Iterator[Callable[[int], None]]:
-    """Progress in one line of a terminal, which is erased afterwards."""
+    """Show a progress line on the terminal during the block, and yield a function that adds to its count of shares."""
     total = 0
     is_terminal = sys.stderr.isatty()
 

@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An agent's directory, as the playbook ``enrol`` and ``keyops-agent enrol`` leave it."""
+"""Read a recovery agent's directory of keys and certificates.
+
+The playbook ``enrol`` and the command ``keyops-agent enrol`` create the same layout.
+"""
 
 from __future__ import annotations
 
@@ -22,13 +25,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 
-#: The keys by their names in options, and the stems of their files.
+#: By kind of key, as the option names have it, the stem of its file names.
 KINDS = {"encryption": "encryption", "signing": "signing", "wrapping": "wrapping", "post_quantum": "post-quantum"}
 
 
 @dataclass(frozen=True)
 class AgentDirectory:
-    """``keys`` has the key reference of each kind that the agent has."""
+    """The directory with one recovery agent's keys and certificates.
+
+    Attributes:
+        name: The agent's name.
+        keys: By kind, the path or PKCS#11 URI of each key that the agent has.
+    """
 
     path: Path
     name: str
@@ -36,27 +44,27 @@ class AgentDirectory:
 
     @property
     def key_files(self) -> list[str]:
-        """The keys that have a passphrase."""
+        """The paths of the agent's keys that are in files, and not on a smart card."""
         return [key for key in self.keys.values() if not reference.is_token(key)]
 
     @property
     def ids(self) -> tuple[str, str]:
-        """Of the encryption key and of the signing key."""
+        """The key IDs of the agent's encryption key and signing key."""
         agent_id = key_id_of_certificate(self.read_certificate("encryption"))
         signer_id = key_id_of_certificate(self.read_certificate("signing"))
         return agent_id, signer_id
 
     def locate(self, kind: str, extension: str) -> str:
-        """The path of a certificate or CSR."""
+        """Return the path of the certificate or CSR for one kind of key, such as ``signing.pem``."""
         return str(self.path / f"{KINDS[kind]}.{extension}")
 
     def read_certificate(self, kind: str) -> bytes:
-        """DER, expired or not."""
+        """Return the agent's certificate for one kind of key in DER, even if it has expired."""
         path = self.locate(kind, "pem")
         return agent_certificate.read_certificate(safe_files.read_file(path), path, None, loads_key=False)
 
     def make_key_options(self, passphrase: str | None, pin: str | None) -> AgentKeyOptions:
-        """The options of the modules that use an agent's keys."""
+        """Build the module options that name the agent's keys, each with its passphrase or PIN."""
         options: dict[str, str | None] = dict.fromkeys(_options.AGENT_KEYS)
         for kind, key in self.keys.items():
             options[f"{kind}_key"] = key
@@ -69,12 +77,12 @@ class AgentDirectory:
 
 
 def needs_pin(key: str) -> bool:
-    """Whether a key is on a card, and its URI names no file with the PIN."""
+    """Return whether a key is on a smart card, and its PKCS#11 URI does not name a file with the PIN."""
     return reference.is_token(key) and "pin-source=" not in key
 
 
 def read(path: Path) -> AgentDirectory:
-    """Raises OptionError if nobody has enrolled there."""
+    """Read an agent's name and key locations from a directory. Raise OptionError if no agent has enrolled there."""
     if not (path / "signing.pem").is_file():
         raise OptionError(f"no agent has enrolled in {path}; name the directory with --dir, or run keyops-agent enrol")
 
@@ -89,7 +97,10 @@ def read(path: Path) -> AgentDirectory:
 
 
 def list_own(chosen: Path | None) -> list[AgentDirectory]:
-    """The chosen directory, or all below ``~/keyops``: an agent who has enrolled again has several."""
+    """Return the chosen agent directory, or else all agent directories below ``~/keyops``.
+
+    An agent who has enrolled again has several. OptionError is raised if there is none.
+    """
     home = Path.home() / "keyops"
     if chosen:
         return [read(chosen)]
@@ -101,7 +112,7 @@ def list_own(chosen: Path | None) -> list[AgentDirectory]:
 
 
 def read_yaml(path: Path) -> dict[str, Any]:
-    """The mapping in a file; empty if there is no such file."""
+    """Return the mapping in a YAML file, or an empty mapping if the file does not exist."""
     if not path.exists():
         return {}
 
@@ -115,7 +126,7 @@ def read_yaml(path: Path) -> dict[str, Any]:
 
 
 def fill_defaults(spec: ArgumentSpec, values: Mapping[str, object]) -> dict[str, Any]:
-    """Options with the defaults of an argument spec."""
+    """Return these option values, completed with the defaults of an Ansible argument spec."""
     options: dict[str, Any] = {name: option.get("default") for name, option in spec.items()}
     options.update(values)
     return options

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An agent's keys and certificates, made by the flows that the role ``agent`` uses."""
+"""Generate, certify and test a recovery agent's keys, with the same host-side code that the role ``agent`` uses."""
 
 from __future__ import annotations
 
@@ -60,7 +60,12 @@ class _PostQuantumOptions(post_quantum_protocol.Options):
 def generate_keys(
     agent_dir: AgentDirectory, options: AgentKeyOptions, algorithms: Mapping[str, str], findings: Sequence[str]
 ) -> None:
-    """Generate the missing keys and their CSRs. Existing keys are kept."""
+    """Generate the agent's missing keys and their CSRs, except for the post-quantum key. Existing keys are kept.
+
+    Args:
+        algorithms: The algorithm for each kind of key.
+        findings: The weaknesses of a smart card that the agent accepts for the signing key.
+    """
     safe_files.make_private_folder(str(agent_dir.path))
 
     key_items = []
@@ -136,7 +141,11 @@ def _build_common_name(agent_dir: AgentDirectory, kind: str) -> str:
 
 
 def certify(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int, extension: str = "pem") -> None:
-    """Issue the certificates that are missing, and generate a missing post-quantum key."""
+    """Issue the agent's missing certificates, and generate the post-quantum key if it is missing.
+
+    Args:
+        extension: The file name extension of the certificates.
+    """
     wrapping_csr = None
     wrapping_certificate = None
     if "wrapping" in agent_dir.keys:
@@ -182,7 +191,11 @@ def certify(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int, e
 
 
 def renew(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int) -> None:
-    """Issue new certificates for the same keys. The old ones are kept as ``*.pem.old``."""
+    """Issue new certificates for the agent's keys, and keep the old ones as ``*.pem.old``.
+
+    Raises:
+        OptionError: A CA has issued the current certificates.
+    """
     signing_certificate = x509.load_der_x509_certificate(agent_dir.read_certificate("signing"))
     if signing_certificate.issuer != signing_certificate.subject:
         raise OptionError(f"a CA issued your certificates: put its new ones into {agent_dir.path}, and run enrol again")
@@ -197,7 +210,7 @@ def renew(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int) -> 
 
 
 def write_public_file(agent_dir: AgentDirectory) -> Path:
-    """Write ``agent.yml``, which the officer puts into the inventory."""
+    """Write the agent's name and certificates to ``agent.yml``, for the officer's inventory, and return its path."""
     text = yaml.safe_dump({"name": agent_dir.name}, allow_unicode=True)
     for kind in agent_dir.keys:
         certificate = pem.write("CERTIFICATE", agent_dir.read_certificate(kind)).decode()
@@ -209,7 +222,7 @@ def write_public_file(agent_dir: AgentDirectory) -> Path:
 
 
 def check_keys(agent_dir: AgentDirectory, options: AgentKeyOptions) -> None:
-    """Raise KeyopsError unless each key works, and is that of its certificate."""
+    """Raise KeyopsError unless each of the agent's private keys works and matches its certificate."""
     with keys_of_agent.opened(options) as keys:
         if (keys.agent_id, keys.signer_id) != agent_dir.ids:
             raise KeyUnreadable(f"the keys in {agent_dir.path} do not match the certificates there")

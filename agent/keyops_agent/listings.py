@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The text of a question, in two forms: a summary that cuts long lists, and a complete form that cuts nothing.
+"""Format what a letter asks in two forms: a summary that shortens long lists, and a complete form.
 
 To add to a question, append a string or a Listing to its lines. A summary reports whether it has omitted anything.
 """
@@ -22,7 +22,7 @@ class Listing:
 
     Attributes:
         lead: The text before the entries, such as ``Holds:`` or ``It concerns 6 keys of``.
-        entries: In any order; equal entries are shown once. Without entries, the line is omitted.
+        entries: The entries, in any order. Equal entries are shown once. Without entries, the line is omitted.
         end: The punctuation after the entries in a summary.
     """
 
@@ -43,7 +43,7 @@ class Summary:
 
 
 def summarize(lines: Iterable[Line]) -> Summary:
-    """Return one line of limited length for each string and each list."""
+    """Shorten the text of a letter to one line of limited length for each string and each list."""
     texts: list[str] = []
     is_cut = False
     for line in lines:
@@ -64,7 +64,7 @@ def summarize(lines: Iterable[Line]) -> Summary:
 
 
 def expand(lines: Iterable[Line]) -> Iterator[str]:
-    """Yield the complete text, with one line for each entry of a list."""
+    """Yield the complete text of a letter, with one line for each entry of a list."""
     for line in lines:
         if isinstance(line, str):
             yield line
@@ -75,10 +75,12 @@ def expand(lines: Iterable[Line]) -> Iterator[str]:
 
 
 def _sort_entries(listing: Listing) -> list[str]:
+    """Return a listing's entries, sorted and without duplicates."""
     return sorted(set(listing.entries))
 
 
 def _shorten(text: str) -> str:
+    """Cut a line that exceeds the maximum length, and mark the cut with an ellipsis."""
     if len(text) <= _LONGEST_LINE:
         return text
     return f"{text[: _LONGEST_LINE - 3]}..."

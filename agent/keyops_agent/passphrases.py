@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Changes the passphrase of all key files, or of none.
+"""Change the passphrase of all of an agent's key files, or of none.
 
-All new files are written first; a marker then commits the change. After a kill, the next command finishes a committed
-change, and discards one that was not.
+All new files are written first, and a marker file then commits the change. If the process is killed, the next command
+finishes a committed change and discards an uncommitted one.
 """
 
 from __future__ import annotations
@@ -26,7 +26,11 @@ _NEW = ".new-passphrase"
 
 
 def change(agent_dir: AgentDirectory, old: str | None, new: str) -> None:
-    """Raises KeyopsError, before anything is written, if one file does not decrypt."""
+    """Encrypt all of the agent's key files with a new passphrase.
+
+    Raises:
+        KeyopsError: A file cannot be decrypted, or contains more than a key. Nothing has been written then.
+    """
     with _locked(agent_dir):
         new_files = []
         for path in agent_dir.key_files:
@@ -44,7 +48,7 @@ def change(agent_dir: AgentDirectory, old: str | None, new: str) -> None:
 
 
 def settle(agent_dir: AgentDirectory) -> bool:
-    """Finish or discard an interrupted change; returns whether one was finished."""
+    """Finish a committed change of the passphrase, or discard an uncommitted one. Return whether one was finished."""
     marker = agent_dir.path / _MARKER
     with _locked(agent_dir):
         is_committed = marker.exists()
@@ -63,6 +67,7 @@ def settle(agent_dir: AgentDirectory) -> bool:
 
 @contextmanager
 def _locked(agent_dir: AgentDirectory) -> Iterator[None]:
+    """Hold an exclusive lock for the agent's directory, with the signing certificate as the lock file."""
     with open(agent_dir.locate("signing", "pem"), "rb") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         yield

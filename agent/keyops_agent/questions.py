@@ -2,12 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a letter asks, in words that are computed from its records and statements, and which codes confirm it.
+"""Describe what a letter asks of an agent, and determine the codes that confirm it.
 
-Whoever can change a letter can forge its records. So every person who is to get shares is confirmed by a code that
-this person tells the agent, and every request by one from its requester. No code is ever displayed here.
+The description is computed from the letter's records and statements. An attacker who can change a letter can forge
+these. Every person who is to receive shares is therefore confirmed by a code that this person gives to the agent, and
+every request by a code from its requester. No code is ever displayed here.
 
-Nothing is cut here: every list is a complete Listing, and ``listings`` decides how much of it is shown.
+Nothing is shortened here: every list is a complete Listing, and ``listings`` decides how much of it is shown.
 """
 
 from __future__ import annotations
@@ -73,7 +74,14 @@ _RETIRING = (
 
 @dataclass(frozen=True)
 class Question:
-    """``options`` are for ``module``, which does the step; ``codes`` has whom to ask, and the digest to expect."""
+    """What a letter asks an agent to agree to, and how its step is performed.
+
+    Attributes:
+        module: The name of the module that performs the step.
+        options: That module's options, without those for the agent's keys.
+        lines: The text to show to the agent.
+        codes: For each code that the agent must type, the person to get it from and the digest that it must match.
+    """
 
     module: str
     options: Mapping[str, object]
@@ -82,7 +90,11 @@ class Question:
 
 
 def read_question(vault: Vault, letter: Letter) -> Question:
-    """Raises KeyopsError for a letter that cannot be answered."""
+    """Return the text to show for a letter, the codes that confirm it, and the module that performs its step.
+
+    Raises:
+        KeyopsError: The letter cannot be answered.
+    """
     build_question = _READERS[letter.step.name]
     return build_question(vault, letter.step, letter.to.agent_id)
 
@@ -93,16 +105,19 @@ def _name_key(revision: Record) -> str:
 
 
 def _name_requester(certificate: bytes) -> str:
+    """Return the subject of a requester's certificate in quotation marks, without a leading ``CN=``."""
     subject = request_statement.describe_requester(certificate)["subject"]
     return f'"{subject.removeprefix("CN=")}"'
 
 
 def _list_alarms(vault: Vault, key_ids: Iterable[str]) -> Listing:
+    """Return a warning that lists the given keys for which the vault has evidence of signing."""
     entries = [f"key {key_id[:16]} ({reason})" for key_id, reason in alarms.read(vault, key_ids).items()]
     return Listing("ALARM: there is evidence that these keys sign, so recovering them could allow forgery:", entries)
 
 
 def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
+    """Build the question that asks an agent to approve a recovery request."""
     request = stored_requests.read_verified(vault, step.subject_id)
     request_statement.require_open(request, times.now())
     revisions_by_key = records.read_valid(vault, request.key_ids)
@@ -128,6 +143,7 @@ def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
 
 
 def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
+    """Build the question that asks an agent to approve destroying archived keys or shares, or releasing holds."""
     decision = decisions.read(vault, step.subject_id)
     collector = decision_approval.About("")
     decision_statement.require_open(decision)
@@ -174,6 +190,7 @@ def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
 
 
 def _ask_unfreezing(vault: Vault, step: Step, _own_id: str) -> Question:
+    """Build the question that asks an agent to approve unfreezing a key, so that it can be recovered again."""
     contents = freezes.read_contents(vault, [step.key_id])[step.key_id]
     reasons = []
     for number, content in enumerate(contents, 1):
@@ -193,6 +210,7 @@ def _ask_unfreezing(vault: Vault, step: Step, _own_id: str) -> Question:
 
 
 def _ask_proof(_vault: Vault, _step: Step, _own_id: str) -> Question:
+    """Build the question that asks an agent to prove that they can still decrypt their shares."""
     lines = [
         "The officer asks you to prove that your keys still work.",
         "This machine draws a sample of your shares, decrypts it, and signs the count. No share leaves it.",
@@ -201,7 +219,11 @@ def _ask_proof(_vault: Vault, _step: Step, _own_id: str) -> Question:
 
 
 class _Concerned:
-    """The groups in use that have an agent, or a name; their keys, and their agents by ID."""
+    """The recovery groups in use that a change of agents affects: those with a given agent, or of a given name.
+
+    Attributes:
+        lines: The text that lists these groups, their keys and the key owners.
+    """
 
     def __init__(self, vault: Vault, agent_id: str, group_name: str = "") -> None:
         self._agents: dict[str, RecordedAgent] = {}
@@ -226,12 +248,14 @@ class _Concerned:
         ]
 
     def find(self, agent_id: str) -> RecordedAgent:
+        """Return the agent with this ID from the affected recovery groups, or raise AgentUnknown."""
         if agent_id not in self._agents:
             raise AgentUnknown("this letter is stale: its agent is no longer in any archive record. Ask the officer")
         return self._agents[agent_id]
 
 
 def _confirm(agents: Iterable[RecordedAgent | Successor], own_id: str) -> list[tuple[str, str]]:
+    """Return the name of each of these agents except the answering one, with the digest that their code must match."""
     codes = []
     for agent in agents:
         if agent.agent_id != own_id:
@@ -241,11 +265,13 @@ def _confirm(agents: Iterable[RecordedAgent | Successor], own_id: str) -> list[t
 
 
 def _warn(agent: RecordedAgent | Successor, own_id: str) -> str:
+    """Return the warning that this agent's machine will temporarily hold a quorum of shares."""
     machine = "THIS machine" if agent.agent_id == own_id else f"{agent.name}'s machine"
     return f"WARNING: during its step, {machine} has enough shares to decrypt every one of these keys."
 
 
 def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
+    """Build the question that asks an agent to hand over shares, take them over, or help restore a lost agent's."""
     successor_option = step.new_agents[0].as_option()
     predecessor_id = own_id if step.name == "hand_over" else step.subject_id
     successor = read_successor(successor_option)
@@ -290,6 +316,7 @@ def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
 
 
 def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
+    """Build the question that asks an agent to help reshare a recovery group's keys, or to accept the new shares."""
     group_option = GroupOption(
         name=step.group,
         threshold=step.threshold,

@@ -22,7 +22,7 @@ class Options(RecoveryGroupOptions, ExpectedHeadOptions):
 
 
 class Row(TypedDict):
-    """One open letter."""
+    """One open letter to a recovery agent."""
 
     agent: str
     step: str
@@ -31,7 +31,7 @@ class Row(TypedDict):
     state: str
     reason: str
     files: list[str]
-    #: Whether this run has written its files.
+    #: Whether this run has written the letter's files.
     new: bool
     #: Whether the letter needs no reply.
     optional: bool

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Everything that stands between a vault and the inventory's groups: letters that are due, and work of the controller.
+"""Work out what is left to do until a vault matches the inventory's recovery groups.
 
-It reads the vault and writes nothing.
+The result lists the letters that are due and the work of the controller. Nothing is written to the vault.
 """
 
 from __future__ import annotations
@@ -44,25 +44,28 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanati
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, find_obsolete, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: When the next proof is asked for: half the time for which one counts.
+#: The age at which an agent's proof is requested again: half of the time for which a proof counts.
 _PROOF_INTERVAL = agent_proofs.LASTING / 2
 
 
 @dataclass
 class Agenda:
-    """What is to be done now.
+    """The work that is currently due for the officer, the recovery agents and the controller.
 
     Attributes:
-        plan: all that is left, in sentences.
-        completions: options of handover_completion for the changes that have all their signatures.
-        old_shares: set once its heirs have proven their keys; is_approved: its decision has a quorum.
-        revision_retirements: the progress with archives whose group has lost its quorum.
-        optional: the letters that need no reply.
-        incoming: the IDs of the agents whom a change is to give shares.
-        codes: by digest, what the officer reads out to the agents.
-        logged_alarms: by key ID, the alarms in the event log.
-        problems: what no letter can solve, each with its remedy.
-        remarks: what the officer should know, and need not act on.
+        wanted: The letters that are due.
+        optional: The letters that need no reply.
+        incoming: The IDs of the agents who are to receive shares in a change of agents.
+        revision_retirements: The progress of retiring archives whose group has lost its quorum.
+        logged_alarms: By key ID, the alarms in the event log.
+        plan: Sentences that describe all remaining work.
+        completions: The options of handover_completion for each change that has all its signatures.
+        old_shares: The shares to destroy. It is set only after the agents who hold their replacements have proven
+            their keys.
+        is_approved: Whether a quorum has approved the decision to destroy ``old_shares``.
+        codes: By digest, the purpose of each code that the officer reads out to the agents.
+        problems: The problems that no letter can solve, each with its remedy.
+        remarks: Notes for the officer that require no action.
     """
 
     survey: Survey
@@ -81,7 +84,11 @@ class Agenda:
 
 
 def read_agenda(vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mapping[str, Step]) -> Agenda:
-    """Compare; ``unfreezing`` has the steps that the officer has asked for, by key ID."""
+    """Compare the vault with the inventory's recovery groups, and return the letters and other work that are due.
+
+    Args:
+        unfreezing: By key ID, the steps with which the officer has requested to unfreeze a key.
+    """
     builder = _Reader(vault, groups)
     agenda = builder.agenda
     agenda.problems.extend(known_heads.list_warnings(vault))
@@ -102,6 +109,7 @@ def read_agenda(vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mappin
 
 
 class _Reader:
+    """Reads the vault and fills an agenda, one kind of work at a time."""
 
     def __init__(self, vault: Vault, groups: Sequence[DesiredGroup]) -> None:
         self._vault = vault
@@ -139,12 +147,14 @@ class _Reader:
         return names
 
     def list_lost(self) -> Iterator[str]:
+        """Yield a problem message for each agent who is reported as lost but is still in a recovery group."""
         for agent in self._survey.roster.agents:
             if agent.is_lost:
                 name = agent.name
                 yield f"{name} is lost. Replace them in agents, and add 'successors: {{{name}: NAME}}' to the group."
 
     def list_unrecoverable(self) -> list[str]:
+        """Return a problem message for each reason why archived keys are damaged or have no quorum."""
         causes: Counter[str] = Counter()
         for status in self._survey.keys.values():
             if status.needs_attention and status.obstacle in (NO_QUORUM, DAMAGED):
@@ -157,6 +167,7 @@ class _Reader:
         return problems
 
     def add_changes(self) -> bool:
+        """Add the next step of each change of recovery agents to the agenda, and return whether there is any change."""
         changeable = self._list_changeable()
         differences = change_plan.find_differences(self._groups, changeable)
         changes, blocked_problems = change_plan.plan(differences, self._survey.roster)
@@ -189,6 +200,7 @@ class _Reader:
         self.agenda.completions.append(completion)
 
     def _describe_written_off(self) -> list[str]:
+        """Return a note if former agents still form a quorum for written-off keys, and otherwise an empty list."""
         former_names: set[str] = set()
         for key_id in self._written_off:
             former_names.update(self._survey.keys[key_id].former_quorum)
@@ -199,7 +211,10 @@ class _Reader:
         return [f"Written-off keys keep their shares, so {names} still form a quorum for them."]
 
     def _list_changeable(self) -> Sound:
-        """Return the revisions in use, without those that no quorum can hand over and that need no handover."""
+        """Return the revisions in use, except those of written-off keys and of obsolete archives.
+
+        No quorum can hand over the shares of the excluded revisions, and they need no handover.
+        """
         obsolete = {(archive.key_id, archive.sealed_key) for archive in self._obsolete}
         changeable: Sound = {}
         for key_id, revisions in self._present.items():
@@ -208,7 +223,11 @@ class _Reader:
         return changeable
 
     def add_revision_retirements(self) -> None:
-        """Ask the new agents to verify their shares. Notify all old agents: one who is not really lost can object."""
+        """Add the letters for retiring archives whose recovery group has lost its quorum.
+
+        The new agents must verify their shares. All old agents are notified, so that one who is not really lost can
+        object.
+        """
         roster = self._survey.roster
         self.agenda.revision_retirements = revision_retirement.read(self._vault, self._obsolete, roster)
         for pending in self.agenda.revision_retirements:
@@ -233,7 +252,11 @@ class _Reader:
             self.agenda.codes[pending.decision_id] = f"retiring {former_names}"
 
     def add_requests(self) -> None:
-        """Their codes are not shown: anybody with a credential can store a request, so the requester must call."""
+        """Add the letters for open recovery requests and decisions, and the alarms in the event log.
+
+        The codes of these letters are not shown to the officer. Any holder of a vault credential can store a request,
+        so the requester must call the agents.
+        """
         events = activity.read_events(self._vault)
         self.agenda.logged_alarms = alarms.find_in_events(events)
         open_items = activity.read_activity(self._vault, self._survey, events)
@@ -262,6 +285,7 @@ class _Reader:
             )
 
     def _add_vote(self, row: OpenRow, step_name: str, key_ids: Sequence[str], title: str, playbook: str) -> None:
+        """Add a recovery request or decision to the plan, with a letter to each agent whose approval is awaited."""
         if row["needed"]:
             state = f"needs {row['needed']} of {', '.join(row['awaited'])}, who get the code from the requester"
             self.agenda.plan.append(f"{title} {state}.")
@@ -273,6 +297,7 @@ class _Reader:
                 want(self.agenda.wanted, recorded, Step(step_name, row["id"]), key_ids)
 
     def add_unfreezing(self, steps: Iterable[Step]) -> None:
+        """Add a letter to each agent who has yet to approve unfreezing a key. Skip steps that are out of date."""
         for step in steps:
             if step.key_id not in self._valid:
                 continue
@@ -292,6 +317,7 @@ class _Reader:
             self.agenda.codes[step.subject_id] = f"unfreezing key {step.key_id[:16]}"
 
     def add_proofs(self) -> None:
+        """Add a letter to each agent who holds shares and has not recently proven that they can decrypt them."""
         cutoff = times.write_time(times.now() - _PROOF_INTERVAL)
         roster = self._survey.roster
         due_agents = {agent for agent in roster.agents if _is_proof_due(agent, cutoff)}
@@ -309,6 +335,7 @@ class _Reader:
             want(self.agenda.wanted, holder, Step("prove"), key_ids)
 
     def add_retirement(self) -> None:
+        """Add the destruction of shares that are no longer needed, and the letters for the decision about it."""
         old_shares = self._find_old_shares()
         if not old_shares:
             return
@@ -360,6 +387,7 @@ class _Reader:
                 self.agenda.codes[decision_id] = "destroying old shares"
 
     def _list_targets(self, decision_id: str) -> list[str]:
+        """Return the IDs of the keys that a decision is about."""
         decision = decisions.read(self._vault, decision_id)
         key_ids: list[str] = []
         for page in decisions.read_targets(self._vault, decision):
@@ -367,7 +395,7 @@ class _Reader:
         return key_ids
 
     def _list_voters(self, key_ids: Iterable[str]) -> list[tuple[RecordedAgent, Agent]]:
-        """Today's agents of these keys, as a record has them and as the inventory does."""
+        """Return the current agents of these keys who can approve, each as a record and as the inventory lists them."""
         distinct: dict[tuple[str, str], RecordedAgent] = {}
         for key_id in key_ids:
             for recorded in records.list_agents(self._present.get(key_id, ())):

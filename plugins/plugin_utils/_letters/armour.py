@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Letters and replies as text that survives mail and chat (docs/formats.md, "Letters").
+"""Encode letters and replies as text that survives mail and chat (docs/formats.md, "Letters").
 
-A reader drops every character outside the base64 alphabet before it looks for the markers. So line breaks, quoting,
-code fences and UTF-16 do not matter, and a checksum finds every other change.
+A reader drops every character outside the base64 alphabet before it searches for the markers. Line breaks, quoting,
+code fences and UTF-16 therefore do not matter, and a checksum detects every other change.
 """
 
 from __future__ import annotations
@@ -28,7 +28,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 LETTER = "LETTER"
 REPLY = "REPLY"
-#: Compressed bytes in one file: about 20,000 keys with the post-quantum layer. A larger message has several parts.
+#: The maximum of compressed bytes in one file, which is about 20,000 keys with the post-quantum layer. A larger message
+#: has several parts.
 PART_LIMIT = 48 * 1024 * 1024
 #: The maximum size in bytes of a file as it arrives.
 FILE_LIMIT = 4 * PART_LIMIT
@@ -37,7 +38,7 @@ _MESSAGE_LIMIT = 2 * 1024**3
 _BASE64_ALPHABET = f"{string.ascii_letters}{string.digits}+/".encode()
 _OUTSIDE = bytes(sorted(set(range(256)) - set(_BASE64_ALPHABET)))
 _MARKUP = re.compile(rb"&(?:gt|nbsp);|</?(?:br|div|p|pre)\b[^<>]{0,200}>")
-#: SHA-256 of the whole compressed message, number of the part, number of parts.
+#: The start of each block: the SHA-256 digest of the whole compressed message, the part's number, the number of parts.
 _PREFIX = struct.Struct(">32sHH")
 #: The length in bytes of the checksum at the end of each block.
 _CHECKSUM = 8
@@ -46,7 +47,12 @@ _BYTES_PER_LINE = 48
 
 @dataclass(frozen=True)
 class Message:
-    """A letter or an answer's envelope, and vault objects by path."""
+    """The content of a letter or a reply.
+
+    Attributes:
+        header: The letter itself, or the envelope of the agent's signed answer.
+        objects: By path, the vault objects that the message carries.
+    """
 
     header: bytes = field(repr=False)
     objects: dict[str, bytes] = field(repr=False)
@@ -54,7 +60,7 @@ class Message:
 
 @dataclass(frozen=True)
 class Part:
-    """One armoured block."""
+    """One decoded block of a message: part ``number`` of ``total``, counted from 1."""
 
     message_id: bytes
     number: int
@@ -63,7 +69,10 @@ class Part:
 
 
 def write(kind: str, message: Message, path: str, greeting: str) -> list[str]:
-    """Write ``PATH.txt``, or ``PATH.1of2.txt`` and so on, with mode 0600; returns the paths."""
+    """Write a letter or reply as armoured text files with mode 0600, and return their paths.
+
+    The file is ``PATH.txt``. A large message is split into ``PATH.1of2.txt`` and so on.
+    """
     packed = _pack(message)
     offsets = range(0, len(packed), PART_LIMIT)
     total = len(offsets)
@@ -92,6 +101,7 @@ def _encode_block(kind: str, block: bytes, greeting: str) -> bytes:
 
 
 def _pack(message: Message) -> bytes:
+    """Serialize a message and compress it with gzip. Each entry is a line ``PATH SIZE``, followed by its content."""
     entries = [("header", message.header), *message.objects.items()]
     packed = io.BytesIO()
     with gzip.GzipFile(fileobj=packed, mode="wb", compresslevel=6, mtime=0) as stream:
@@ -101,11 +111,11 @@ def _pack(message: Message) -> bytes:
 
 
 def read_parts(kind: str, path: str) -> list[Part]:
-    """The blocks in a text file or a saved mail.
+    """Return the decoded blocks of a letter or reply in a text file or a saved mail.
 
     Raises:
-        FileError: it cannot be read, or is too large.
-        FormatError: there is none, or one is damaged.
+        FileError: The file cannot be read, or is too large.
+        FormatError: The file has no block of this kind, or a block is damaged.
     """
     content = safe_files.read_file(path, FILE_LIMIT, follow_links=True)
     try:
@@ -128,6 +138,7 @@ def _decode_mail_bodies(mail: bytes) -> bytes:
 
 
 def _find_parts(kind: str, content: bytes) -> list[Part]:
+    """Decode all armoured blocks of this kind in a text. Raise FormatError if there is none, or one is damaged."""
     begin_marker = f"BEGINKEYOPS{kind}".encode()
     end_marker = f"ENDKEYOPS{kind}".encode()
     preamble, *blocks = _keep_base64_characters(content).split(begin_marker)
@@ -159,6 +170,7 @@ def _explain_wrong_kind(expected_kind: str, text: bytes) -> str:
 
 
 def _decode(text: bytes) -> Part:
+    """Decode the unpadded base64 text of one block. Raise FormatError unless its checksum matches."""
     has_valid_length = len(text) % 4 != 1
     block = memoryview(base64.b64decode(text + b"==") if has_valid_length else b"")
     body = block[:-_CHECKSUM]
@@ -171,7 +183,11 @@ def _decode(text: bytes) -> Part:
 
 
 def join(parts: Sequence[Part]) -> Message:
-    """The message of these parts, in any order; raises FormatError."""
+    """Reassemble a letter or reply from its parts, which may be in any order.
+
+    Raises:
+        FormatError: The parts are from several messages, a part is missing, or the message cannot be decompressed.
+    """
     message_ids = {part.message_id for part in parts}
     if len(message_ids) > 1:
         raise FormatError("there are several messages; take one at a time")
@@ -192,6 +208,7 @@ def join(parts: Sequence[Part]) -> Message:
 
 
 def _unpack(packed: bytes) -> Iterator[tuple[str, bytes]]:
+    """Decompress a message, and yield the path and content of each entry. Raise FormatError for a gzip bomb."""
     # Records compress about tenfold. A far higher ratio is meant to exhaust the memory.
     max_size = min(_MESSAGE_LIMIT, 100 * len(packed) + 2**22)
     with gzip.GzipFile(fileobj=io.BytesIO(packed)) as stream:

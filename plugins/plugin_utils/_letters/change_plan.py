@@ -2,10 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""From the inventory's groups and the records to the changes of agents. It reads nothing.
+"""Plan the changes of recovery agents from the inventory's groups and the archive records. The vault is not read.
 
-Agents are compared by their keys. Each difference gets the least powerful procedure that ends it: a handover, in which
-no machine holds a quorum of shares; a repair, in which one does; or resharing, in which two do.
+Agents are compared by their keys. Each difference gets the least powerful procedure that resolves it:
+
+- a handover, in which no machine holds a quorum of shares;
+- a repair, which restores a lost agent's shares, and in which one machine (the recipient's) holds a quorum;
+- resharing, in which two machines (the recipient's and the prover's) do.
 """
 
 from __future__ import annotations
@@ -37,14 +40,14 @@ _GroupShape = tuple[str, int, tuple[tuple[str, str], ...]]
 
 @dataclass(frozen=True)
 class DesiredGroup:
-    """A group of the inventory, parsed and as it was written."""
+    """A recovery group of the inventory, both parsed (``group``) and as it was written (``option``)."""
 
     group: RecoveryGroup
     option: GroupOption = field(repr=False)
 
     @property
     def successors(self) -> dict[str, str | None]:
-        """By the name of an agent who leaves, that of the successor."""
+        """By the name of each departing agent, the name of the declared successor, or None for no successor."""
         declared = self.option["successors"] or {}
         successors: dict[str, str | None] = {}
         for departing, successor in declared.items():
@@ -52,20 +55,20 @@ class DesiredGroup:
         return successors
 
     def has(self, agent: RecordedAgent) -> bool:
-        """Whether both keys of a recorded agent are a member's."""
+        """Return whether a member of this group has both the encryption and the signing key of a recorded agent."""
         key_ids = (agent.agent_id, _read_signer(agent.signing_certificate))
         return any((member.agent_id, member.signer_id) == key_ids for member in self.group.agents)
 
     def matches(self, group: RecordedGroup) -> bool:
-        """Whether a recorded group is this one."""
+        """Return whether a recorded group has the same threshold and members as this group, whatever its name."""
         return self.has_size_of(group) and all(self.has(agent) for agent in group.agents)
 
     def has_size_of(self, group: RecordedGroup) -> bool:
-        """Whether both are m of n."""
+        """Return whether a recorded group has the same threshold and number of agents as this group."""
         return group.threshold == self.group.threshold and len(group.agents) == len(self.group.agents)
 
     def enrolments_of(self, *agents: RecoveryAgent) -> tuple[Enrolment, ...]:
-        """These members, for a letter."""
+        """Return the names and PEM certificates of these members for a letter, sorted by name."""
         options_by_name = {option["name"]: option for option in self.option["agents"]}
         enrolments = []
         for name in sorted(agent.name for agent in agents):
@@ -76,11 +79,12 @@ class DesiredGroup:
 
 @dataclass
 class Difference:
-    """The revisions in use that have the same outdated group.
+    """An outdated recovery group, and the revisions in use that have it.
 
     Attributes:
-        group: of one of them; its shares mean nothing for the others.
-        is_archived_again: each of these keys also has a revision with the desired group.
+        group: The group as one of these revisions records it. Its share digests do not apply to the other revisions.
+        places: The key ID, revision number and group name of each occurrence of the group.
+        is_archived_again: Whether each of these keys also has a revision with the desired group.
     """
 
     desired: DesiredGroup
@@ -91,12 +95,15 @@ class Difference:
 
 @dataclass(frozen=True)
 class AgentChange:
-    """One procedure. Without ``leaving`` it is resharing; without ``helpers`` a handover.
+    """One procedure that changes the agents of a recovery group.
+
+    Without ``leaving`` it is a resharing, without ``helpers`` a handover, and with both a repair.
 
     Attributes:
-        receiver: the successor, or the prover.
-        helpers: the old agents who can take part, the recipient first.
-        is_next: no other change of these revisions comes before it.
+        receiver: The successor, or in a resharing the prover, who verifies the new shares.
+        leaving: The departing or lost agent.
+        helpers: The old agents who can take part. The first is the recipient, to whom the others send their shares.
+        is_next: Whether no other change of these revisions must come first.
     """
 
     difference: Difference
@@ -106,14 +113,14 @@ class AgentChange:
     is_next: bool = True
 
     def list_incoming(self) -> set[str]:
-        """Return the IDs of the agents who get shares by it, and have none in the old group."""
+        """Return the IDs of the agents who receive shares in this change and have none in the old group."""
         new_agents = [self.receiver] if self.leaving else self.difference.desired.group.agents
         new_ids = {agent.agent_id for agent in new_agents}
         old_ids = {agent.agent_id for agent in self.difference.group.agents}
         return new_ids - old_ids
 
     def describe(self) -> str:
-        """All its rounds."""
+        """Describe all rounds of this change of agents, and its risk, for the officer."""
         new_group = self.difference.desired.group
         receiver = self.receiver.name
         key_ids = {key_id for key_id, _number, _group_name in self.difference.places}
@@ -146,7 +153,10 @@ class AgentChange:
 
 
 def find_differences(desired: Mapping[str, DesiredGroup], in_use: Sound) -> list[Difference]:
-    """Compare the revisions in use with the inventory. For groups that it lacks, see ``explain_unlisted``."""
+    """Return the recovery groups in these revisions that differ from the inventory's group of the same name.
+
+    ``explain_unlisted`` handles the groups whose names the inventory lacks.
+    """
     differences: dict[_GroupShape, Difference] = {}
     for key_id, revisions in in_use.items():
         listed = []
@@ -171,10 +181,10 @@ def find_differences(desired: Mapping[str, DesiredGroup], in_use: Sound) -> list
 
 
 def explain_unlisted(desired: Mapping[str, DesiredGroup], in_use: Sound) -> tuple[list[str], list[str]]:
-    """Problems and remarks about groups in use whose names the inventory lacks.
+    """Return problems and notes about the recovery groups in use whose names the inventory lacks.
 
-    A group that was dropped from keys that have others is a remark. One that was renamed is a problem, unless the
-    name is all that has changed.
+    A group that was dropped from keys that have other groups gets a note. A group that was renamed is a problem,
+    unless only its name has changed.
     """
     affected_keys: dict[tuple[str, bool], set[str]] = {}
     for revisions in in_use.values():
@@ -217,7 +227,11 @@ def _has_common_agent(group: RecordedGroup, candidates: Iterable[DesiredGroup]) 
 
 
 def plan(differences: Sequence[Difference], roster: Roster) -> tuple[list[AgentChange], list[str]]:
-    """The changes, and a sentence for each difference that no procedure can end."""
+    """Choose a handover, repair or resharing for each outdated recovery group.
+
+    Returns:
+        The changes, and a problem message for each difference that no procedure can resolve.
+    """
     lost_ids = _collect_lost_ids(differences, roster)
     pairings = [_pair(difference) for difference in differences]
 
@@ -256,6 +270,7 @@ def _collect_lost_ids(differences: Sequence[Difference], roster: Roster) -> set[
 
 
 def _explain_blocked(difference: Difference, lost_ids: Set[str]) -> str:
+    """Return a message that explains why lost agents prevent the change of a recovery group, with the remedy."""
     fact = f"{difference.group.name}: {len(difference.places)} record(s) cannot be changed"
     lost_members = [agent.name for agent in difference.desired.group.agents if agent.agent_id in lost_ids]
     if lost_members and _choose_helpers(difference, lost_ids):
@@ -268,7 +283,10 @@ def _explain_blocked(difference: Difference, lost_ids: Set[str]) -> str:
 
 
 def _require_recipient(changes: Sequence[AgentChange]) -> None:
-    """The recipient's machine could decrypt every key, so nobody stands in for the one whom the inventory names."""
+    """Raise RecoveryGroupError if a change would send shares to another agent than the inventory's ``recipient``.
+
+    The recipient's machine could decrypt every key, so no other agent is substituted.
+    """
     for change in changes:
         if not change.helpers or not change.is_next:
             continue
@@ -282,7 +300,13 @@ def _require_recipient(changes: Sequence[AgentChange]) -> None:
 
 
 def _pair(difference: Difference) -> dict[RecordedAgent, RecoveryAgent]:
-    """The successor of each agent who leaves: as declared, else of the same name, else in the order of the names."""
+    """Return the successor of each departing agent, or an empty mapping if agents are not replaced one for one.
+
+    The successor is the declared one, otherwise a new agent of the same name, and otherwise the next in name order.
+
+    Raises:
+        RecoveryGroupError: A declared successor would have two shares.
+    """
     desired = difference.desired
     old_agents = difference.group.agents
     old_ids = {agent.agent_id for agent in old_agents}
@@ -320,7 +344,10 @@ def _pair(difference: Difference) -> dict[RecordedAgent, RecoveryAgent]:
 def _plan_successions(
     difference: Difference, pairing: Mapping[RecordedAgent, RecoveryAgent], lost_ids: Set[str]
 ) -> list[AgentChange]:
-    """All handovers at once; then one repair after the other."""
+    """Plan a handover for each departing agent, and a repair for each lost one.
+
+    All handovers run at once. The repairs follow, one after the other.
+    """
     feasible = {old: new for old, new in pairing.items() if new.agent_id not in lost_ids}
     changes = []
     for departing, successor in feasible.items():
@@ -335,6 +362,7 @@ def _plan_successions(
 
 
 def _plan_resharing(difference: Difference, lost_ids: Set[str]) -> list[AgentChange]:
+    """Plan a resharing in which different agents create and verify the shares. Return no change if it is impossible."""
     desired = difference.desired
     helpers = _choose_helpers(difference, lost_ids)
     if any(agent.agent_id in lost_ids for agent in desired.group.agents):  # each new agent must take their shares
@@ -350,7 +378,10 @@ def _plan_resharing(difference: Difference, lost_ids: Set[str]) -> list[AgentCha
 
 
 def _choose_helpers(difference: Difference, lost_ids: Set[str]) -> tuple[RecordedAgent, ...]:
-    """Empty without a quorum. Agents who leave are asked only if those who stay are too few."""
+    """Return the old agents who are to contribute shares, the preferred recipient first; or none without a quorum.
+
+    Departing agents are included only if the remaining agents are too few.
+    """
     desired = difference.desired
     recipient_name = desired.option["recipient"]
     available = [agent for agent in difference.group.agents if agent.agent_id not in lost_ids]
@@ -365,7 +396,11 @@ def _choose_helpers(difference: Difference, lost_ids: Set[str]) -> tuple[Recorde
 
 
 def check_names(desired: DesiredGroup, recorded_names: Set[str]) -> None:
-    """Raise RecoveryGroupError for a name in ``successors``, ``recipient`` or ``prover`` that is nobody's."""
+    """Raise RecoveryGroupError if a group's ``successors``, ``recipient`` or ``prover`` names the wrong agent.
+
+    Args:
+        recorded_names: The names of the agents whom archive records list in this group.
+    """
     member_names = {agent.name for agent in desired.group.agents}
     successors = desired.successors
     recipient = desired.option["recipient"]

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""How far a change of agents has got, by the verified statements in the vault, and whose turn it is.
+"""Determine from the vault's verified statements how far a change of agents has got, and which agents act next.
 
-Nothing else keeps this state. A round's letters are due only when the round before it is complete, so replies may be
+Nothing else keeps this state. A round's letters are due only when the previous round is complete, so replies may be
 lost, repeated or late. handover_completion verifies everything again.
 """
 
@@ -32,18 +32,23 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass
 class _Sent:
-    """What some agents have sent to one: the paths of the statements, and by place the digests of the shares."""
+    """The shares that some agents have sent to one agent.
+
+    Attributes:
+        statements: By the vault path of each statement, the recorded groups for which it has shares.
+        shares: By recorded group, the digests of the shares.
+    """
 
     statements: dict[str, set[Place]] = field(default_factory=dict)
     shares: dict[Place, set[str]] = field(default_factory=dict)
 
     def select(self, group_refs: Set[Place]) -> dict[str, set[Place]]:
-        """The statements with a share of one of these places."""
+        """Return the statements that have a share for any of these recorded groups, by vault path."""
         return {path: covered for path, covered in self.statements.items() if covered & group_refs}
 
 
 class Rounds:
-    """The rounds of one change."""
+    """The rounds of letters in one handover, repair or resharing."""
 
     def __init__(self, vault: Vault, change: AgentChange, valid: Sound, due_letters: Wanted) -> None:
         self._vault = vault
@@ -78,7 +83,7 @@ class Rounds:
             self._step = Step("reshare", self._old_id, agents, recipient_id, group.name, group.threshold, receiver.name)
 
     def ask_next(self) -> bool:
-        """Add the letters of the round that is due; returns False if only the completion is left."""
+        """Add the letters of the next round of this change of agents. Return False if only its completion is left."""
         change = self._change
         is_handover = not change.helpers
         sender = change.leaving if change.leaving and is_handover else change.helpers[0]
@@ -104,7 +109,10 @@ class Rounds:
         return self._ask_receiver(change.receiver, sent_to[change.receiver], equivalents)
 
     def _list_sources(self, group_ref: Place) -> set[Place]:
-        """Where the same share is: another agent's handover may have added a revision since this one began."""
+        """Return this recorded group and all others of the same key in which the departing agent has the same share.
+
+        Another agent's handover may have added a revision since this change began.
+        """
         key_id, _number, _group_name = group_ref
         shares = {}
         for other_ref, group in handovers.list_groups({key_id: self._valid[key_id]}):
@@ -119,6 +127,7 @@ class Rounds:
         return same_share
 
     def _ask_makers(self, sender: RecordedAgent, group_refs: set[Place]) -> None:
+        """Add a letter to the agent who sends the new shares, or first to the agents who must contribute theirs."""
         old_group = self._change.difference.group
         old_group_id = ""
         needed = 0
@@ -148,6 +157,11 @@ class Rounds:
         want(self._wanted, sender, step, _collect_key_ids(group_refs), statement_paths)
 
     def _ask_receiver(self, agent: RecoveryAgent, sent: _Sent, equivalents: Mapping[Place, set[Place]]) -> bool:
+        """Add a letter if a new agent has yet to accept shares that were sent to them, and return whether one is due.
+
+        Args:
+            equivalents: For each recorded group of this change, all recorded groups that have the same share.
+        """
         is_prover = not self._change.leaving and agent == self._change.receiver
         path_of = paths.succession if is_prover else paths.takeover
         accepted = set()
@@ -184,6 +198,7 @@ class Rounds:
     def _read(
         self, path_of: handovers.PathOf, receiver_id: str, senders: Iterable[RecordedAgent | RecoveryAgent]
     ) -> _Sent:
+        """Read the shares that these agents have sent to one agent for this change, in validly signed statements."""
         sent = _Sent()
         signers = {(agent.agent_id, agent.signing_certificate) for agent in senders}
         for sender_id, certificate in signers:

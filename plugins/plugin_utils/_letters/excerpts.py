@@ -2,7 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a letter carries: the part of the vault that one agent's step reads. It never has a sealed key."""
+"""Select the vault objects that a letter carries, which are those that one agent's step reads.
+
+A letter never contains a sealed key.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import RememberingVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Keys whose records are parsed at once.
+#: The number of keys whose records are parsed at once.
 _KEYS = 256
 #: The steps in which agents decrypt their own shares.
 _WITH_SHARES = ("approve", "prove", "hand_over", "repair", "reshare")
@@ -36,20 +39,26 @@ _WITH_SHARES = ("approve", "prove", "hand_over", "repair", "reshare")
 
 @dataclass
 class Scope:
-    """The keys that a letter is about, and the paths of the statements that its step needs."""
+    """The keys that a letter is about, and the vault paths of the statements that its step needs."""
 
     key_ids: set[str] = field(default_factory=set)
     statements: set[str] = field(default_factory=set)
 
 
-#: The letters that are due.
+#: The letters that are due, by addressee and step.
 Wanted = dict[tuple[Addressee, Step], Scope]
 
 
 def want(
     due_letters: Wanted, agent: Any, step: Step, key_ids: Iterable[str], statements: Iterable[str] = ()
 ) -> tuple[Addressee, Step]:
-    """Ask an agent of a record or of the inventory; one step for more keys is one letter. Return its key."""
+    """Add a letter to those that are due, and return its addressee and step.
+
+    If the agent already has a letter for this step, the keys and statements are added to that letter.
+
+    Args:
+        agent: A recovery agent from an archive record or from the inventory.
+    """
     signer_id = key_id_of_certificate(agent.signing_certificate)
     addressee = Addressee(agent.name, agent.agent_id, signer_id)
     scope = due_letters.setdefault((addressee, step), Scope())
@@ -59,7 +68,10 @@ def want(
 
 
 def read(source: Vault, addressee: Addressee, step: Step, scope: Scope) -> dict[str, bytes]:
-    """The objects, noted while the readers of the agent's machine run here."""
+    """Return the vault objects that an agent needs to answer a letter offline, sorted by path.
+
+    This runs the same readers as the agent's machine will, and records every object that they read.
+    """
     vault = RememberingVault(source)
     vault.read(scope.statements)
     if step.name in ("approve", "unfreeze"):  # these statements name the head of the event log
@@ -100,7 +112,7 @@ def read(source: Vault, addressee: Addressee, step: Step, scope: Scope) -> dict[
 
 
 def _read_decision(vault: Vault, decision_id: str) -> set[str]:
-    """The digests that it names."""
+    """Return the digests of the sealed keys and shares that a decision names."""
     decision = decisions.read(vault, decision_id)
     digests: set[str] = set()
     for page in decisions.read_targets(vault, decision):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Writes the letters that are due, and withdraws all others."""
+"""Write the letters to recovery agents that are due, and withdraw all others."""
 
 from __future__ import annotations
 
@@ -36,16 +36,19 @@ _OWN_FILE = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")
 
 @dataclass(frozen=True)
 class Outbox:
-    """Where letters go. Without a directory, they travel only through the vault server."""
+    """The destination of letters to recovery agents. Without a directory, they travel only through the vault server."""
 
     vault: Vault
     directory: str | None
     check_mode: bool
 
     def write(self, due_letters: Wanted, optional: Collection[tuple[Addressee, Step]]) -> tuple[list[Row], bool]:
-        """Return a row for each open letter, and whether any letter is new or withdrawn.
+        """Write the letters that are due, and withdraw all others.
 
         An unanswered letter stays as it is: new keys join the next round.
+
+        Returns:
+            A row for each open letter, and whether any letter is new or was withdrawn.
         """
         existing_files = self._list_files()
         open_letters = {(sent.letter.to, sent.letter.step): sent for sent in mailbox.read_open(self.vault)}
@@ -82,6 +85,10 @@ class Outbox:
     def _write_letter(
         self, addressee: Addressee, step: Step, scope: Scope, sent: SentLetter | None
     ) -> tuple[SentLetter, list[str]]:
+        """Store a letter in the vault and write its files. Return the letter and the paths of the files.
+
+        The letter ``sent`` is reused if the vault objects that it carries have not changed.
+        """
         objects: dict[str, bytes] = {}
         contents_digest = ""
         if self.directory:
@@ -104,7 +111,7 @@ class Outbox:
         return sent, files
 
     def _list_files(self) -> dict[str, list[str]]:
-        """Return the files of letters, by the beginning of their IDs."""
+        """Return the paths of the letter files in the outbox, by the first 12 digits of the letter's ID."""
         if not self.directory:
             return {}
 
@@ -116,7 +123,7 @@ class Outbox:
         return files
 
     def describe(self, letters: Sequence[Row], codes: Mapping[str, str]) -> list[str]:
-        """Return the lines that tell the officer what to send, and which codes to give by telephone."""
+        """Return the officer's instructions: which letters to send, and which codes to give by telephone."""
         lines = []
         for row in letters:
             lines.append(mailbox.write_line(row))
@@ -147,6 +154,7 @@ class Outbox:
 
 
 def _is_whole(files: Sequence[str]) -> bool:
+    """Return whether a letter has as many files as the name of its first file announces."""
     if not files:
         return False
     match = _OWN_FILE.fullmatch(files[0])

@@ -2,9 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Replies in the officer's inbox. One counts only as a whole, for a letter that this vault issued and still needs.
+"""Verify and store the recovery agents' replies in the officer's inbox.
 
-A reply can add what its agent could write to a vault server, and no more. Readers verify each statement, as ever.
+A reply counts only as a whole, and only for a letter that this vault issued and still needs. It can add what its agent
+could write to a vault server, and no more. As always, each statement is verified when it is read.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass(frozen=True)
 class Reply:
-    """A reply that verifies."""
+    """A recovery agent's verified reply to a letter."""
 
     files: tuple[str, ...]
     sent: SentLetter
@@ -48,7 +49,11 @@ class Reply:
 
 
 def walk_inbox(vault: Vault, inbox: str, rejected: dict[str, str]) -> Iterator[Reply]:
-    """The replies, whatever their files are called; ``rejected`` gets each other file with the reason."""
+    """Yield the verified replies in the inbox directory, whatever the names of their files.
+
+    Args:
+        rejected: Receives the path of each other file, with the reason for its rejection.
+    """
     files_by_message: dict[bytes, list[str]] = {}
     for path in _list_inbox(inbox):
         try:
@@ -88,6 +93,12 @@ def _read_message(files: list[str], message_id: bytes) -> Message:
 
 
 def _verify(vault: Vault, files: tuple[str, ...], message: Message) -> Reply:
+    """Verify that a reply answers a letter of this vault, and is signed by that letter's addressee.
+
+    Raises:
+        RequestMismatch: The vault never issued the letter.
+        SignatureInvalid: The addressee has not signed the reply and its objects, or may not write one of the objects.
+    """
     letter_id = LetterAnswer.read_unverified(message.header).letter_id
     sent = mailbox.read_letter(vault, letter_id)
     if sent is None:
@@ -102,14 +113,14 @@ def _verify(vault: Vault, files: tuple[str, ...], message: Message) -> Reply:
 
 
 def is_duplicate(vault: Vault, reply: Reply) -> bool:
-    """Whether the vault has this answer, or another one that did the work."""
+    """Return whether the vault already has this reply, or another reply that has completed the letter's step."""
     if reply.sent.state == DONE:
         return True
     return reply.message.header in mailbox.read_answers(vault, reply.sent.letter)
 
 
 def explain_objection(vault: Vault, decline: Reply) -> str | None:
-    """What the officer must know if the agent had agreed before they declined."""
+    """Return a warning for the officer if an agent declines a letter after having agreed to it, and otherwise None."""
     sent = mailbox.read_letter(vault, decline.sent.letter_id)
     if sent is None or sent.answer is None or sent.state != DONE:
         return None
@@ -123,7 +134,7 @@ def explain_objection(vault: Vault, decline: Reply) -> str | None:
 
 
 def store(vault: Vault, reply: Reply) -> None:
-    """Append the statements in the order in which they were signed, then the answer. It can be repeated."""
+    """Store a reply's statements in the order in which they were signed, and then its answer. This is idempotent."""
     stored_digests: dict[str, set[str]] = {}
     for path, content in reply.message.objects.items():
         prefix = path.rpartition("/")[0] + "/"

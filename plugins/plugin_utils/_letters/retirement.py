@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The last step of a change: the decision that destroys shares which nobody needs any more."""
+"""Prepare the last step of a change of agents: the decision to destroy the shares that are no longer needed."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-#: The purposes in their order, each with the reason in its decision.
+#: By purpose, the reason that the decision states. The purposes are handled in this order.
 REASONS = {
     "retire": "destroy the shares that a change of agents has replaced",
     "protect": "destroy the copies of shares without the post-quantum layer",
@@ -44,11 +44,11 @@ _VALIDITY = datetime.timedelta(days=30)
 
 @dataclass(frozen=True)
 class Retirement:
-    """What one decision is to name.
+    """The shares that one decision is to destroy.
 
     Attributes:
-        heirs: IDs of the agents whose shares take the place of those that go.
-        decision_id: of the open decision that names it, if there is one.
+        heirs: The IDs of the agents whose shares replace the ones to be destroyed.
+        decision_id: The ID of the open decision that names these shares, if there is one.
     """
 
     purpose: str
@@ -58,7 +58,10 @@ class Retirement:
 
 
 def find(vault: Vault, valid: Sound, in_use: Sound) -> Retirement | None:
-    """The next one, if any."""
+    """Return the next set of shares to destroy, or None if there is none.
+
+    Shares that a change of agents has replaced come first, and then the copies without the post-quantum layer.
+    """
     for purpose in REASONS:
         shares = NamedShares(vault, purpose)
         named_digests = {}
@@ -90,7 +93,7 @@ def _build_retirement(vault: Vault, purpose: str, named_digests: Mapping[str, se
 
 
 def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[str]]) -> str | None:
-    """The newest one that has not expired and names all of this."""
+    """Return the ID of the newest unexpired decision that names all these share digests for this purpose, or None."""
     candidates = []
     for path, content in paging.walk_objects(vault, "decisions/"):
         # Skip pages of targets, which have the same prefix, and expired decisions.
@@ -116,7 +119,10 @@ def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[s
 def sign(
     purpose: str, targets: Sequence[Target], reason: str, validity: datetime.timedelta = _VALIDITY
 ) -> tuple[str, bytes]:
-    """ID and envelope of a new decision. Its requester is a key that is used once: only the agents authorize it."""
+    """Build and sign a new decision for the agents to approve, and return its ID and envelope.
+
+    The requester's key is generated here and used only once: the agents' approvals alone authorize the decision.
+    """
     key = ec.generate_private_key(ec.SECP256R1())
     now = times.now()
     name = x509.Name.from_rfc4514_string("CN=playbook agents")

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Carries out the steps of retiring obsolete archives that are the officer's (_retention/revision_retirement.py).
+"""Carry out the officer's steps in retiring obsolete archives (see _retention/revision_retirement.py).
 
-Each function writes its event first and returns a sentence for the run's output.
+Each step writes its event first, and returns a sentence for the run's output.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revisi
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Long enough for the replies and an extended wait.
+#: The validity of the decision, which is long enough for the replies and an extended waiting period.
 _VALIDITY = datetime.timedelta(days=90)
 
 
 def describe(pending: RevisionRetirement, roster: Roster) -> str:
-    """Return the state of a retirement, with the names of the former agents."""
+    """Describe how far the retirement of old revisions has got, and which former agents still have shares."""
     names = ", ".join(pending.list_former_names(roster))
     keys = count_keys(len(pending.key_ids))
     fact = f"The former agents {names} still have shares of {keys}, and may form a quorum."
@@ -50,13 +50,14 @@ def describe(pending: RevisionRetirement, roster: Roster) -> str:
 
 
 def _write_event(log: TaskLog, pending: RevisionRetirement, outcome: str, step: str, detail: str) -> None:
+    """Log one step of retiring old revisions for all affected keys, except in check mode."""
     if not log.check_mode:
         keys = [(key_id, step) for key_id in pending.key_ids]
         log.write(RETIRE_REVISION, outcome, keys, detail)
 
 
 def ask(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
-    """Create the decision."""
+    """Store a decision to retire the old revisions, for the agents to approve, and return a message."""
     targets = pending.make_targets()
     decision_id, envelope = retirement.sign(RETIRE_REVISION, targets, REASON, _VALIDITY)
     _write_event(log, pending, "success", "asked for", f"decision {decision_id}: {REASON}")
@@ -65,7 +66,7 @@ def ask(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
 
 
 def start_wait(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
-    """Start the waiting period."""
+    """Start the waiting period in which old agents can object to the retirement, and return a message."""
     _write_event(log, pending, "success", "waiting", f"decision {pending.decision_id}: the new agents have approved")
     retirement_waits.start(vault, str(pending.decision_id))
     keys = count_keys(len(pending.key_ids))
@@ -73,7 +74,7 @@ def start_wait(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
 
 
 def is_objection(pending: RevisionRetirement, declined: Letter) -> bool:
-    """Return whether declining this letter is the first objection of an old agent to this retirement."""
+    """Return whether declining this letter is the first objection of an old agent to retiring these revisions."""
     if pending.wait.objection is not None or declined.step.subject_id != pending.decision_id:
         return False
 
@@ -85,7 +86,7 @@ def is_objection(pending: RevisionRetirement, declined: Letter) -> bool:
 
 
 def add_objection(vault: Vault, log: TaskLog, pending: RevisionRetirement, agent: str, reason: str) -> str:
-    """Extend the waiting period."""
+    """Record an old agent's objection to the retirement, which extends the waiting period, and return a message."""
     _write_event(log, pending, "refused", "objection", f"decision {pending.decision_id}: {agent} objects: {reason}")
     retirement_waits.add_objection(vault, str(pending.decision_id), agent, reason)
     return f"{agent} OBJECTS to retiring the old revisions, so the wait is extended: {reason}."
@@ -94,14 +95,14 @@ def add_objection(vault: Vault, log: TaskLog, pending: RevisionRetirement, agent
 def destroy(
     vault: Vault, destroyer: Vault, log: TaskLog, pending: RevisionRetirement, all_revisions: Iterable[Record]
 ) -> str | None:
-    """Destroy the shares, and mark the revisions as retired. A killed run is repeated.
+    """Destroy the shares of the old revisions, and mark these revisions as retired. A killed run can be repeated.
 
     Args:
-        destroyer: the same vault, with the right to destroy.
-        everything: all valid revisions of all keys.
+        destroyer: The same vault, with the permission to destroy objects.
+        all_revisions: All valid revisions of all keys.
 
     Returns:
-        None if an earlier run has done all that can be done.
+        A message, or None if an earlier run has done all that can be done.
     """
     objects = revision_retirement.find_objects(vault, pending, all_revisions)
     revisions = revision_retirement.list_revisions(pending)
@@ -112,7 +113,7 @@ def destroy(
     if not log.check_mode:
         with destroyer.destroying():
             _write_event(log, pending, "success", "old shares", f"decision {pending.decision_id}: {REASON}")
-            # The mark comes last, so that the next run still finds the shares that a killed run has left.
+            # The revisions are marked last, so that the next run still finds the shares that a killed run has left.
             destroyer.destroy(objects)
             retired_revisions.mark(destroyer, revisions, str(pending.decision_id))
     return f"Destroyed the shares of the old revisions of {count_keys(len(pending.key_ids))}."

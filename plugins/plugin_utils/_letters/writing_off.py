@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Chooses the keys to write off, and writes them off (_standing/write_offs.py)."""
+"""Write off archived keys that cannot be recovered, and end outdated write-offs (see _standing/write_offs.py)."""
 
 from __future__ import annotations
 
@@ -20,15 +20,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[str], reason: str | None) -> list[str]:
-    """Write off the selected keys that nobody can recover, and return a sentence for each that was not written off yet.
+    """Write off the selected keys that cannot be recovered, and return a sentence for each new write-off.
 
     Args:
-        selectors: key IDs, owners, hosts or anything else that the status can find.
+        selectors: Key IDs, owners, hosts, or anything else by which the playbook ``status`` finds keys.
 
     Raises:
-        OptionError: a selector matches only keys that can still be recovered.
-        ObjectNotFound: a selector matches no key.
-        VaultRolledBack: a newer copy of the vault may have what is missing.
+        OptionError: The reason is missing, or a selector matches only keys that can still be recovered.
+        ObjectNotFound: A selector matches no key.
+        VaultRolledBack: The vault was rolled back, so a newer copy may have the missing objects.
     """
     if not reason:
         raise OptionError("reason: is required with write_off; add -e keyops_reason=REASON")
@@ -55,7 +55,7 @@ def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[st
 def end_outdated(vault: Vault, log: TaskLog, survey: Survey) -> list[str]:
     """End the write-offs of keys that can be recovered after all, and return a sentence for each.
 
-    Modules without recovery groups cannot see that such a write-off no longer counts.
+    Modules that are not given the recovery groups cannot detect that such a write-off no longer counts.
     """
     recoverable = {}
     for key_id, status in survey.keys.items():
@@ -75,6 +75,7 @@ def end_outdated(vault: Vault, log: TaskLog, survey: Survey) -> list[str]:
 
 
 def _select(survey: Survey, selector: str) -> list[Recoverability]:
+    """Return the archived keys that match a selector and cannot be recovered. Raise an error if there is none."""
     try:
         matches = key_lookup.find_keys(survey, selector)
     except ObjectNotFound as error:

@@ -2,14 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The entry file of recovery_agents: one round towards the inventory's recovery groups.
+"""Run recovery_agents: one round of bringing the vault into line with the inventory's recovery groups.
 
-1. Replies are stored.
-2. What has all its signatures is carried out, by the entry files of the single steps.
-3. The letters that are due are written, and all others withdrawn.
-4. What other credentials cannot find out is noted in the vault: absent agents, and the state of handovers.
+1. Store the agents' replies.
+2. Carry out every step that has all its signatures, with the entry file of that step's module.
+3. Write the letters that are due, and withdraw all others.
+4. Record in the vault what other credentials cannot find out: absent agents, and the state of handovers.
 
-The vault has all the state, so a killed run is repeated. In check mode, replies and new objects go to a copy in memory.
+The vault has all the state, so a killed run can be repeated. In check mode, replies and new objects go to a copy in
+memory.
 """
 
 from __future__ import annotations
@@ -78,7 +79,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 _OptionsT = TypeVar("_OptionsT")
 
-#: The event log's words, where they differ from those of letters.
+#: By a letter's step, the action in the event log, where the two names differ.
 _ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
 #: By a reply's outcome, the outcome in the event log.
 _OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
@@ -91,7 +92,7 @@ _NO_DESTROYER = "Old shares can now be destroyed: set keyops_destroyer_vault to 
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of recovery_agents."""
+    """Store the recovery agents' replies, carry out the approved steps, and write the letters that are due next."""
     group_options = task.params["recovery_groups"] or []
     parsed_groups = parse_groups(group_options, task.params["minimum_threshold"], None)
     groups = [DesiredGroup(group, option) for group, option in zip(parsed_groups, group_options)]
@@ -121,7 +122,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _choose_directory(task: ControllerTask[protocol.Options]) -> str | None:
-    """None: the letters travel only through the vault server."""
+    """Return the directory for letters and replies, after creating its inbox and outbox except in check mode.
+
+    For an SQLite vault, the default is ``letters`` in the database's directory. For other vaults it is None, and the
+    letters travel only through the vault server.
+    """
     directory = task.params["letters_dir"]
     backend, _space, address = task.vault.place.partition(" ")
     if directory and not os.path.isabs(directory):
@@ -138,7 +143,7 @@ def _choose_directory(task: ControllerTask[protocol.Options]) -> str | None:
 
 
 def _read_unfreezing(task: ControllerTask[protocol.Options]) -> dict[str, Step]:
-    """Those of open letters, and the one that the task asks for."""
+    """Return, by key ID, the requests to unfreeze a key: those of the last round's letters, and that of this task."""
     steps = {}
     for sent in mailbox.read_last_round(task.vault):
         step = sent.letter.step
@@ -158,7 +163,11 @@ def _read_unfreezing(task: ControllerTask[protocol.Options]) -> dict[str, Step]:
 
 
 class _Round:
-    """One run. ``_done`` has a sentence for each change that it made."""
+    """One run of recovery_agents. It reads the agenda again after each change that affects the remaining work.
+
+    Attributes:
+        has_objection: Whether an agent has declined a letter after agreeing to it. The run then carries out nothing.
+    """
 
     def __init__(self, task: ControllerTask[protocol.Options], groups: Sequence[DesiredGroup]) -> None:
         self._task = task
@@ -175,15 +184,17 @@ class _Round:
         self._warnings: list[str] = []
 
     def _make_task(self, options: _OptionsT) -> ControllerTask[_OptionsT]:
-        """Return this task with the options of another module."""
+        """Return a copy of this task with the options of another module."""
         task: ControllerTask[Any] = self._task
         return replace(task, params=options)
 
     def _log(self, action: str, outcome: str, keys: Iterable[tuple[str, str]], detail: str) -> None:
+        """Write an event to the event log, except in check mode."""
         if not self._task.check_mode:
             self._task.log.write(action, outcome, keys, detail)
 
     def take_replies(self, inbox: str) -> None:
+        """Store the agents' replies from the inbox directory and delete their files. Report each rejected file."""
         rejected: dict[str, str] = {}
         used_files: set[str] = set()
         declining_replies: list[Reply] = []
@@ -212,6 +223,7 @@ class _Round:
             self._agenda = self._read()
 
     def _take(self, reply: Reply) -> str:
+        """Log and store an agent's reply unless it is a duplicate or stale, and return a description of the outcome."""
         addressee = reply.sent.letter.to
         step = reply.sent.letter.step
         answer = reply.answer
@@ -238,7 +250,10 @@ class _Round:
         return f"{addressee.name} was asked to {STEPS[step.name]}: {answer.outcome}"
 
     def take_objections(self) -> None:
-        """Extend the wait of each retirement that an old agent has declined, by a file or through the server."""
+        """Extend the waiting period of each retirement of revisions that an old agent has declined.
+
+        The agent's reply may have come as a file or through the vault server.
+        """
         if not self._agenda.revision_retirements:
             return
 
@@ -256,6 +271,7 @@ class _Round:
                     self._agenda = self._read()
 
     def write_off(self) -> None:
+        """Write off the unrecoverable keys that the option ``write_off`` selects."""
         task = self._task
         selectors = task.params["write_off"]
         if not selectors:
@@ -265,7 +281,7 @@ class _Round:
         self._agenda = self._read()
 
     def retire_revisions(self) -> None:
-        """Take the next step for each group that has lost its quorum."""
+        """Take the next step in retiring the revisions of each recovery group that has lost its quorum."""
         vault = self._task.vault
         changes_before = len(self._done)
         for pending in self._agenda.revision_retirements:
@@ -286,6 +302,7 @@ class _Round:
             self._problems.append(_NAMED_TWICE)
 
     def _destroy_revisions(self, pending: RevisionRetirement) -> None:
+        """Destroy the shares of the revisions whose retirement is due, unless the vault was rolled back."""
         destroyer = self._find_destroyer()
         if destroyer is None:
             return
@@ -303,14 +320,14 @@ class _Round:
             yield from status.key.revisions
 
     def note_alarms(self) -> None:
-        """Give alarms that only the log has a note, so that letters and recovery requests show them."""
+        """Store the alarms that only the event log has as vault objects, so that letters and requests show them."""
         logged = self._agenda.logged_alarms
         archived_ids = logged.keys() & self._agenda.survey.keys.keys()
         archived_alarms = {key_id: logged[key_id] for key_id in archived_ids}
         self._has_new_notes |= alarms.add_logged(self._task.vault, archived_alarms)
 
     def close_outdated(self) -> None:
-        """End the waits and the write-offs whose reason has gone."""
+        """End the waiting periods of retirements that no longer apply, and the write-offs of recoverable keys."""
         vault = self._task.vault
         current_ids = {pending.decision_id for pending in self._agenda.revision_retirements}
         self._has_new_notes |= retirement_waits.close_others(vault, current_ids)
@@ -319,6 +336,7 @@ class _Round:
         self._done.extend(messages)
 
     def note_agents(self) -> None:
+        """Record in the vault which recovery agents are absent, and the state of their proofs and handovers."""
         vault = self._task.vault
         roster = self._agenda.survey.roster
         revisions = list(self._walk_all_revisions())
@@ -328,6 +346,7 @@ class _Round:
         handover_states.record(vault, roster.agent_ids, self._agenda.incoming, freezes.agents_of(revisions))
 
     def complete_changes(self) -> None:
+        """Complete each change of recovery agents that has all its signatures; in check mode, only the first."""
         while self._agenda.completions:
             options = self._agenda.completions[0]
             if options["agent"]:
@@ -354,6 +373,7 @@ class _Round:
             self._agenda = self._read()
 
     def add_layers(self) -> None:
+        """Add the post-quantum encryption layer to the shares of agents who have a post-quantum certificate."""
         if not _has_post_quantum_agent(self._task.params["recovery_groups"] or []):
             return
         try:
@@ -368,6 +388,7 @@ class _Round:
             self._agenda = self._read()
 
     def retire(self) -> None:
+        """Request a decision to destroy the shares that are no longer needed, or destroy them if it is approved."""
         while self._agenda.old_shares:
             old_shares = self._agenda.old_shares
             if not old_shares.decision_id:
@@ -389,7 +410,7 @@ class _Round:
         decisions.create(self._task.vault, decision_id, envelope, old_shares.targets)
 
     def _find_destroyer(self) -> Vault | None:
-        """Return the vault with the right to destroy; or report that the task has none."""
+        """Return the vault with the permission to destroy objects. Without one, report a problem and return None."""
         is_server = not self._task.vault.place.startswith("sqlite ")
         vault = self._task.vaults.get("destroyer_vault") if is_server else self._task.vault
         if vault is not None and vault.place == self._task.vault.place:
@@ -400,7 +421,7 @@ class _Round:
         return None
 
     def _destroy(self, old_shares: Retirement) -> bool:
-        """Whether anything went."""
+        """Carry out an approved decision to destroy old shares, and return whether any share was destroyed."""
         vault = self._find_destroyer()
         if vault is None:
             return False
@@ -423,12 +444,13 @@ class _Round:
         return bool(count)
 
     def write_letters(self, outbox: Outbox) -> list[protocol.Row]:
-        """Return a row for each open letter."""
+        """Write the letters that are due, withdraw all others, and return a row for each open letter."""
         letters, has_changed = outbox.write(self._agenda.wanted, self._agenda.optional)
         self._has_new_letters = has_changed
         return letters
 
     def make_result(self, letters: list[protocol.Row], outbox: Outbox) -> TaskResult:
+        """Build the module's result, with the lines that report to the officer what was done and what is left."""
         agenda = self._agenda
         check_mode = self._task.check_mode
         problems = self._problems + agenda.problems

@@ -2,15 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Runs one scheduled job: python3 -IB .../keyops_job [--now] /etc/keyops/schedule/NAME.json
-or tries one whose configuration comes on standard input: ... --check USER /etc/keyops/schedule
+"""Run one scheduled job, or test one whose configuration is on standard input.
 
-It takes the job's lock, runs the playbook for a bounded time with the environment file's variables, and leaves a log, a
-metric for Prometheus' node exporter, and the head of the event log for the next run. The numbers come from the
+    python3 -IB .../keyops_job [--now] /etc/keyops/schedule/NAME.json
+    python3 -IB .../keyops_job --check USER /etc/keyops/schedule
+
+A run takes the job's lock, and runs the playbook for a limited time with the environment file's variables. It leaves a
+log, a metric for Prometheus' node exporter, and the event log head for the next run. The statistics come from the
 callback keyops.lifecycle.job_statistics and the head from the ID file, never from what the playbook prints.
 
-A head is kept only from a log that verified, and a log that became shorter is a failure even when the playbook did not
-say so. The exit status is that of ansible-playbook, or one of the constants. Standard library only, Python 3.9.
+A head is kept only from an event log that verified. An event log that has become shorter is a failure, even if the
+playbook did not report one. The exit status is that of ansible-playbook, or one of the constants in these files.
+
+This program must run on Python 3.9, with the standard library only.
 """
 
 from __future__ import annotations
@@ -37,7 +41,7 @@ INTERRUPTED = 143
 
 
 def judge(job: Job, status: int, statistics: dict, previous_head: dict | None) -> None:
-    """Raise Problem unless the run was a success."""
+    """Raise Problem unless the playbook succeeded and left statistics, and the event log was not rolled back."""
     if status:
         raise Problem(status, "failed", f"ansible-playbook exited with status {status}")
     if not statistics:
@@ -66,7 +70,7 @@ def get_event_log_head(statistics: dict) -> dict | None:
 
 
 def numbers_of(job: Job, log: TextIO) -> dict:
-    """The callback's numbers; malformed ones count as none, and the log says so."""
+    """Return the statistics of the playbook run. Malformed statistics are logged and count as empty."""
     try:
         return job.numbers()
     except Problem as problem:
@@ -75,12 +79,18 @@ def numbers_of(job: Job, log: TextIO) -> dict:
 
 
 def unwritten(error: OSError) -> Problem:
-    """A file of the job that could not be written."""
+    """Convert the error from writing one of the job's files into a Problem."""
     return Problem(NOT_WRITTEN, "metric", f"{error.filename} cannot be written: {error.strerror}")
 
 
 def see_to_login(job: Job, run_metrics: dict, log: TextIO) -> Problem | None:
-    """Renew the job's secret ID where it is time, also after a run that failed; its end goes to the numbers ``run``."""
+    """Renew the job's AppRole secret ID if that is due, and add its expiry time to ``run_metrics``.
+
+    This is also done after a run that failed.
+
+    Returns:
+        The problem that occurred, such as a secret ID that expires soon, or None.
+    """
     try:
         renewal_state = renew(job, log)
         if renewal_state.get("ends"):
@@ -94,7 +104,11 @@ def see_to_login(job: Job, run_metrics: dict, log: TextIO) -> Problem | None:
 
 
 def run_locked(job: Job, lock: int, log: TextIO) -> None:
-    """One run, for the holder of the lock; raises Problem."""
+    """Run the job's playbook once, and write the job's state, metric and log. The caller holds the job's lock.
+
+    Raises:
+        Problem: The run failed. The failure hook has already been called.
+    """
     start_time = time.time()
     start_clock = time.monotonic()
     state: dict = {}
@@ -146,12 +160,12 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
 
 
 def interrupted(_signal_number: int, _frame: object) -> NoReturn:
-    """SIGTERM: from systemd, or a shutdown."""
+    """Handle SIGTERM, which comes from systemd or a shutdown, by raising Problem."""
     raise Problem(INTERRUPTED, "interrupted", "terminated by SIGTERM")
 
 
 def try_job(user: str, config_dir: str) -> int:
-    """See whether a job can run (job_check.py)."""
+    """Test whether the job whose configuration is on standard input can run, and return the exit status."""
     options = json.load(sys.stdin)
     try:
         check(options, user, config_dir)
@@ -162,7 +176,10 @@ def try_job(user: str, config_dir: str) -> int:
 
 
 def main(arguments: list[str]) -> int:
-    """Silent when all is well; one line on standard error otherwise, which cron sends as mail."""
+    """Run or test a scheduled job, and return the exit status.
+
+    A successful run prints nothing. A failure prints one line on standard error, which cron sends as mail.
+    """
     os.umask(0o077)
     signal.signal(signal.SIGTERM, interrupted)
     try:

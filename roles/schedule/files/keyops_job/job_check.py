@@ -2,15 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Tries whether a job can run, before it is scheduled: as its user, with its environment, and without its work.
+"""Test whether a job can run before it is scheduled: as its user and with its environment, but without doing its work.
 
-1. The secrets are read by whoever reads them later: root for systemd, else the job's user.
-2. This process becomes the job's user, for good.
-3. Files, folders and the failure hook are what that user can use.
-4. ansible-playbook finds the job's playbook, and what that needs, with the job's arguments and inventories.
-5. The vault of the inventory opens, and the callback plugin leaves its numbers.
+1. Read the secrets as the user who reads them later: root for systemd, and otherwise the job's user.
+2. Switch this process to the job's user, permanently.
+3. Check that this user can use the files, the directories and the failure hook.
+4. Check that ansible-playbook finds the job's playbook and its dependencies, with the job's arguments and inventories.
+5. Check that the inventory's vault can be opened, and that the callback plugin writes its statistics.
 
-What fails is a Problem that names cause and remedy. Nothing but the failed run's output, in the job's log, is left.
+A failure raises a Problem that names the cause and the remedy. The test leaves nothing but a failed run's output, in
+the job's log.
 """
 
 from __future__ import annotations
@@ -28,20 +29,20 @@ from job_files import UNUSABLE, Job, Problem, locked, opened_log, parsed, say, s
 from job_run import CALLBACK, clean_environment, play
 from job_secret_id import with_renewed
 
-#: Seconds for each of the two trials.
+#: The time limit in seconds for each of the two test runs.
 PATIENCE = 300
-#: The remedy where the collection is not found.
+#: The remedy if the collection is not found.
 COLLECTION = "correct the name, or set ANSIBLE_COLLECTIONS_PATH in the job's environment"
-#: How Ansible begins the line that says what went wrong.
+#: The line in which Ansible reports an error. Group 1 is a plain message, and group 2 a task's message in JSON.
 _CAUSE = re.compile(r"^(?:\[ERROR\]: |ERROR! )(.+)|^fatal: .*?\"msg\": (\"(?:[^\"\\]|\\.)*\")", re.MULTILINE)
 
 
 def check(options: dict, user: str, config_dir: str) -> None:
-    """Raise Problem unless the job can run.
+    """Raise Problem unless a job with this configuration can run as this user. This process becomes that user.
 
     Args:
-        options: the configuration that it is to get.
-        config_dir: the folder of that.
+        options: The job's future configuration.
+        config_dir: The directory in which that configuration will be stored.
     """
     job = Job(options)
     environment_file = job.options["environment_file"]
@@ -74,12 +75,12 @@ def check(options: dict, user: str, config_dir: str) -> None:
 
 
 def problem(text: str) -> Problem:
-    """Why the job cannot run."""
+    """Return a Problem which reports that the job cannot run with its configuration."""
     return Problem(UNUSABLE, "configuration", text)
 
 
 def become(user: str) -> None:
-    """Go on as this user."""
+    """Switch this process to this user and the user's groups, permanently."""
     try:
         account = pwd.getpwnam(user)
         if os.geteuid() != account.pw_uid:
@@ -93,7 +94,7 @@ def become(user: str) -> None:
 
 
 def unusable(job: Job, config_dir: str) -> Iterator[str]:
-    """The files and folders that this user cannot use as the job needs them."""
+    """Yield each file, directory or failure hook of a job for which the current user lacks the needed access."""
     needed_access = {
         job.folder: os.W_OK | os.X_OK,
         job.log.parent: os.W_OK | os.X_OK,
@@ -116,7 +117,11 @@ def unusable(job: Job, config_dir: str) -> Iterator[str]:
 
 
 def try_out(job: Job, options: dict, playbook: str, argument: str) -> dict:
-    """Run a playbook as the job would, with one more argument; returns the callback plugin's numbers."""
+    """Run a playbook as the job would, with one more argument, and return the callback plugin's statistics.
+
+    Raises:
+        Problem: The playbook failed. Its output has been appended to the job's log.
+    """
     arguments = [*options["arguments"], argument]
     trial = Job({**options, "playbook": playbook, "arguments": arguments})
     trial.folder.mkdir(exist_ok=True)
@@ -135,7 +140,7 @@ def try_out(job: Job, options: dict, playbook: str, argument: str) -> dict:
 
 
 def cause(output: str, status: int) -> str:
-    """What Ansible says of its failure, and the remedy where it is the one that everybody needs first."""
+    """Extract the error message from the output of ansible-playbook, and add a remedy if something was not found."""
     match = _CAUSE.search(output)
     if not match:
         return f"ansible-playbook exited with status {status}"

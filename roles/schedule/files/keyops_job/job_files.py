@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The configuration of a job, its files, its lock and its log.
+"""Read and write a job's configuration, state, lock and log.
 
-A configuration, state or environment file that cannot be used is a Problem before anything runs. The environment file
-is refused when others can read it, and no message has any of its content.
+An unusable configuration, state file or environment file raises a Problem before anything runs. The environment file
+is refused if other users can read it, and no message contains any of its content.
 """
 
 from __future__ import annotations
@@ -27,7 +27,12 @@ UNUSABLE = 78  # the configuration, the environment file or the state is unusabl
 
 
 class Problem(Exception):
-    """Why a run failed: an exit status, a word for the hook, a sentence for the log. None of them secret."""
+    """The reason why a run failed. Neither its message, which goes to the log, nor its attributes are secret.
+
+    Attributes:
+        status: The exit status.
+        reason: A keyword for the failure hook.
+    """
 
     def __init__(self, status: int, reason: str, text: str) -> None:
         super().__init__(text)
@@ -36,7 +41,7 @@ class Problem(Exception):
 
 
 def read_json(path: Path, description: str) -> dict:
-    """A JSON object; raises Problem."""
+    """Return the JSON object in a file. Raise Problem, with this description of the file, if that fails."""
     try:
         value = json.loads(path.read_bytes())
     except (OSError, ValueError, RecursionError) as error:
@@ -48,7 +53,10 @@ def read_json(path: Path, description: str) -> dict:
 
 
 def write_whole(path: Path, content: str, mode: int = 0o600) -> None:
-    """Replace a file as a whole. Only the holder of the job's lock writes, so the name for the time between is free."""
+    """Replace a file atomically.
+
+    Only the holder of the job's lock writes, so the temporary file can have a fixed name.
+    """
     temporary = path.with_name(f".{path.name}.tmp")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC, mode)
     with os.fdopen(descriptor, "w", encoding="utf-8") as file:
@@ -60,9 +68,10 @@ def write_whole(path: Path, content: str, mode: int = 0o600) -> None:
 
 
 def write_over(path: Path, content: str) -> None:
-    """Replace the content of a file that everybody may read, in a folder where this user may make none.
+    """Overwrite a world-readable file in place, for a directory in which this user may not create files.
 
-    One write, and blank lines over the rest of what was there, so that whoever reads it meanwhile gets whole lines.
+    A single write replaces the content and pads it with blank lines to the old size, so that a concurrent reader gets
+    whole lines.
     """
     flags = os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
     descriptor = os.open(path, flags, 0o644)
@@ -85,7 +94,7 @@ def write_over(path: Path, content: str) -> None:
 
 
 class Job:
-    """A job's configuration and its files."""
+    """A job's configuration, and the paths of its files."""
 
     def __init__(self, options: dict[str, Any]) -> None:
         self.options = options
@@ -105,7 +114,11 @@ class Job:
         self.id_file = self.folder / "ids.jsonl"
 
     def state(self) -> dict:
-        """What the runs before left: last_success, head; raises Problem."""
+        """Return the time of the last successful run (``last_success``) and the event log head (``head``), if known.
+
+        Raises:
+            Problem: The state file is unreadable or malformed.
+        """
         if not self.state_file.exists():
             return {}
 
@@ -116,7 +129,11 @@ class Job:
         return state
 
     def numbers(self) -> dict:
-        """What the callback plugin left of this run; empty without any. Raises Problem when they are malformed."""
+        """Return the statistics that the callback plugin wrote for this run, or an empty dictionary if there are none.
+
+        Raises:
+            Problem: The statistics are unreadable or malformed.
+        """
         if not self.statistics.exists():
             return {}
 
@@ -134,7 +151,10 @@ class Job:
         return statistics
 
     def _read_head(self) -> dict | None:
-        """The head of the run's last verification, if that passed. The callback's copy may be masked."""
+        """Return the event log head from the run's last verification of the log, or None unless that passed.
+
+        The head is read from the ID file, because Ansible may have masked parts of the callback plugin's copy.
+        """
         try:
             if not self.id_file.exists():
                 return None
@@ -153,7 +173,7 @@ class Job:
 
 
 def is_count(value: object) -> bool:
-    """Whether it can be a number of keys, hosts, problems or events."""
+    """Return whether a value is a non-negative integer, and not a boolean."""
     return isinstance(value, int) and not isinstance(value, bool) and value >= 0
 
 
@@ -163,7 +183,7 @@ def is_count_mapping(value: object) -> bool:
 
 
 def is_log(value: object) -> bool:
-    """Whether it can be what a run saw of the event log, or None."""
+    """Return whether a value is None or a well-formed result of verifying the event log."""
     if value is None:
         return True
     return (
@@ -175,7 +195,7 @@ def is_log(value: object) -> bool:
 
 
 def is_head(value: object) -> bool:
-    """Whether it can be a head of the event log, number and digest, or None."""
+    """Return whether a value is None or a well-formed event log head: the latest event's number and digest."""
     if value is None:
         return True
     return (
@@ -188,9 +208,10 @@ def is_head(value: object) -> bool:
 
 @contextlib.contextmanager
 def locked(job: Job) -> Iterator[int]:
-    """Hold the job's lock and give its descriptor, or raise Problem.
+    """Hold the job's lock, and yield its file descriptor. If it is taken, count a skipped run and raise Problem.
 
-    The kernel lets go of it when this process and the playbook, which inherits it, have ended, however they do.
+    The playbook inherits the lock. The kernel releases it when both this process and the playbook have exited, for
+    whatever reason.
     """
     with (job.folder / "lock").open("a") as lock:
         try:
@@ -204,7 +225,7 @@ def locked(job: Job) -> Iterator[int]:
 
 @contextlib.contextmanager
 def opened_log(job: Job) -> Iterator[TextIO]:
-    """The log, after older ones were moved on where it has become too long."""
+    """Open the job's log file for appending, after rotating it if it has become too large."""
     backup_count = job.options["log_keep"]
     if job.log.exists() and job.log.stat().st_size > job.options["log_bytes"]:
         rotate_log(job.log, backup_count)
@@ -227,14 +248,14 @@ def rotate_log(path: Path, backup_count: int) -> None:
 
 
 def say(log: TextIO, text: str) -> None:
-    """One line of the log with its time."""
+    """Append a line with a UTC timestamp to the job's log."""
     timestamp = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
     log.write(f"{timestamp} keyops-job: {text}\n")
     log.flush()
 
 
 def secrets_of(job: Job) -> dict[str, str]:
-    """The variables of the environment file, or of the credential that systemd made of it."""
+    """Return the secret variables from the job's environment file, or from systemd's credential with a copy of it."""
     environment_file = job.options["environment_file"]
     if not environment_file:
         return {}
@@ -246,7 +267,14 @@ def secrets_of(job: Job) -> dict[str, str]:
 
 
 def parsed(path: Path, require_private: bool) -> dict[str, str]:
-    """Lines NAME=value, the value as it is or in quotes. No message has any of the content."""
+    """Read an environment file with lines ``NAME=value``, in which the value may be quoted.
+
+    Args:
+        require_private: Whether to refuse anything but a regular file of this user or root that others cannot access.
+
+    Raises:
+        Problem: The file is unreadable, refused or malformed. The message contains none of its content.
+    """
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
         with os.fdopen(descriptor, encoding="utf-8") as file:

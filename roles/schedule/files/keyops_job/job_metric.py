@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The metric of a job for the textfile collector of Prometheus' node exporter."""
+"""Format a job's metrics for the textfile collector of Prometheus' node exporter."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ METRICS = (
 
 
 def metric_of(job: Job, state: dict, run_metrics: dict, statistics: dict) -> str:
-    """The metric in the text format of Prometheus. Every value is a number that is made here."""
+    """Return the job's metrics in the text format of Prometheus. Every value is a number that this program produces."""
     values = collect_values(job, state, run_metrics, statistics)
 
     lines = []

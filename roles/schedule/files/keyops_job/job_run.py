@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""One run of a job's playbook: its environment, its bounded time, its end, and the failure hook.
+"""Run a job's playbook with its own environment and a time limit, and call the failure hook.
 
-Secrets are in the environment of the playbook only: not in arguments, files, or the environment of the failure hook.
-Nothing of a run outlives the moment when it had to end.
+Secrets are only in the playbook's environment, and not in arguments, files or the failure hook's environment. When a
+run is terminated, none of its processes survives.
 """
 
 from __future__ import annotations
@@ -34,14 +34,22 @@ CALLBACK = "keyops.lifecycle.job_statistics"
 
 
 def clean_environment(job: Job) -> dict[str, str]:
-    """What every process of the job gets, and nothing that cron or a shell had."""
+    """Return the minimal environment for every process of the job. It inherits nothing from cron or a shell."""
     user = pwd.getpwuid(os.geteuid())
     search_path = f"{Path(job.options['ansible_playbook']).parent}:{SEARCH}"
     return {"PATH": search_path, "HOME": user.pw_dir, "USER": user.pw_name, "LOGNAME": user.pw_name, "LANG": "C.UTF-8"}
 
 
 def play(job: Job, previous_head: dict | None, lock: int, log: TextIO) -> int:
-    """Run the playbook to its end or to the job's; returns its status."""
+    """Run the job's playbook, and return the exit status of ansible-playbook.
+
+    Args:
+        previous_head: The event log head from an earlier run, which the event log must still contain.
+        lock: The file descriptor of the job's lock, which the playbook inherits.
+
+    Raises:
+        Problem: The playbook cannot be started, or was terminated because of the job's time limit or SIGTERM.
+    """
     secrets = with_renewed(job, secrets_of(job))
     variables = {**job.options["variables"]}
     if previous_head:
@@ -54,7 +62,7 @@ def play(job: Job, previous_head: dict | None, lock: int, log: TextIO) -> int:
     environment = build_playbook_environment(job, secrets)
     command = build_playbook_command(job)
 
-    # What was daemonised stays below this process, so that nothing outlives a run that must end.
+    # Daemonised processes stay descendants of this process, so that none of them outlives a terminated run.
     ctypes.CDLL(None).prctl(SUBREAPER, 1, 0, 0, 0)
     try:
         process = subprocess.Popen(  # noqa: S603
@@ -104,7 +112,7 @@ def build_playbook_command(job: Job) -> list[str]:
 
 
 def end(process: subprocess.Popen) -> None:
-    """Ask the playbook to end, then kill everything below this process."""
+    """Send SIGTERM to the playbook and wait for a grace period. Then kill all descendants of this process."""
     with contextlib.suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGTERM)
     with contextlib.suppress(subprocess.TimeoutExpired):
@@ -131,7 +139,7 @@ def reap_children() -> None:
 
 
 def descendants(ancestor: int) -> list[int]:
-    """Process IDs of the children, their children, and so on."""
+    """Return the IDs of a process's children, their children, and so on."""
     parents: dict[int, int] = {}
     for path in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(OSError):
@@ -146,7 +154,7 @@ def descendants(ancestor: int) -> list[int]:
 
 
 def call_hook(job: Job, problem: Problem, log: TextIO) -> None:
-    """Tell the user's command of a failure; it gets three variables, and no secret."""
+    """Run the job's failure hook, if it has one. The hook gets three variables about the failure, and no secret."""
     if not job.options["failure_hook"]:
         return
 

@@ -2,18 +2,25 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The secret ID with which a job logs in to a vault server, renewed when half of its time is over.
+"""Renew the AppRole secret ID with which a job logs in to a vault server, when half of its lifetime is over.
 
-The environment file stays as its owner wrote it: the job's user may not even be able to read it. The renewed ID lies in
-the job's own folder, mode 0600, and is used while the file still has the ID that it came from. So jobs and machines
-that share a file or an AppRole do not disturb one another, and a new ID in the file wins.
+The environment file stays as its owner wrote it: the job's user may not even be able to read it. The renewed ID is
+stored in the job's own directory with mode 0600, and is used as long as the environment file still has the original ID.
+Jobs and machines that share a file or an AppRole therefore do not disturb one another, and a new ID in the file wins.
 
-1. The present ID logs in, and the server says when it ends.
-2. It gets a new one, if it has no limits of its own that the new one would lack.
-3. The new one logs in.
-4. It is written in one step. A run that is killed anywhere leaves the old one or the new one.
+1. Log in with the current ID, and ask the server when it expires.
+2. Request a new ID, unless the current one has restrictions of its own that the new one would lack.
+3. Log in with the new ID.
+4. Store the new ID atomically. A run that is killed at any point leaves the old ID or the new one.
 
-No ID is ever ended: the old one ends by itself. No message has any part of an ID or of an answer.
+No ID is ever revoked: the old one expires by itself. No message contains any part of an ID or of a server's response.
+
+The stored renewal state has these members:
+
+- ``of``: the digest of the original ID in the environment file;
+- ``secret_id``: the renewed ID, if there is one;
+- ``ends`` and ``seconds``: the expiry time and the lifetime of the ID in use;
+- ``ask``: the time at which to contact the server again.
 """
 
 from __future__ import annotations
@@ -30,16 +37,16 @@ from job_vault import Server, variable
 
 ENDS_SOON = 77  # the secret ID expires soon, and this job cannot renew it
 
-#: Seconds until the server is asked again when something went wrong.
+#: The seconds until the server is contacted again after a failure.
 AGAIN = 3600
-#: Seconds between tries of a new ID: a standby may know it a moment later.
+#: The seconds to wait before each login with a new ID, because a standby server may learn of the ID slightly later.
 PAUSES = (0.0, 0.3, 1.0, 3.0)
 #: The properties of a secret ID that a renewed one would lack.
 RESTRICTIONS = ("secret_id_num_uses", "cidr_list", "token_bound_cidrs", "metadata")
 
 
 def with_renewed(job: Job, secrets: dict[str, str]) -> dict[str, str]:
-    """The environment file's variables, with the renewed secret ID instead of the one that it came from."""
+    """Return the environment file's variables, with the renewed secret ID, if any, overriding the original one."""
     renewal_state = kept_of(job, variable(secrets, "SECRET_ID"))
     renewed_id = renewal_state.get("secret_id")
     if not renewed_id:
@@ -48,7 +55,11 @@ def with_renewed(job: Job, secrets: dict[str, str]) -> dict[str, str]:
 
 
 def kept_of(job: Job, original_id: str) -> dict[str, Any]:
-    """What is known of the secret ID ``given`` and the one that came from it; raises Problem."""
+    """Return the stored renewal state of this secret ID, or an empty dictionary if there is none for this ID.
+
+    Raises:
+        Problem: The file with the state cannot be read.
+    """
     if not original_id or not job.secret_id_file.exists():
         return {}
 
@@ -59,12 +70,15 @@ def kept_of(job: Job, original_id: str) -> dict[str, Any]:
 
 
 def digest_of(secret_id: str) -> str:
-    """Tells secret IDs apart; they are too random to be guessed from it."""
+    """Return the SHA-256 digest that identifies a secret ID. The ID is too random to be guessed from it."""
     return hashlib.sha256(secret_id.encode()).hexdigest()
 
 
 def renew(job: Job, log: TextIO) -> dict[str, Any]:
-    """See to it that the job can log in next time; returns what is known of its secret ID, if it has one."""
+    """Renew the job's AppRole secret ID if that is due, and return its renewal state.
+
+    The result is empty if the job does not log in with a secret ID. A failed request to the server is only logged.
+    """
     environment = {**job.options["environment"], **secrets_of(job)}
     original_id = variable(environment, "SECRET_ID")
     role_id = variable(environment, "ROLE_ID")
@@ -96,7 +110,7 @@ def renew(job: Job, log: TextIO) -> dict[str, Any]:
 
 
 def refuse_what_ends_soon(job: Job, renewal_state: dict[str, Any]) -> None:
-    """Raise Problem when less than a quarter of the secret ID's time is left: it should have been renewed long ago."""
+    """Raise Problem if less than a quarter of the secret ID's lifetime is left, so that its renewal is long overdue."""
     seconds_left = renewal_state["ends"] - time.time()
     if seconds_left < renewal_state["seconds"] / 4:
         expiry = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(renewal_state["ends"]))
@@ -105,7 +119,11 @@ def refuse_what_ends_soon(job: Job, renewal_state: dict[str, Any]) -> None:
 
 
 def looked_after(server: Server, role_id: str, current_id: str, log: TextIO) -> dict[str, Any]:
-    """What is known now of the ID that the next run uses, which may be a new one."""
+    """Look up a secret ID on the vault server, and request a new one if half of its lifetime is over.
+
+    Returns:
+        The members of the renewal state to update. They describe the ID that the next run uses.
+    """
     with server.logged_in(role_id, current_id) as approle:  # 1
         properties = server.ask(f"{approle}/secret-id/lookup", {"secret_id": current_id})
         lifetime = properties["secret_id_ttl"]
@@ -130,7 +148,7 @@ def looked_after(server: Server, role_id: str, current_id: str, log: TextIO) -> 
 
 
 def see_it_work(server: Server, role_id: str, secret_id: str) -> None:
-    """Log in with it, or raise HTTPError."""
+    """Log in with a new secret ID to verify it. Raise HTTPError if the server still refuses it after some retries."""
     for pause in PAUSES:
         time.sleep(pause)
         try:

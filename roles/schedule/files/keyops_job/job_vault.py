@@ -2,9 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Talking to the vault server of a job's environment, with the standard library alone.
+"""Send requests to the vault server that a job's environment names, with the standard library alone.
 
-Credentials go over TLS, or to this machine. Redirections are not followed: they would carry a token elsewhere.
+Credentials are sent only over TLS, or to this machine. Redirects are not followed, because they would carry a token to
+another server.
 """
 
 from __future__ import annotations
@@ -23,19 +24,22 @@ HERE = ("localhost", "127.0.0.1", "::1")
 
 
 def variable(environment: Mapping[str, str], name: str) -> str:
-    """What the vault option takes from the environment, where BAO_ wins over VAULT_."""
+    """Return the value of ``BAO_<name>``, or else of ``VAULT_<name>``, or "", as the modules' vault option does."""
     return environment.get(f"BAO_{name}") or environment.get(f"VAULT_{name}") or ""
 
 
 class NoRedirection(urllib.request.HTTPRedirectHandler):
-    """Makes an error of every redirection."""
+    """A handler that turns every HTTP redirect into an error."""
 
     def redirect_request(self, *_arguments: Any) -> None:
-        """None is "do not follow"."""
+        """Return None, so that urllib does not follow the redirect."""
 
 
 class Server:
-    """A vault server as one AppRole; errors are OSError (HTTPError for what it refuses), ValueError or KeyError."""
+    """A client for a vault server's AppRole API.
+
+    It raises OSError (HTTPError if the server refuses a request), ValueError or KeyError.
+    """
 
     def __init__(self, environment: Mapping[str, str], auth_mount: str) -> None:
         self._address = variable(environment, "ADDR").rstrip("/")
@@ -59,7 +63,7 @@ class Server:
 
     @contextlib.contextmanager
     def logged_in(self, role_id: str, secret_id: str) -> Iterator[str]:
-        """Log in for the time of the block, and give the path of the AppRole."""
+        """Log in with an AppRole for the duration of the block, and yield the API path of that role."""
         response = self._answer(f"{self._login}/login", {"role_id": role_id, "secret_id": secret_id})
         auth = response["auth"]
         self._token = auth["client_token"]
@@ -71,11 +75,12 @@ class Server:
             self._token = ""
 
     def ask(self, path: str, data: dict[str, str]) -> dict[str, Any]:
-        """The data of an answer."""
+        """Send a POST request to the vault server, and return the member ``data`` of its response."""
         response = self._answer(path, data)
         return dict(response["data"])
 
     def _answer(self, path: str, data: dict[str, str]) -> dict[str, Any]:
+        """Send a POST request to the vault server, and return its whole JSON response."""
         headers = {}
         if self._token:
             headers["X-Vault-Token"] = self._token
@@ -90,6 +95,7 @@ class Server:
 
 
 def _context(environment: Mapping[str, str]) -> ssl.SSLContext:
+    """Create a TLS context with the CA certificates and the client certificate that the job's environment names."""
     ca_path = variable(environment, "CACERT")
     if os.path.isdir(ca_path):
         context = ssl.create_default_context(capath=ca_path)
