@@ -47,42 +47,70 @@ class Retention:
 
 def read_missing(copy: Vault, vault: Vault) -> Retention:
     """Compare the two."""
-    found = Retention()
-    theirs = decisions.read_holds(copy, {path.split("/")[1] for path in copy.list("holds/")})
-    ours = decisions.read_holds(vault, theirs)
-    decision_ids = {name for key_id in theirs for name in _add_holds(found, key_id, theirs[key_id], ours[key_id])}
-    key_ids = {path.split("/")[1] for path in copy.list("destroyed/")}
+    missing = Retention()
+
+    copy_holds = decisions.read_holds(copy, _list_key_ids(copy, "holds/"))
+    vault_holds = decisions.read_holds(vault, copy_holds)
+    decision_ids: set[str] = set()
+    for key_id in copy_holds:
+        release_ids = _add_holds(missing, key_id, copy_holds[key_id], vault_holds[key_id])
+        decision_ids.update(release_ids)
+
+    key_ids = _list_key_ids(copy, "destroyed/")
     key_ids -= destroyed_archives.find_marked(vault, key_ids)
-    found.marked = decisions.find_condemned(copy, key_ids)
-    found.objects.update(copy.read(map(paths.destroyed, found.marked)))
-    # A mark beside a sealed key is that of a destruction that a hold has stopped.
-    found.rejected += map(paths.destroyed, sorted(destroyed_archives.find(copy, key_ids) - found.marked.keys()))
-    for decision_id in decision_ids | set(found.marked.values()):
-        try:
-            pages = decisions.read(copy, check_digest(decision_id)).pages
-        except (FormatError, RecoveryError, ObjectNotFound):
-            found.rejected.append(paths.decision(decision_id[:64]))
-        else:
-            found.objects.update(copy.read(map(paths.decision, (decision_id, *pages))))
-    return found
+    missing.marked = decisions.find_condemned(copy, key_ids)
+    mark_paths = [paths.destroyed(key_id) for key_id in missing.marked]
+    missing.objects.update(copy.read(mark_paths))
+    decision_ids.update(missing.marked.values())
+
+    # A mark whose sealed key still exists is not rejected: it belongs to a destruction that a hold has stopped.
+    unapproved = destroyed_archives.find(copy, key_ids) - missing.marked.keys()
+    for key_id in sorted(unapproved):
+        missing.rejected.append(paths.destroyed(key_id))
+
+    for decision_id in decision_ids:
+        _add_decision(missing, copy, decision_id)
+    return missing
 
 
-def _add_holds(found: Retention, key_id: str, theirs: Sequence[bytes], ours: Sequence[bytes]) -> set[str]:
+def _list_key_ids(vault: Vault, prefix: str) -> set[str]:
+    """Return the key IDs that have objects under a top-level vault prefix."""
+    return {path.split("/")[1] for path in vault.list(prefix)}
+
+
+def _add_decision(missing: Retention, copy: Vault, decision_id: str) -> None:
+    """Add the objects of a quorum's decision in the copy to ``missing``, or reject a decision that cannot be read."""
+    try:
+        pages = decisions.read(copy, check_digest(decision_id)).pages
+    except (FormatError, RecoveryError, ObjectNotFound):
+        missing.rejected.append(paths.decision(decision_id[:64]))
+        return
+    decision_paths = [paths.decision(digest) for digest in (decision_id, *pages)]
+    missing.objects.update(copy.read(decision_paths))
+
+
+def _add_holds(missing: Retention, key_id: str, copy_holds: Sequence[bytes], vault_holds: Sequence[bytes]) -> set[str]:
     """Append the holds that the vault lacks; returns the IDs of the decisions that release some."""
-    known = Counter(_identify(decisions.parse_hold(content)) for content in ours)
-    # A release covers all earlier holds, so it is taken only if the vault has none that the agents did not see.
-    is_continued = list(ours) == list(theirs[: len(ours)])
-    number = len(ours)
+    unmatched = Counter(_identify(decisions.parse_hold(content)) for content in vault_holds)
+    # A release covers all earlier holds, so it is merged only if the vault has no hold that the agents did not see.
+    copy_extends_vault = list(vault_holds) == list(copy_holds[: len(vault_holds)])
+
+    number = len(vault_holds)
     decision_ids = set()
-    for hold in map(decisions.parse_hold, theirs):
-        if known[_identify(hold)] > 0:
-            known[_identify(hold)] -= 1
-        elif is_continued or not hold["decision_id"]:
+    for content in copy_holds:
+        hold = decisions.parse_hold(content)
+        identity = _identify(hold)
+        is_release = bool(hold["decision_id"])
+        if unmatched[identity] > 0:
+            unmatched[identity] -= 1
+        elif copy_extends_vault or not is_release:
             number += 1
-            found.objects[paths.hold(key_id, number)] = canonical.dumps({**hold, "key_id": key_id, "number": number})
-            found.held.add(key_id)
-            decision_ids.add(hold["decision_id"])
-    return decision_ids - {""}
+            renumbered = {**hold, "key_id": key_id, "number": number}
+            missing.objects[paths.hold(key_id, number)] = canonical.dumps(renumbered)
+            missing.held.add(key_id)
+            if is_release:
+                decision_ids.add(hold["decision_id"])
+    return decision_ids
 
 
 def _identify(hold: decisions.Hold) -> tuple[str, str, str]:
@@ -93,28 +121,37 @@ def read_own_events(copy: Vault, vault: Vault) -> dict[str, bytes]:
     """The objects to create for the events that only the copy has; none when the vault has them."""
     head = event_log.read_head(copy)
 
-    def is_own(number: int) -> bool:
+    def event_differs(number: int) -> bool:
         path = paths.event(number)
         return copy.read([path]) != vault.read([path])
 
+    # The log is a hash chain, so every event after the first difference differs too.
     numbers = range(1, head.number + 1)
-    own = numbers[bisect_left(numbers, True, key=is_own) :]  # a chain: behind the first of its own, all are
-    if not own or vault.exists([paths.merged_log(head.digest, 1)]):
+    first_difference = bisect_left(numbers, True, key=event_differs)
+    diverged = numbers[first_difference:]
+    if not diverged or vault.exists([paths.merged_log(head.digest, 1)]):
         return {}
-    events = [copy.read([path])[path] for path in map(paths.event, own)]
-    return {
-        paths.merged_log(head.digest, number): canonical.dumps(
-            {"format": _VERSION, "events": [canonical.encode(event) for event in part]}
-        )
-        for number, part in enumerate(_split(events), start=1)
-    }
+
+    events = []
+    for number in diverged:
+        path = paths.event(number)
+        events.append(copy.read([path])[path])
+
+    objects = {}
+    for part_number, part in enumerate(_split(events), start=1):
+        encoded = [canonical.encode(event) for event in part]
+        objects[paths.merged_log(head.digest, part_number)] = canonical.dumps({"format": _VERSION, "events": encoded})
+    return objects
 
 
 def _split(events: Sequence[bytes]) -> Iterator[list[bytes]]:
     part: list[bytes] = []
+    size = 0
     for event in events:
-        if part and sum(map(len, part)) + len(event) > _LARGEST:
+        if part and size + len(event) > _LARGEST:
             yield part
             part = []
+            size = 0
         part.append(event)
+        size += len(event)
     yield part

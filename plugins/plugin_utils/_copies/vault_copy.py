@@ -35,6 +35,10 @@ _PAGE = 200
 #: Records whose sealed keys and shares are looked for at once.
 _RECORDS = 50
 
+#: The positions of the two vaults' listings when they are merged.
+_SOURCE = 0
+_DESTINATION = 1
+
 
 @dataclass
 class Count:
@@ -53,6 +57,7 @@ class Count:
 
 @dataclass(frozen=True)
 class _Page:
+
     missing: list[str]
     common: list[str]
 
@@ -64,78 +69,93 @@ class Copier:
         tell: called with the folder and the number of objects so far, often.
     """
 
-    def __init__(self, source: Vault, destination: Vault, tell: Callable[[str, int], None]) -> None:
+    def __init__(self, source: Vault, destination: Vault, report_progress: Callable[[str, int], None]) -> None:
         self._source = source
         self._destination = destination
-        self._tell = tell
+        self._tell = report_progress
 
-    def compare(self, folder: str) -> Count:
+    def compare(self, prefix: str) -> Count:
         """Compare the contents of every object of a folder that both have; nothing is written.
 
         Raises:
             VaultsDiffer: when the destination has anything that the source has not.
         """
         count = Count()
-        for page in self._read_pages(folder, count):
-            unfinished, destroyed = self._compare(page.common)
-            count.missing += len(page.missing) + len(unfinished)
-            count.destroyed += destroyed + len(page.missing) - len(self._source.exists(page.missing))
+        for page in self._read_pages(prefix, count):
+            placeholders, destroyed_common = self._compare(page.common)
+            destroyed_missing = len(page.missing) - len(self._source.exists(page.missing))
+            count.missing += len(page.missing) + len(placeholders)
+            count.destroyed += destroyed_common + destroyed_missing
         return count
 
-    def copy(self, folder: str) -> Count:
+    def copy(self, prefix: str) -> Count:
         """Copy every object of a folder that the destination lacks.
 
         Raises:
             VaultsDiffer: when the destination has names that the source has not.
         """
         count = Count()
-        for page in self._read_pages(folder, count):
-            count.destroyed += self._copy(folder, page.missing)
+        for page in self._read_pages(prefix, count):
+            destroyed = self._copy(prefix, page.missing)
+            count.destroyed += destroyed
             count.missing += len(page.missing)
         return count
 
-    def verify(self, folder: str) -> Count:
+    def verify(self, prefix: str) -> Count:
         """Compare every object of a folder, and copy before what came since.
 
         Raises:
             VaultsDiffer: when the destination is not like the source.
         """
-        return self._complete(folder, everything=True)
+        return self._complete(prefix, compare_all=True)
 
-    def complete(self, folder: str) -> Count:
+    def complete(self, prefix: str) -> Count:
         """Copy what came since, and compare that; of everything else, the names.
 
         Raises:
             VaultsDiffer: when the destination is not like the source.
         """
-        return self._complete(folder, everything=False)
+        return self._complete(prefix, compare_all=False)
 
-    def _complete(self, folder: str, everything: bool) -> Count:
+    def _complete(self, prefix: str, compare_all: bool) -> Count:
         count = Count()
-        for page in self._read_pages(folder, count):
-            self._copy(folder, page.missing)
-            unfinished, destroyed = self._compare(page.missing + page.common if everything else page.missing)
-            self._destination.destroy(unfinished)
-            count.missing += len(page.missing) + len(unfinished)
+        for page in self._read_pages(prefix, count):
+            self._copy(prefix, page.missing)
+
+            paths_to_compare = page.missing
+            if compare_all:
+                paths_to_compare = page.missing + page.common
+            placeholders, destroyed = self._compare(paths_to_compare)
+            self._destination.destroy(placeholders)
+
+            count.missing += len(page.missing) + len(placeholders)
             count.destroyed += destroyed
         return count
 
-    def _read_pages(self, folder: str, count: Count) -> Iterator[_Page]:
-        prefix = f"{folder}/"
-        sides = _merge(paging.walk_paths(self._source, prefix), paging.walk_paths(self._destination, prefix))
-        while chunk := list(itertools.islice(sides, _PAGE)):
-            self._refuse_additional([path for path, sides_with_it in chunk if sides_with_it == {1}])
-            page = _Page(
-                missing=[path for path, sides_with_it in chunk if sides_with_it == {0}],
-                common=[path for path, sides_with_it in chunk if len(sides_with_it) == 2],
-            )
+    def _read_pages(self, prefix: str, count: Count) -> Iterator[_Page]:
+        source_paths = paging.walk_paths(self._source, f"{prefix}/")
+        destination_paths = paging.walk_paths(self._destination, f"{prefix}/")
+        merged = _merge(source_paths, destination_paths)
+        while chunk := list(itertools.islice(merged, _PAGE)):
+            page = _Page(missing=[], common=[])
+            only_in_destination = []
+            for path, listed_in in chunk:
+                if _SOURCE not in listed_in:
+                    only_in_destination.append(path)
+                elif _DESTINATION not in listed_in:
+                    page.missing.append(path)
+                else:
+                    page.common.append(path)
+            self._refuse_additional(only_in_destination)
+
             count.objects += len(page.missing) + len(page.common)
             yield page
-            self._tell(folder, count.objects)
+            self._tell(prefix, count.objects)
 
     def _refuse_additional(self, paths: list[str]) -> None:
-        # Another migration may have copied what came into the source after it was listed here.
-        if additional := sorted(set(paths) - self._source.exists(paths)):
+        # A concurrent migration may have copied objects that were added to the source after it was listed here.
+        additional = sorted(set(paths) - self._source.exists(paths))
+        if additional:
             raise VaultsDiffer(
                 f"the destination has objects that the source does not have: {_list_some(additional)}; it is a "
                 "different vault, or already in use. Nothing was overwritten; specify an empty destination"
@@ -143,62 +163,83 @@ class Copier:
 
     def _compare(self, paths: list[str]) -> tuple[list[str], int]:
         """Names that still have to be destroyed, and how many are destroyed in the source."""
-        # The destination first: an object that is destroyed between the two readings then shows as a difference.
-        theirs = self._destination.read(paths)
-        ours = self._source.read(paths)
-        other = [path for path in paths if path in ours and path in theirs and ours[path] != theirs[path]]
-        if other:
+        # Read the destination first, so that an object that is destroyed between the two reads shows as a difference.
+        in_destination = self._destination.read(paths)
+        in_source = self._source.read(paths)
+
+        different = []
+        only_in_source = []
+        only_in_destination = []
+        for path in paths:
+            if path in in_source and path in in_destination:
+                if in_source[path] != in_destination[path]:
+                    different.append(path)
+            elif path in in_source:
+                only_in_source.append(path)
+            elif path in in_destination:
+                only_in_destination.append(path)
+
+        if different:
             raise VaultsDiffer(
-                f"the destination and the source have different content under {_list_some(other)}. Nothing was "
+                f"the destination and the source have different content under {_list_some(different)}. Nothing was "
                 "overwritten; find out which is genuine (objects in sealed/ and shares/ are named by their digest, "
                 "and events are hash-chained)"
             )
-        if lost := [path for path in paths if path in ours and path not in theirs]:
+        if only_in_source:
             raise VaultsDiffer(
-                f"destroyed in the destination and not in the source: {_list_some(lost)}. A destroyed object cannot "
-                "be written again; specify an empty destination, or destroy them in the source too"
+                f"destroyed in the destination and not in the source: {_list_some(only_in_source)}. A destroyed object "
+                "cannot be written again; specify an empty destination, or destroy them in the source too"
             )
-        unfinished = [path for path in paths if path not in ours and path in theirs]
-        if kept := [path for path in unfinished if theirs[path] != PLACEHOLDER]:
+        not_destroyed = [path for path in only_in_destination if in_destination[path] != PLACEHOLDER]
+        if not_destroyed:
             raise VaultsDiffer(
-                f"destroyed in the source and not in the destination: {_list_some(kept)}. Destroy them in the "
+                f"destroyed in the source and not in the destination: {_list_some(not_destroyed)}. Destroy them in the "
                 "destination with the destroyer credential, then run again"
             )
-        return unfinished, len(paths) - len(ours)
+        return only_in_destination, len(paths) - len(in_source)
 
-    def _copy(self, folder: str, paths: list[str]) -> int:
+    def _copy(self, prefix: str, paths: list[str]) -> int:
         """How many of them are destroyed ones."""
         contents = self._source.read(paths)
-        if folder == "records":
+        if prefix == "records":
             self._copy_parts(contents)
         self._destination.create(contents)
+
         destroyed = [path for path in paths if path not in contents]
-        # Only what was created here: under a name that somebody took in this moment lies something else.
-        self._destination.destroy(self._destination.create(dict.fromkeys(destroyed, PLACEHOLDER)))
+        # Destroy only the placeholders created here: a name that another writer has just taken holds other content.
+        placeholders = self._destination.create(dict.fromkeys(destroyed, PLACEHOLDER))
+        self._destination.destroy(placeholders)
         return len(destroyed)
 
     def _copy_parts(self, contents: Mapping[str, bytes]) -> None:
         records = iter(contents.values())
-        while some := list(itertools.islice(records, _RECORDS)):
-            parts = {part for content in some for part in _list_parts(content)}
+        while batch := list(itertools.islice(records, _RECORDS)):
+            parts: set[str] = set()
+            for content in batch:
+                parts.update(_list_parts(content))
+
             names = stored_shares.list_names(parts)
-            self._destination.create(self._source.read(names - self._destination.exists(names)))
+            missing = names - self._destination.exists(names)
+            self._destination.create(self._source.read(missing))
 
 
 def _list_parts(content: bytes) -> frozenset[str]:
     try:
         return parts_of(record.parse(content))
     except FormatError:
-        return frozenset()  # no reader takes it for a record
+        return frozenset()  # no reader accepts it as a record
 
 
-def _merge(*sorted_names: Iterable[str]) -> Iterator[tuple[str, set[int]]]:
+def _merge(*listings: Iterable[str]) -> Iterator[tuple[str, set[int]]]:
     """Every name once, with the numbers of those who have it."""
-    sides = [zip(names, itertools.repeat(side)) for side, names in enumerate(sorted_names)]
-    for path, sides_with_it in itertools.groupby(heapq.merge(*sides), key=itemgetter(0)):
-        yield path, {side for dummy, side in sides_with_it}
+    tagged_listings = [zip(listing, itertools.repeat(index)) for index, listing in enumerate(listings)]
+    merged = heapq.merge(*tagged_listings)
+    for path, entries in itertools.groupby(merged, key=itemgetter(0)):
+        yield path, {index for _path, index in entries}
 
 
 def _list_some(paths: list[str]) -> str:
-    more = f" and {len(paths) - 5} more" if len(paths) > 5 else ""
-    return ", ".join(paths[:5]) + more
+    text = ", ".join(paths[:5])
+    if len(paths) > 5:
+        text += f" and {len(paths) - 5} more"
+    return text

@@ -16,7 +16,7 @@ import os
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import chain, islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, SignatureInvalid
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
@@ -33,12 +33,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import naming_option
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
+#: Values that show that the operator mistook a reason option for a switch.
 _NOT_REASONS = ("", "yes", "no", "y", "n", "true", "false", "on", "off", "0", "1", "none", "null", "reason")
 _AFTER_ROLLBACK = "Approved destructions can be carried out again: compare decisions and holds in the status first."
 #: Where agents write.
 _FOLDERS = ("approvals/", "lifts/")
 #: Statements in memory at once: some have half a megabyte.
 _PAGE = 8
+#: The next run of the playbook agents writes these again.
+_NOTES_OF_AGENTS = ("freezes/agent/", "freezes/successor/", "freezes/alarm/")
 
 
 @dataclass
@@ -49,62 +52,99 @@ class _Agent:
     certificates: set[bytes] = field(default_factory=set)
 
 
-#: The next run of the playbook agents writes these again.
-_NOTES_OF_AGENTS = ("freezes/agent/", "freezes/successor/", "freezes/alarm/")
+@dataclass(frozen=True)
+class _Known:
+    """What a series of the vault has: all names that it ever had, and the digests of what is there."""
+
+    names: frozenset[str]
+    digests: frozenset[str]
+
+
+@dataclass
+class _MissingStatements:
+    """The statements that the copy has and the vault lacks.
+
+    Attributes:
+        new: The paths of the statements to merge, ordered by series and number.
+        unsigned: The paths of the statements that no known agent has signed.
+        destroyed: The number of statements whose paths were destroyed in the vault.
+    """
+
+    new: list[str] = field(default_factory=list)
+    unsigned: list[str] = field(default_factory=list)
+    destroyed: int = 0
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Merge a copy; then accept a rollback or a new vault, if the task says so and nothing was rejected."""
-    path = task.params["copy"]
-    given = {
-        acceptances.ROLLBACK: task.params["accept_rollback"],
-        acceptances.NEW_VAULT: task.params["accept_new_vault"],
-    }
-    reasons = {option: reason for option, reason in given.items() if reason}
-    if not path and not reasons:
+    copy_path = task.params["copy"]
+    reasons = _read_reasons(task.params)
+    if not copy_path and not reasons:
         raise OptionError("copy: is required, unless accept_rollback or accept_new_vault is given")
-    for option, reason in reasons.items():
-        if reason.strip().lower() in _NOT_REASONS:
-            raise OptionError(f"{option}: is a reason for the event log, not a switch; omit it to accept nothing")
-    if path and not os.path.isabs(path):
+    if copy_path and not os.path.isabs(copy_path):
         raise OptionError("copy: is not an absolute path")
+
     result: protocol.Result = {"changed": False, "results": [], "rejected": [], "summary": [], "warnings": []}
-    if path:
+    if copy_path:
         with naming_option("copy"):
-            copy = open_vault({"backend": "sqlite", "path": path}, check_mode=True, make=False)
+            copy = open_vault({"backend": "sqlite", "path": copy_path}, check_mode=True, make=False)
         with copy:
             result = _merge(task, copy)
+
     if result["rejected"]:
         reasons = {}
     for option, reason in reasons.items():
-        changed, outcome = _ACCEPTANCES[option](task, reason)
+        accept = _ACCEPTANCES[option]
+        changed, summary_line = accept(task, reason)
         result["changed"] |= changed
-        result["summary"] = [*result["summary"], outcome]
+        result["summary"] = [*result["summary"], summary_line]
+
     if acceptances.ROLLBACK not in reasons:
         result["warnings"] += known_heads.list_warnings(task.vault)
     return dict(result)
 
 
+def _read_reasons(params: protocol.Options) -> dict[str, str]:
+    """Return the reasons given for accepting a rollback or a new vault, by option; refuse values such as "yes"."""
+    given = {
+        acceptances.ROLLBACK: params["accept_rollback"],
+        acceptances.NEW_VAULT: params["accept_new_vault"],
+    }
+    reasons = {}
+    for option, reason in given.items():
+        if not reason:
+            continue
+        if reason.strip().lower() in _NOT_REASONS:
+            raise OptionError(f"{option}: is a reason for the event log, not a switch; omit it to accept nothing")
+        reasons[option] = reason
+    return reasons
+
+
 def _accept_rollback(task: ControllerTask[protocol.Options], reason: str) -> tuple[bool, str]:
     """Return whether there was a rollback, and the line for the summary."""
-    lost = known_heads.find_lost(task.vault)
-    if not lost:
+    lost_heads = known_heads.find_lost(task.vault)
+    if not lost_heads:
         return False, "There is no rollback to accept."
+
     if not task.check_mode:
-        detail = f"the log had event {lost[-1].number}, {lost[-1].digest}: {reason}"
+        latest = lost_heads[-1]
+        detail = f"the log had event {latest.number}, {latest.digest}: {reason}"
         task.log.write(acceptances.ROLLBACK, "success", detail=detail)
-        known_heads.forget(task.vault, lost)
-    return True, f"The rollback {'would be' if task.check_mode else 'was'} accepted. {_AFTER_ROLLBACK}"
+        known_heads.forget(task.vault, lost_heads)
+    verb = "would be" if task.check_mode else "was"
+    return True, f"The rollback {verb} accepted. {_AFTER_ROLLBACK}"
 
 
 def _accept_new_vault(task: ControllerTask[protocol.Options], reason: str) -> tuple[bool, str]:
     """Return whether the acceptance is new, and the line for the summary."""
     if acceptances.is_recorded(task.vault, [acceptances.NEW_VAULT]):
         return False, "This vault is already accepted."
+
     if not task.check_mode:
         task.log.write(acceptances.NEW_VAULT, "success", detail=reason)
+    verb = "would be" if task.check_mode else "was"
     return True, (
-        f"This vault {'would be' if task.check_mode else 'was'} accepted for hosts whose keys were archived elsewhere. "
+        f"This vault {verb} accepted for hosts whose keys were archived elsewhere. "
         "Run the playbook archive: until then, this vault cannot recover their keys."
     )
 
@@ -115,54 +155,82 @@ _ACCEPTANCES = {acceptances.ROLLBACK: _accept_rollback, acceptances.NEW_VAULT: _
 
 def _merge(task: ControllerTask[protocol.Options], copy: Vault) -> protocol.Result:
     agents = _list_agents(task)
-    new, strange, destroyed = _find_new(copy, task.vault, agents)
+    statements = _find_new(copy, task.vault, agents)
+    counts_by_agent = Counter(path.split("/")[-2] for path in statements.new)
     retention = merged_history.read_missing(copy, task.vault)
-    states = dict.fromkeys(sorted(retention.held), "holds from the copy")
-    states.update({key_id: f"marked as destroyed by decision {name}" for key_id, name in retention.marked.items()})
-    counted = Counter(path.split("/")[-2] for path in new)
-    log = merged_history.read_own_events(copy, task.vault)
-    if (new or log or states) and not task.check_mode:
-        # The event comes first, as with an approval.
-        names = ", ".join(f"{agents[agent_id].name} ({number})" for agent_id, number in sorted(counted.items()))
-        head = event_log.read_head(copy)
-        detail = f"statements of {names or 'nobody'}, from a copy whose log had event {head.number}, {head.digest}"
-        written = task.log.write("merge", "success", states.items(), detail)
-        task.log.remember_head(written, binds_copies=bool(states))
-        task.vault.create(log)
-        for path in new:
-            thinned_series.add(task.vault, _name_series(path), copy.read([path])[path])
+    key_states = _describe_key_states(retention)
+    event_objects = merged_history.read_own_events(copy, task.vault)
+
+    changed = bool(statements.new or event_objects or key_states)
+    if changed and not task.check_mode:
+        # The event is written first, as for an approval.
+        detail = _build_event_detail(copy, agents, counts_by_agent)
+        new_head = task.log.write("merge", "success", key_states.items(), detail)
+        task.log.remember_head(new_head, binds_copies=bool(key_states))
+
+        task.vault.create(event_objects)
+        for path in statements.new:
+            content = copy.read([path])[path]
+            thinned_series.add(task.vault, _name_series(path), content)
         task.vault.create(retention.objects)
-    results: list[protocol.Row] = [
-        {"agent": agents[agent_id].name, "agent_id": agent_id, "statements": number}
-        for agent_id, number in sorted(counted.items(), key=lambda item: (agents[item[0]].name, item[0]))
-    ]
+
+    rows: list[protocol.Row] = []
+    for agent_id, count in counts_by_agent.items():
+        rows.append({"agent": agents[agent_id].name, "agent_id": agent_id, "statements": count})
+    rows.sort(key=lambda row: (row["agent"], row["agent_id"]))
     return {
-        "changed": bool(new or log or states),
-        "results": results,
-        "rejected": [*strange, *retention.rejected],
-        "summary": key_summary.summarize(copy, states),
-        "warnings": list(_list_warnings(copy, task.vault, strange, destroyed, retention)),
+        "changed": changed,
+        "results": rows,
+        "rejected": statements.unsigned + retention.rejected,
+        "summary": key_summary.summarize(copy, key_states),
+        "warnings": list(_list_warnings(copy, task.vault, statements, retention)),
     }
 
 
+def _describe_key_states(retention: merged_history.Retention) -> dict[str, str]:
+    """Describe, by key ID, the legal holds or the destruction mark that the merge adds. A mark takes precedence."""
+    states = dict.fromkeys(sorted(retention.held), "holds from the copy")
+    for key_id, decision_id in retention.marked.items():
+        states[key_id] = f"marked as destroyed by decision {decision_id}"
+    return states
+
+
+def _build_event_detail(copy: Vault, agents: Mapping[str, _Agent], counts_by_agent: Mapping[str, int]) -> str:
+    """Return the text of the merge event: the number of statements per agent, and the copy's latest event."""
+    entries = [f"{agents[agent_id].name} ({count})" for agent_id, count in sorted(counts_by_agent.items())]
+    signers = ", ".join(entries) or "nobody"
+    head = event_log.read_head(copy)
+    return f"statements of {signers}, from a copy whose log had event {head.number}, {head.digest}"
+
+
 def _list_warnings(
-    copy: Vault, vault: Vault, strange: list[str], destroyed: int, retention: merged_history.Retention
+    copy: Vault, vault: Vault, statements: _MissingStatements, retention: merged_history.Retention
 ) -> Iterator[str]:
-    if strange:
-        text = f"{len(strange)} statements were not merged, such as {strange[0]}: no known agent has signed them"
+    unsigned = statements.unsigned
+    if unsigned:
+        text = f"{len(unsigned)} statements were not merged, such as {unsigned[0]}: no known agent has signed them"
         yield f"{text}. A successor must be listed in recovery_groups"
-    if destroyed:
-        yield f"{destroyed} statements were skipped: a decision has destroyed them in the vault"
+    if statements.destroyed:
+        yield f"{statements.destroyed} statements were skipped: a decision has destroyed them in the vault"
     for decision_id in sorted(set(retention.marked.values())):
         yield f"destroyed keys are back in the vault: run the playbook decide again with the decision {decision_id}"
-    if write_offs := set(copy.list(paths.WRITE_OFFS)) - set(vault.list(paths.WRITE_OFFS)):
+
+    write_offs = set(copy.list(paths.WRITE_OFFS)) - set(vault.list(paths.WRITE_OFFS))
+    if write_offs:
         yield f"{len(write_offs)} write-off(s) are only in the copy and are not merged; run the playbook status"
-    only_in_copy = {*copy.list("records/"), *copy.list("freezes/")} - {*vault.list("records/"), *vault.list("freezes/")}
-    if newer := sorted(path for path in only_in_copy if not path.startswith(_NOTES_OF_AGENTS)):
+
+    only_in_copy = _list_records_and_freezes(copy) - _list_records_and_freezes(vault)
+    unmerged = sorted(path for path in only_in_copy if not path.startswith(_NOTES_OF_AGENTS))
+    if unmerged:
         yield (
-            f"{len(newer)} record(s) or freeze(s) are only in the copy and are not merged, such as {newer[0]}; keep "
-            "the copy, and run the playbooks archive and audit"
+            f"{len(unmerged)} record(s) or freeze(s) are only in the copy and are not merged, such as {unmerged[0]}; "
+            "keep the copy, and run the playbooks archive and audit"
         )
+
+
+def _list_records_and_freezes(vault: Vault) -> set[str]:
+    """Return all of a vault's paths under ``records/`` and ``freezes/``."""
+    return set(vault.list("records/") + vault.list("freezes/"))
 
 
 def _name_series(path: str) -> str:
@@ -172,49 +240,67 @@ def _name_series(path: str) -> str:
 def _list_agents(task: ControllerTask[protocol.Options]) -> dict[str, _Agent]:
     """By ID the agents of all records and of the option ``recovery_groups``."""
     agents: dict[str, _Agent] = {}
-    for sound, dummy in current_revisions.walk_present(task.vault):
-        for revision in (revision for series in sound.values() for revision in series):
-            for agent in (agent for group in revision.groups for agent in group.agents):
-                agents.setdefault(agent.agent_id, _Agent(agent.name)).certificates.add(agent.signing_certificate)
-    groups = task.params["recovery_groups"]
-    for group in parse_groups(groups, task.params["minimum_threshold"], None) if groups else ():
-        for successor in group.agents:
-            known = agents.setdefault(successor.agent_id, _Agent(successor.name))
-            known.certificates.add(successor.signing_certificate)
+    for valid_revisions, _current_revisions in current_revisions.walk_present(task.vault):
+        for revisions in valid_revisions.values():
+            for revision in revisions:
+                for recorded_group in revision.groups:
+                    for agent in recorded_group.agents:
+                        _add_agent(agents, agent.agent_id, agent.name, agent.signing_certificate)
+
+    group_options = task.params["recovery_groups"]
+    if group_options:
+        for group in parse_groups(group_options, task.params["minimum_threshold"], None):
+            for successor in group.agents:
+                _add_agent(agents, successor.agent_id, successor.name, successor.signing_certificate)
     return agents
 
 
-def _find_new(copy: Vault, vault: Vault, agents: Mapping[str, _Agent]) -> tuple[list[str], list[str], int]:
+def _add_agent(agents: dict[str, _Agent], agent_id: str, name: str, certificate: bytes) -> None:
+    """Add a recovery agent's signing certificate to ``agents``. The first name given for an agent ID is kept."""
+    if agent_id not in agents:
+        agents[agent_id] = _Agent(name)
+    agents[agent_id].certificates.add(certificate)
+
+
+def _find_new(copy: Vault, vault: Vault, agents: Mapping[str, _Agent]) -> _MissingStatements:
     """Names of statements that the vault lacks, in the order of their numbers; of those that nobody signed; and how
     many it had before they were destroyed."""
-    new: list[str] = []
-    strange: list[str] = []
-    destroyed = 0
-    known: dict[str, _Known] = {}
-    listed = (path for folder in _FOLDERS for path in paging.walk_paths(copy, folder))
-    while names := list(islice(listed, _PAGE)):
-        theirs = copy.read(names)
-        ours = vault.read(names)
-        for path in (path for path in names if path in theirs and theirs[path] != ours.get(path)):
+    missing = _MissingStatements()
+    stored_by_series: dict[str, _Known] = {}
+    copy_paths = chain.from_iterable(paging.walk_paths(copy, prefix) for prefix in _FOLDERS)
+    while page := list(islice(copy_paths, _PAGE)):
+        in_copy = copy.read(page)
+        in_vault = vault.read(page)
+        for path in page:
+            if path not in in_copy or in_copy[path] == in_vault.get(path):
+                continue
+
             series = _name_series(path)
-            own = known.get(series) or known.setdefault(series, _read_known(vault, series))
-            if path in own.names and path not in ours:
-                destroyed += 1
-            elif canonical.hash_bytes(theirs[path]) not in own.digests:
-                (new if _is_signed(path, theirs[path], agents) else strange).append(path)
-    return sorted(new, key=lambda path: (_name_series(path), int(path.rsplit("/", 1)[1]))), strange, destroyed
+            if series not in stored_by_series:
+                stored_by_series[series] = _read_known(vault, series)
+            stored = stored_by_series[series]
+
+            if path in stored.names and path not in in_vault:
+                missing.destroyed += 1
+            elif canonical.hash_bytes(in_copy[path]) in stored.digests:
+                continue  # the vault has this statement under another number
+            elif _is_signed(path, in_copy[path], agents):
+                missing.new.append(path)
+            else:
+                missing.unsigned.append(path)
+
+    missing.new.sort(key=_split_series_and_number)
+    return missing
 
 
-@dataclass(frozen=True)
-class _Known:
-    """What a series of the vault has: all names that it ever had, and the digests of what is there."""
-
-    names: frozenset[str]
-    digests: frozenset[str]
+def _split_series_and_number(path: str) -> tuple[str, int]:
+    """Return the series prefix and the number of a numbered object's path."""
+    number = int(path.rsplit("/", 1)[1])
+    return _name_series(path), number
 
 
 def _read_known(vault: Vault, series: str) -> _Known:
-    digests = frozenset(canonical.hash_bytes(content) for dummy, content in thinned_series.walk(vault, series))
+    digests = frozenset(canonical.hash_bytes(content) for _path, content in thinned_series.walk(vault, series))
     return _Known(frozenset(vault.list(series)), digests)
 
 
@@ -222,12 +308,15 @@ def _is_signed(path: str, envelope: bytes, agents: Mapping[str, _Agent]) -> bool
     """Whether the agent whose ID is in the name has signed it, and the name ends with a number."""
     agent_id, number = path.split("/")[-2:]
     try:
-        kind = canonical.loads(envelope).get("payloadType", "")
+        payload_type = canonical.loads(envelope).get("payloadType", "")
     except (FormatError, AttributeError):
         return False
-    for certificate in agents[agent_id].certificates if agent_id in agents and number.isdecimal() else ():
+    if agent_id not in agents or not number.isdecimal():
+        return False
+
+    for certificate in agents[agent_id].certificates:
         try:
-            public_keys.verify(envelope, kind, certificate)
+            public_keys.verify(envelope, payload_type, certificate)
         except (FormatError, SignatureInvalid):
             continue
         return True

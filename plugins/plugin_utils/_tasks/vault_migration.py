@@ -58,23 +58,44 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     destination = task.vaults["destination"]
     if source.place == destination.place:
         raise OptionError("destination: it is the same vault as the source; give another one")
-    walk = _Walks(source, destination, task.show)
-    counts = walk.all("comparing", Copier.compare)
+    passes = _Walks(source, destination, task.show)
+
+    counts = passes.all("comparing", Copier.compare)  # 1
     missing = _count_copied(counts)
     if task.check_mode:
-        closed = _find_closing(source, destination)
-        return _make_result(counts, missing, closed or event_log.read_head(source), bool(missing or not closed))
+        return _predict_result(source, destination, counts, missing)
+
+    copied: Counter[str] = Counter()
     if missing:
-        missing = _count_copied(walk.all("copying", Copier.copy))
-        counts = walk.all("verifying", Copier.verify)
-        missing += _count_copied(counts)
-    head = _find_closing(source, destination) or _close(task, counts)
-    last = walk.all("completing", Copier.complete)
-    missing += _count_copied(last)
+        counts = passes.all("copying", Copier.copy)  # 2
+        copied += _count_copied(counts)
+        counts = passes.all("verifying", Copier.verify)  # 3
+        copied += _count_copied(counts)
+
+    head = _find_closing(source, destination)
+    if head is None:
+        head = _close(task, counts)  # 4
+
+    final_counts = passes.all("completing", Copier.complete)  # 5
+    copied += _count_copied(final_counts)
     _check_closed(source, head)
-    warnings = [*_check_log(source, destination, head), *_warn_of_strangers(source)]
-    counts = {folder: Count(last[folder].objects, 0, counts[folder].destroyed) for folder in last}
-    return {**_make_result(counts, missing, head, bool(missing)), "warnings": warnings}
+    warnings = _check_log(source, destination, head)
+    warnings += _warn_of_strangers(source)
+
+    # The last pass examines only new objects, so the numbers of destroyed objects come from the pass before it.
+    totals = {}
+    for prefix, count in final_counts.items():
+        totals[prefix] = Count(objects=count.objects, destroyed=counts[prefix].destroyed)
+    result = _make_result(totals, copied, head, changed=bool(copied))
+    return {**result, "warnings": warnings}
+
+
+def _predict_result(source: NamedVault, destination: NamedVault, counts: _Counts, missing: Counter[str]) -> TaskResult:
+    """Return the result for check mode, which is changed if objects are missing or the source is not yet closed."""
+    closing_head = _find_closing(source, destination)
+    if closing_head is None:
+        return _make_result(counts, missing, event_log.read_head(source), changed=True)
+    return _make_result(counts, missing, closing_head, changed=bool(missing))
 
 
 class _Walks:
@@ -86,58 +107,69 @@ class _Walks:
         self._doing = ""
         self._last = time.monotonic()
 
-    def all(self, doing: str, work: Callable[[Copier, str], Count]) -> dict[str, Count]:
-        self._doing = doing
-        return {folder: work(self._copier, folder) for folder in paths.FOLDERS}
+    def all(self, activity: str, operation: Callable[[Copier, str], Count]) -> dict[str, Count]:
+        self._doing = activity
+        counts = {}
+        for prefix in paths.FOLDERS:
+            counts[prefix] = operation(self._copier, prefix)
+        return counts
 
-    def _tell(self, folder: str, number: int) -> None:
+    def _tell(self, prefix: str, object_count: int) -> None:
         if time.monotonic() > self._last + _PAUSE:
             self._last = time.monotonic()
-            self._show(f"vault_migration: {self._doing}, {number} objects of {folder}/ so far")
+            self._show(f"vault_migration: {self._doing}, {object_count} objects of {prefix}/ so far")
 
 
 def _count_copied(counts: _Counts) -> Counter[str]:
     """How many objects were, or are to be, copied; only folders with any."""
-    return Counter({folder: count.missing for folder, count in counts.items() if count.missing})
+    return Counter({prefix: count.missing for prefix, count in counts.items() if count.missing})
 
 
 def _find_closing(source: NamedVault, destination: NamedVault) -> Head | None:
     """The head of the source, when its last event says that the vault goes on in this destination."""
     head = event_log.read_head(source)
     event = _find_event(source, head.number)
-    is_closed = event and event.action == moved_vault.ACTION and event.detail.startswith(f"to {destination.place}: ")
-    return head if is_closed else None
+    if event is None or event.action != moved_vault.ACTION:
+        return None
+    if not event.detail.startswith(f"to {destination.place}: "):
+        return None
+    return head
 
 
 def _close(task: ControllerTask[protocol.Options], counts: _Counts) -> Head:
     source = task.vaults["source"]
     destination = task.vaults["destination"]
-    number = sum(count.objects for count in counts.values())
+    object_count = sum(count.objects for count in counts.values())
     return event_log.append(
         source,
         action=moved_vault.ACTION,
         outcome="success",
         actor=task.actor,
         host=task.host,
-        detail=moved_vault.write_detail(destination.place, source.place, number),
+        detail=moved_vault.write_detail(destination.place, source.place, object_count),
         signing_key=task.log_signing_key,
     )
 
 
-def _check_closed(source: NamedVault, closed: Head) -> None:
-    last = event_log.read_head(source).number
-    if last == closed.number:
+def _check_closed(source: NamedVault, closing_head: Head) -> None:
+    last_number = event_log.read_head(source).number
+    if last_number == closing_head.number:
         return
-    event = _find_event(source, last)
-    who = f" ({event.action} by {event.actor} for {event.host})" if event else ""
+
+    event = _find_event(source, last_number)
+    origin = ""
+    if event:
+        origin = f" ({event.action} by {event.actor} for {event.host})"
     raise VaultStillUsed(
-        f"source: event {last}{who} was written after event {closed.number}, which records the migration to another "
-        "vault. Stop all plays, timers and agents that use the source, then run again"
+        f"source: event {last_number}{origin} was written after event {closing_head.number}, which records the "
+        "migration to another vault. Stop all plays, timers and agents that use the source, then run again"
     )
 
 
 def _find_event(vault: Vault, number: int) -> Event | None:
-    return next(event_statement.parse_all(vault.read([paths.event(number)]).values()), None)
+    contents = vault.read([paths.event(number)])
+    events = event_statement.parse_all(contents.values())
+    return next(events, None)
 
 
 def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
@@ -150,21 +182,26 @@ def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
 
 def _list_problems(vault: Vault, head: Head) -> list[event_check.Problem]:
     """What does not verify, but for strangers, which stay where they are."""
-    return [
-        problem for problem in event_log.verify(vault, [head], since=head.number).problems if problem.kind != "stranger"
-    ]
+    problems = event_log.verify(vault, [head], since=head.number).problems
+    return [problem for problem in problems if problem.kind != "stranger"]
 
 
 def _warn_of_strangers(source: Vault) -> list[str]:
     """A warning when something in the source is no object of a vault."""
-    names = [path for folder in paths.FOLDERS for path in source.strangers(f"{folder}/", 10)]
-    shown = ", ".join(repr(name[:100]) for name in names[:10])
-    return [f"the source contains entries that are not vault objects; they were not copied: {shown}"] if names else []
+    names = []
+    for prefix in paths.FOLDERS:
+        names += source.strangers(f"{prefix}/", 10)
+    if not names:
+        return []
+
+    examples = ", ".join(repr(name[:100]) for name in names[:10])
+    return [f"the source contains entries that are not vault objects; they were not copied: {examples}"]
 
 
 def _make_result(counts: _Counts, copied: Counter[str], head: Head, changed: bool) -> TaskResult:
-    rows: list[protocol.Row] = [
-        {"prefix": f"{folder}/", "objects": count.objects, "copied": copied[folder], "destroyed": count.destroyed}
-        for folder, count in counts.items()
-    ]
+    rows: list[protocol.Row] = []
+    for prefix, count in counts.items():
+        rows.append(
+            {"prefix": f"{prefix}/", "objects": count.objects, "copied": copied[prefix], "destroyed": count.destroyed}
+        )
     return {"changed": changed, "results": rows, "head": asdict(head)}

@@ -31,9 +31,8 @@ AGENTS_PREFIXES = ("approvals/", "lifts/")
 
 def dump(objects: Mapping[str, bytes]) -> bytes:
     """The bytes of a file with these objects."""
-    return canonical.dumps(
-        {"format": _FORMAT, "objects": {path: canonical.encode(content) for path, content in objects.items()}}
-    )
+    encoded = {path: canonical.encode(content) for path, content in objects.items()}
+    return canonical.dumps({"format": _FORMAT, "objects": encoded})
 
 
 def load(path: str) -> dict[str, bytes]:
@@ -45,16 +44,20 @@ def load(path: str) -> dict[str, bytes]:
     """
     content = safe_files.read_file(path, _LIMIT)
     try:
-        # A program on the way may have wrapped or quoted it, or written it in another encoding.
-        text = (
-            pem.remove_nuls(content).removeprefix(b"\xef\xbb\xbf").removeprefix(b"\xff\xfe").removeprefix(b"\xfe\xff")
-        )
-        value = canonical.load_object(text.translate(None, b" \t\r\n>`"), _FORMAT, {"objects": dict})
-        return {name: canonical.decode(text) for name, text in value["objects"].items()}
+        document = canonical.load_object(_undo_transport_changes(content), _FORMAT, {"objects": dict})
+        return {name: canonical.decode(encoded) for name, encoded in document["objects"].items()}
     except FormatError as error:
         raise FormatError(
             f"{path}: not a complete recovery request or approval ({error}); have it sent again"
         ) from error
+
+
+def _undo_transport_changes(content: bytes) -> bytes:
+    """Undo the re-encoding, line wrapping and quoting that a mail or chat program may have applied."""
+    text = pem.remove_nuls(content)
+    for byte_order_mark in (b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"):
+        text = text.removeprefix(byte_order_mark)
+    return text.translate(None, b" \t\r\n>`")
 
 
 def open_request(path: object, writable: bool) -> CarriedVault:
@@ -65,15 +68,19 @@ def open_request(path: object, writable: bool) -> CarriedVault:
             f"you, NAME{REQUEST}"
         )
     objects = load(path)
-    answer = path[: -len(REQUEST)] + APPROVAL
-    approvals = load(answer) if os.path.lexists(answer) else {}
 
-    def save(new: dict[str, bytes]) -> None:
+    approval_path = path.removesuffix(REQUEST) + APPROVAL
+    approvals = {}
+    if os.path.lexists(approval_path):
+        approvals = load(approval_path)
+
+    def save(statements: dict[str, bytes]) -> None:
         if not writable:
             raise VaultReadOnly("nothing is written in check mode")
-        if new := {name: content for name, content in new.items() if name.startswith("approvals/")}:
-            approvals.update(new)
-            safe_files.replace(safe_files.NewFile(answer, dump(approvals)))
+        new_approvals = {name: content for name, content in statements.items() if name.startswith("approvals/")}
+        if new_approvals:
+            approvals.update(new_approvals)
+            safe_files.replace(safe_files.NewFile(approval_path, dump(approvals)))
 
     return CarriedVault({**objects, **approvals}, save)
 
@@ -93,21 +100,25 @@ class CarriedVault(Vault):
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
         new = {path: content for path, content in objects.items() if path not in self._objects}
-        self._on_create({path: content for path, content in new.items() if path.startswith(AGENTS_PREFIXES)})
+        statements = {path: content for path, content in new.items() if path.startswith(AGENTS_PREFIXES)}
+        self._on_create(statements)
         self._objects.update(new)
         return frozenset(new)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
-        # The log is known by its last event, which the request came with: all numbers before it are taken.
-        return frozenset(
-            path for path in paths if path in self._objects or (path.startswith("events/") and path <= self._last_event)
-        )
+        existing = set()
+        for path in paths:
+            is_earlier_event = path.startswith("events/") and path <= self._last_event
+            if path in self._objects or is_earlier_event:
+                existing.add(path)
+        return frozenset(existing)
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
         return {path: self._objects[path] for path in paths if path in self._objects}
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
-        return sorted(path for path in self._objects if path.startswith(prefix) and path > after)[:limit]
+        matching = [path for path in self._objects if path.startswith(prefix) and path > after]
+        return sorted(matching)[:limit]
 
     def _destroy(self, paths: Paths) -> None:
         raise VaultReadOnly("nothing can be destroyed in a request file")
@@ -134,18 +145,25 @@ class RememberingVault(Vault):
         raise AssertionError("nothing is written while a request is read")
 
     def _exists(self, paths: Paths) -> frozenset[str]:
-        new = [path for path in paths if path not in self._existing]
-        existing = self._vault.exists(new)
-        self._existing.update({path: path in existing for path in new})
+        uncached = [path for path in paths if path not in self._existing]
+        existing = self._vault.exists(uncached)
+        for path in uncached:
+            self._existing[path] = path in existing
         return frozenset(path for path in paths if self._existing[path])
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
-        new = [path for path in paths if path not in self._contents]
-        contents = self._vault.read(new)
-        self._contents.update({path: contents.get(path) for path in new})
-        known = {path: content for path in paths if (content := self._contents[path]) is not None}
-        self.objects.update(known)
-        return known
+        uncached = [path for path in paths if path not in self._contents]
+        fetched = self._vault.read(uncached)
+        for path in uncached:
+            self._contents[path] = fetched.get(path)
+
+        found = {}
+        for path in paths:
+            content = self._contents[path]
+            if content is not None:
+                found[path] = content
+        self.objects.update(found)
+        return found
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
         return self._vault.list(prefix, after, limit)

@@ -49,6 +49,7 @@ class Vault(ABC):
     """
 
     place = ""
+    #: The objects that ``read_ahead`` has fetched and ``read`` has not returned yet.
     _kept: dict[str, bytes] | None = None
 
     def create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
@@ -61,21 +62,35 @@ class Vault(ABC):
         for path, content in objects.items():
             if not isinstance(content, bytes) or len(content) > CONTENT_LIMIT:
                 raise ObjectNameError(f"the object {path[:200]!r} is not bytes, or longer than {CONTENT_LIMIT} bytes")
-        checked = _checked(objects)
-        return self._create({path: objects[path] for path in checked}) if checked else frozenset()
+        sorted_paths = _checked(objects)
+        if not sorted_paths:
+            return frozenset()
+        return self._create({path: objects[path] for path in sorted_paths})
 
     def exists(self, paths: Iterable[str]) -> frozenset[str]:
         """Those of ``paths`` that exist (destroyed objects do not)."""
-        checked = _checked(paths)
-        return self._exists(checked) if checked else frozenset()
+        sorted_paths = _checked(paths)
+        if not sorted_paths:
+            return frozenset()
+        return self._exists(sorted_paths)
 
     def read(self, paths: Iterable[str]) -> dict[str, bytes]:
         """The content of those of ``paths`` that exist."""
-        checked = _checked(paths)
-        kept = {path: self._kept.pop(path) for path in checked if path in self._kept} if self._kept else {}
-        unread = [path for path in checked if path not in kept] if kept else checked
-        contents = self._read(unread) if unread else {}
-        return {**kept, **contents} if kept else contents
+        unread = _checked(paths)
+
+        prefetched = {}
+        if self._kept:
+            for path in unread:
+                if path in self._kept:
+                    prefetched[path] = self._kept.pop(path)
+            unread = [path for path in unread if path not in prefetched]
+
+        if not unread:
+            return prefetched
+        contents = self._read(unread)
+        if prefetched:
+            return {**prefetched, **contents}
+        return contents
 
     def read_ahead(self, paths: Iterable[str]) -> dict[str, bytes]:
         """Read objects that are never destroyed, and answer the next ``read`` of each of them from memory."""
@@ -95,31 +110,34 @@ class Vault(ABC):
         """
         if not _PREFIX.fullmatch(prefix):
             raise ObjectNameError(f"{prefix[:200]!r} is not a valid vault object prefix")
+        if after:
+            _checked([after])
+
         names: Paths = []
-        last = _checked([after])[0] if after else ""
-        while page := self._list(prefix, last, limit):
+        cursor = after or ""
+        while page := self._list(prefix, cursor, limit):
             names += [path for path in page if _PATH.fullmatch(path)]
             if limit is None or len(page) < limit or len(names) >= limit:
                 break
-            last = page[-1]
+            cursor = page[-1]
         return names[:limit]
 
     def strangers(self, prefix: str, limit: int = 100) -> Paths:
         """What lies below ``prefix`` and is no object, at most ``limit`` names: for reports, not for use."""
         names: Paths = []
-        last = ""
-        while page := self._list(prefix, last, _PAGE):
+        cursor = ""
+        while page := self._list(prefix, cursor, _PAGE):
             names += [path for path in page if not _PATH.fullmatch(path)]
             if len(page) < _PAGE or len(names) >= limit:
                 break
-            last = page[-1]
+            cursor = page[-1]
         return names[:limit]
 
     def destroy(self, paths: Iterable[str]) -> None:
         """Destroy the content of those of ``paths`` that exist, for good. Only for what dual control has condemned."""
-        checked = _checked(paths)
-        if checked:
-            self._destroy(checked)
+        sorted_paths = _checked(paths)
+        if sorted_paths:
+            self._destroy(sorted_paths)
 
     @contextmanager
     def destroying(self) -> Iterator[None]:
@@ -166,19 +184,24 @@ class Vault(ABC):
         self.close()
 
     @abstractmethod
-    def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]: ...
+    def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        """Durably store the objects whose names are not taken, and return their paths."""
 
     @abstractmethod
-    def _exists(self, paths: Paths) -> frozenset[str]: ...
+    def _exists(self, paths: Paths) -> frozenset[str]:
+        """Return the given paths whose objects exist."""
 
     @abstractmethod
-    def _read(self, paths: Paths) -> dict[str, bytes]: ...
+    def _read(self, paths: Paths) -> dict[str, bytes]:
+        """Return the contents of the given objects that exist, by path."""
 
     @abstractmethod
-    def _list(self, prefix: str, after: str, limit: int | None) -> Paths: ...
+    def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        """Return one sorted page of the names under a prefix, including destroyed objects and invalid names."""
 
     @abstractmethod
-    def _destroy(self, paths: Paths) -> None: ...
+    def _destroy(self, paths: Paths) -> None:
+        """Destroy the contents of the given objects, and keep their names taken."""
 
 
 def _checked(paths: Iterable[str]) -> Paths:

@@ -17,9 +17,11 @@ from contextlib import contextmanager
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
 
-#: ``vault.path`` and the like, but not a host name such as vault.example.com; ``vault:`` at the beginning.
-_OPTION = re.compile(rf"\bvault(?=\.(?:{'|'.join(_options.VAULT['vault']['options'])})\b)|^vault(?=:)")
+_SUBOPTIONS = "|".join(_options.VAULT["vault"]["options"])
+#: Matches "vault" in ``vault.path`` and the like, and in a leading ``vault:``, but not in vault.example.com.
+_OPTION = re.compile(rf"\bvault(?=\.(?:{_SUBOPTIONS})\b)|^vault(?=:)")
 
 
 @contextmanager
@@ -32,8 +34,10 @@ def naming_option(name: str, always: bool = False) -> Iterator[None]:
     try:
         yield
     except KeyopsError as error:
-        text = _OPTION.sub(name, str(error))
-        error.args = (f"{name}: {text}" if always and not text.startswith(name) else text, *error.args[1:])
+        message = _OPTION.sub(name, str(error))
+        if always and not message.startswith(name):
+            message = f"{name}: {message}"
+        error.args = (message, *error.args[1:])
         raise
 
 
@@ -44,23 +48,23 @@ def place_of(options: Mapping[str, object]) -> str:
         OptionError: when the options cannot be.
     """
     if options.get("backend") != "openbao":
-        return f"{options.get('backend') or 'sqlite'} {os.path.realpath(str(options.get('path')))}"
-    # Not at the top: most plays with another vault would load it for nothing.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import (
-        read_server_options,
-    )
+        backend = options.get("backend") or "sqlite"
+        path = os.path.realpath(str(options.get("path")))
+        return f"{backend} {path}"
 
     server = read_server_options(options, os.environ)
-    namespace = f" namespace {server.namespace}" if server.namespace else ""
-    return f"openbao {server.url} mount {server.mount}{namespace}"
+    address = f"openbao {server.url} mount {server.mount}"
+    if server.namespace:
+        address += f" namespace {server.namespace}"
+    return address
 
 
 class NamedVault(Vault):
     """A vault that knows its option and its place."""
 
-    def __init__(self, vault: Vault, name: str, place: str) -> None:
+    def __init__(self, vault: Vault, name: str, address: str) -> None:
         self.name = name
-        self.place = place
+        self.place = address
         self._vault = vault
 
     def close(self) -> None:

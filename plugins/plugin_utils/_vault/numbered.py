@@ -12,31 +12,38 @@ adding behind it would hide the new object from every reader, so that is refused
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from itertools import count
+from itertools import chain, count
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DestroyedRefused
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: From the name of a series and a number to the object's path.
 PathOf = Callable[[str, int], str]
+#: The number of large objects that are read in one call.
 _AT_ONCE = 4
+#: The most numbers of one series that are tried in one round. The first round tries one, and each round doubles that.
+_MAX_WINDOW = 64
 
 
 def read(vault: Vault, path_of: PathOf, names: Iterable[str]) -> dict[str, list[bytes]]:
     """Every series from 1 while it goes on, in rounds for all of them at once; an unknown name has an empty list."""
     series: dict[str, list[bytes]] = {name: [] for name in names}
-    going = set(series)
-    width = 1
-    while going:
-        asked = {name: [path_of(name, len(series[name]) + step) for step in range(1, width + 1)] for name in going}
-        objects = vault.read(path for paths in asked.values() for path in paths)
-        for name, paths in asked.items():
+    unfinished = set(series)
+    window = 1
+    while unfinished:
+        paths_by_name = {}
+        for name in unfinished:
+            start = len(series[name]) + 1
+            paths_by_name[name] = [path_of(name, number) for number in range(start, start + window)]
+        objects = vault.read(chain.from_iterable(paths_by_name.values()))
+
+        for name, paths in paths_by_name.items():
             for path in paths:
                 if path not in objects:
-                    going.discard(name)
+                    unfinished.discard(name)
                     break
                 series[name].append(objects[path])
-        width = min(width * 2, 64)
+        window = min(window * 2, _MAX_WINDOW)
     return series
 
 
@@ -60,41 +67,60 @@ def add(vault: Vault, path_of: PathOf, contents: Mapping[str, Callable[[int], by
     Raises:
         DestroyedRefused: when a series ends in a destroyed object; the others were added.
     """
-    got: dict[str, int] = {}
+    assigned: dict[str, int] = {}
     destroyed: list[str] = []
-    waiting = dict.fromkeys(contents, 1)
-    while waiting:
-        waiting = _find_first_free(vault, path_of, waiting)
-        paths = {path_of(name, number): name for name, number in waiting.items()}
-        created = vault.create({path: contents[name](waiting[name]) for path, name in paths.items()})
-        got.update({paths[path]: waiting[paths[path]] for path in created})
-        taken = [path for path in paths if path not in created]
+    pending = dict.fromkeys(contents, 1)
+    while pending:
+        numbers = _find_first_free(vault, path_of, pending)
+        names_by_path = {path_of(name, number): name for name, number in numbers.items()}
+        objects = {}
+        for path, name in names_by_path.items():
+            build_content = contents[name]
+            objects[path] = build_content(numbers[name])
+
+        created = vault.create(objects)
+        for path in created:
+            name = names_by_path[path]
+            assigned[name] = numbers[name]
+
+        taken = [path for path in names_by_path if path not in created]
         existing = vault.exists(taken)
         destroyed += [path for path in taken if path not in existing]
-        # Another writer was first: try the number behind it.
-        waiting = {paths[path]: waiting[paths[path]] + 1 for path in existing}
+
+        # Another writer claimed these numbers first, so continue with the next ones.
+        pending = {}
+        for path in existing:
+            name = names_by_path[path]
+            pending[name] = numbers[name] + 1
+
     if destroyed:
+        examples = ", ".join(sorted(destroyed)[:5])
         raise DestroyedRefused(
-            f"{', '.join(sorted(destroyed)[:5])}: destroyed under dual control, and a destroyed key cannot be "
+            f"{examples}: destroyed under dual control, and a destroyed key cannot be "
             "archived again; generate a new key. If no decision destroyed it, the vault server deleted it: see "
             "docs/reference/vault.md to restore it"
         )
-    return got
+    return assigned
 
 
 def _find_first_free(vault: Vault, path_of: PathOf, starts: Mapping[str, int]) -> dict[str, int]:
     free: dict[str, int] = {}
-    going = dict(starts)
-    width = 1
-    while going:
-        existing = vault.exists(path_of(name, first + step) for name, first in going.items() for step in range(width))
-        onward = {}
-        for name, first in going.items():
-            missing = [first + step for step in range(width) if path_of(name, first + step) not in existing]
+    pending = dict(starts)
+    window = 1
+    while pending:
+        candidates = []
+        for name, start in pending.items():
+            for number in range(start, start + window):
+                candidates.append(path_of(name, number))
+        existing = vault.exists(candidates)
+
+        next_starts = {}
+        for name, start in pending.items():
+            missing = [number for number in range(start, start + window) if path_of(name, number) not in existing]
             if missing:
                 free[name] = missing[0]
             else:
-                onward[name] = first + width
-        going = onward
-        width = min(width * 2, 64)
+                next_starts[name] = start + window
+        pending = next_starts
+        window = min(window * 2, _MAX_WINDOW)
     return free

@@ -16,8 +16,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultUnavailable,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import sqlite_file
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import open_request
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import place_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 # The client of a server takes a while to load, and its workers share their login. So it is loaded before Ansible forks.
@@ -27,7 +29,7 @@ if importlib.util.find_spec("hvac"):
 
 
 def open_vault(
-    options: Mapping[str, object] | None, check_mode: bool = False, make: bool = True, may_miss: bool = False
+    options: Mapping[str, object] | None, check_mode: bool = False, make: bool = True, allow_missing: bool = False
 ) -> Vault:
     """The vault that the option ``vault`` names.
 
@@ -52,22 +54,18 @@ def open_vault(
     elif options.get("url"):
         raise OptionError("vault.url: it is for a vault server; set vault.backend to openbao, or remove it")
     else:
-        vault = _open_sqlite(options, check_mode, make, may_miss)
+        vault = _open_sqlite(options, check_mode, make, allow_missing)
     vault.place = place_of(options)
     return vault
 
 
 def _open_carried(options: Mapping[str, object], check_mode: bool) -> Vault:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import open_request
-
     return open_request(options.get("path"), writable=not check_mode)
 
 
 def _open_openbao(options: Mapping[str, object], check_mode: bool) -> Vault:
+    # Imported here because it needs the optional library hvac.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao import OpenBaoVault
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import (
-        read_server_options,
-    )
 
     return OpenBaoVault(read_server_options(options, os.environ), writable=not check_mode)
 
@@ -77,7 +75,9 @@ def find_path_to_create(options: Mapping[str, object]) -> str | None:
     if options.get("backend") != "sqlite" or options.get("url") or options.get("create") is False:
         return None
     path = _read_path(options)
-    return None if _exists(path) else path
+    if _exists(path):
+        return None
+    return path
 
 
 def _read_path(options: Mapping[str, object]) -> str:
@@ -92,19 +92,21 @@ def _exists(path: str) -> bool:
     return sqlite_file.check(path) and os.path.getsize(path) > 0
 
 
-def _open_sqlite(options: Mapping[str, object], check_mode: bool, make: bool, may_miss: bool) -> Vault:
+def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bool, allow_missing: bool) -> Vault:
     path = _read_path(options)
     if _exists(path):
         return SqliteVault(path, writable=not check_mode)
+
     if options.get("create") is False:
         raise VaultUnavailable(
             f"vault.path: there is no vault at {path}, and vault.create is false. Correct the path; only to start a "
             "new, empty vault there, set create: true in keyops_vault"
         )
-    if may_miss or (make and check_mode):
+    if allow_missing or (may_create and check_mode):
         return EmptyVault()
-    if not make:
+    if not may_create:
         raise explain_missing(path)
+
     sqlite_file.make(path)
     sqlite_file.check(path)
     return SqliteVault(path)

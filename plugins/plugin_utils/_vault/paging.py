@@ -22,14 +22,16 @@ def walk_paths(vault: Vault, prefix: str, after: str = "") -> Iterator[str]:
         after = page[-1]
 
 
-def read_each(vault: Vault, paths: Iterable[str], at_once: int = 8) -> Iterator[tuple[str, bytes]]:
+def read_each(vault: Vault, paths: Iterable[str], batch_size: int = 8) -> Iterator[tuple[str, bytes]]:
     """Path and content of those that exist. The default suits handovers, which may have half a megabyte each."""
-    waiting = iter(paths)
-    while page := list(islice(waiting, at_once)):
-        contents = vault.read(page)
-        yield from ((path, contents[path]) for path in page if path in contents)
+    remaining = iter(paths)
+    while batch := list(islice(remaining, batch_size)):
+        contents = vault.read(batch)
+        for path in batch:
+            if path in contents:
+                yield path, contents[path]
 
 
-def walk_objects(vault: Vault, prefix: str, at_once: int = 8) -> Iterator[tuple[str, bytes]]:
+def walk_objects(vault: Vault, prefix: str, batch_size: int = 8) -> Iterator[tuple[str, bytes]]:
     """Both together."""
-    return read_each(vault, walk_paths(vault, prefix), at_once)
+    return read_each(vault, walk_paths(vault, prefix), batch_size)

@@ -24,13 +24,20 @@ class PredictedVault(Vault):
         """The vault is closed by who has opened it."""
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
-        # The name of a destroyed object stays taken, and only a listing has it.
-        taken = {name for prefix in {path.rpartition("/")[0] for path in objects} for name in self.list(f"{prefix}/")}
-        self._objects.update({path: objects[path] for path in objects.keys() - taken})
-        return frozenset(objects.keys() - taken)
+        # The name of a destroyed object stays taken, and only a listing shows it.
+        prefixes = {path.rpartition("/")[0] for path in objects}
+        taken: set[str] = set()
+        for prefix in prefixes:
+            taken.update(self.list(f"{prefix}/"))
+
+        created = objects.keys() - taken
+        for path in created:
+            self._objects[path] = objects[path]
+        return frozenset(created)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
-        return self._vault.exists(paths) | (self._objects.keys() & paths)
+        predicted = self._objects.keys() & paths
+        return self._vault.exists(paths) | predicted
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
         predicted = {path: self._objects[path] for path in paths if path in self._objects}
@@ -38,7 +45,8 @@ class PredictedVault(Vault):
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
         predicted = {path for path in self._objects if path.startswith(prefix) and path > after}
-        return sorted(predicted.union(self._vault.list(prefix, after, limit)))[:limit]
+        stored = self._vault.list(prefix, after, limit)
+        return sorted(predicted.union(stored))[:limit]
 
     def _destroy(self, paths: Paths) -> None:
         raise VaultReadOnly("nothing is destroyed in check mode")

@@ -36,18 +36,25 @@ def write_pages() -> dict[str, str]:
     return {name: (_PAGES / f"{name}.txt").read_text(encoding="utf-8") for name in NAMES}
 
 
-def is_due(present: Mapping[str, object]) -> bool:
+def is_due(stored_pages: Mapping[str, object]) -> bool:
     """Whether a vault that carries these pages should get ours in their place."""
-    return present != write_pages() and _list_formats(present) <= _list_formats(write_pages())
+    own_pages = write_pages()
+    if stored_pages == own_pages:
+        return False
+    return _list_formats(stored_pages) <= _list_formats(own_pages)
 
 
 def write(connection: sqlite3.Connection) -> None:
     """Put the pages into a SQLite vault where they are due, in the transaction that is open."""
     connection.execute(_TABLE)
-    if is_due(dict(connection.execute("SELECT page, text FROM README"))):
+    stored_pages = dict(connection.execute("SELECT page, text FROM README"))
+    if is_due(stored_pages):
         connection.execute("DELETE FROM README")
         connection.executemany("INSERT INTO README VALUES (?, ?)", write_pages().items())
 
 
-def _list_formats(texts: Mapping[str, object]) -> set[str]:
-    return set(_FORMAT.findall(" ".join(map(str, texts.values()))))
+def _list_formats(pages: Mapping[str, object]) -> set[str]:
+    formats = set()
+    for text in pages.values():
+        formats.update(_FORMAT.findall(str(text)))
+    return formats

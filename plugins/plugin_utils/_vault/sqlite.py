@@ -48,6 +48,9 @@ PATIENCE = 120.0
 READER_PATIENCE = 5.0
 _NOT_ERASED = "the objects were deleted, but their bytes are not erased yet"
 
+#: Old builds of SQLite accept at most 999 variables in a statement.
+_PATHS_PER_QUERY = 500
+
 #: Bytes of the write-ahead log at which a writer that is alone writes it back before it goes on. Names are digests:
 #: among a million, each new one changes another page of the index. The longer the log, the more of its pages replace
 #: earlier ones, which are not written back. With 64 MiB, one more record took 1.3 times as long.
@@ -79,6 +82,7 @@ _SCHEMA = (
     f"PRAGMA user_version = {SCHEMA_VERSION}",
 )
 
+#: Each row has a part of a SQLite error message, the error class to raise for it, and the remedy.
 _REMEDIES = (
     ("lock", VaultUnavailable, f"other processes have kept it busy for {PATIENCE:.0f} seconds; try again later"),
     ("full", VaultFull, "the disk is full; free some space and run again, nothing is lost"),
@@ -102,7 +106,8 @@ class SqliteVault(Vault):
         self._path = path
         self._process = os.getpid()
         self._writable = writable
-        self._has_readme = self._is_destroying = False
+        self._has_readme = False
+        self._is_destroying = False
         try:
             # mode=rw: never make a file here; sqlite_file.make does it with the right mode.
             self._connection = sqlite3.connect(
@@ -134,23 +139,28 @@ class SqliteVault(Vault):
             raise self._translate(sqlite3.OperationalError("readonly database"))
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
-        def work(connection: sqlite3.Connection) -> frozenset[str]:
+
+        def insert_objects(connection: sqlite3.Connection) -> frozenset[str]:
+            statement = "INSERT OR IGNORE INTO object (path, content) VALUES (?, ?)"
+            inserted = []
             with _writing(connection):
-                insert = "INSERT OR IGNORE INTO object (path, content) VALUES (?, ?)"
-                created = frozenset(
-                    path
-                    for path, content in objects.items()
-                    if connection.execute(insert, (path, content)).rowcount > 0
-                )
-                if created and not self._has_readme:
+                for path, content in objects.items():
+                    cursor = connection.execute(statement, (path, content))
+                    if cursor.rowcount > 0:
+                        inserted.append(path)
+                if inserted and not self._has_readme:
                     readme.write(connection)
-                return created
+            return frozenset(inserted)
 
         self._refuse_unless_writable()
-        if len(self._exists(list(objects))) == len(objects):
-            return frozenset()  # asked without the write lock: a writer that comes late keeps nobody waiting
-        created = self._run(work)
-        self._has_readme = self._has_readme or bool(created)
+        # This check takes no write lock, so a writer with nothing new to add does not block others.
+        existing = self._exists(list(objects))
+        if len(existing) == len(objects):
+            return frozenset()
+
+        created = self._run(insert_objects)
+        if created:
+            self._has_readme = True
         self._shorten_log()
         return created
 
@@ -165,19 +175,22 @@ class SqliteVault(Vault):
             "SELECT path FROM object WHERE path > :after AND path < :end UNION ALL "
             "SELECT path FROM condemned WHERE path > :after AND path < :end ORDER BY path LIMIT :limit"
         )
-        end = prefix[:-1] + chr(ord("/") + 1)
-        bounds = {"after": max(after, prefix), "end": end, "limit": -1 if limit is None else limit}
-        return [path for (path,) in self._run(lambda connection: connection.execute(query, bounds).fetchall())]
+        end = prefix[:-1] + chr(ord("/") + 1)  # the first string that sorts after every path with this prefix
+        row_limit = -1 if limit is None else limit  # SQLite treats a negative limit as none
+        bounds = {"after": max(after, prefix), "end": end, "limit": row_limit}
+        rows = self._run(lambda connection: connection.execute(query, bounds).fetchall())
+        return [path for (path,) in rows]
 
     def _destroy(self, paths: Paths) -> None:
-        def work(connection: sqlite3.Connection) -> None:
+
+        def delete_objects(connection: sqlite3.Connection) -> None:
             with _writing(connection):
                 for path in paths:
                     connection.execute("INSERT INTO condemned SELECT path FROM object WHERE path = ?", (path,))
                     connection.execute("DELETE FROM object WHERE path = ?", (path,))
 
         self._refuse_unless_writable()
-        self._run(work)
+        self._run(delete_objects)
         if not self._is_destroying:
             self._erase_log(PATIENCE, _NOT_ERASED)
 
@@ -193,10 +206,10 @@ class SqliteVault(Vault):
             self._is_destroying = False
         self._erase_log(PATIENCE, _NOT_ERASED)
 
-    def _erase_log(self, patience: float, outcome: str) -> None:
+    def _erase_log(self, timeout: float, outcome: str) -> None:
         """Deleted content is overwritten with zeros (secure_delete) once the write-ahead log is written back."""
         try:
-            self._run(_write_log_back, patience)
+            self._run(_write_log_back, timeout)
         except VaultUnavailable as error:
             if "lock" not in str(error.__cause__):
                 raise
@@ -207,55 +220,62 @@ class SqliteVault(Vault):
 
     def _shorten_log(self) -> None:
         """Write a long log back if nobody else has the file open; otherwise whoever closes it last does."""
-        log = f"{self._path}-wal"
-        if os.path.exists(log) and os.path.getsize(log) > LOG_LIMIT:
-            try:
-                _write_log_back(self._connection)
-            except sqlite3.OperationalError as error:
-                if "lock" not in str(error):
-                    raise self._translate(error) from error
-            self._run(_use_log)
+        wal_path = f"{self._path}-wal"
+        if not os.path.exists(wal_path) or os.path.getsize(wal_path) <= LOG_LIMIT:
+            return
+
+        try:
+            _write_log_back(self._connection)
+        except sqlite3.OperationalError as error:
+            if "lock" not in str(error):
+                raise self._translate(error) from error
+        self._run(_use_log)
 
     def _select(self, columns: str, paths: Paths) -> list[tuple[Any, ...]]:
-        def work(connection: sqlite3.Connection) -> list[tuple[Any, ...]]:
+
+        def fetch_rows(connection: sqlite3.Connection) -> list[tuple[Any, ...]]:
             rows: list[tuple[Any, ...]] = []
-            for start in range(0, len(paths), 500):  # old builds of SQLite take 999 variables
-                chunk = paths[start : start + 500]
-                marks = ",".join("?" * len(chunk))
-                # Only the number of marks varies; every value is bound.
-                query = f"SELECT {columns} FROM object WHERE path IN ({marks})"  # noqa: S608
+            for start in range(0, len(paths), _PATHS_PER_QUERY):
+                chunk = paths[start : start + _PATHS_PER_QUERY]
+                placeholders = ",".join("?" * len(chunk))
+                # Callers pass constant column names, and every value is bound.
+                query = f"SELECT {columns} FROM object WHERE path IN ({placeholders})"  # noqa: S608
                 rows += connection.execute(query, chunk).fetchall()
             return rows
 
-        return self._run(work)
+        return self._run(fetch_rows)
 
     def _prepare(self, connection: sqlite3.Connection) -> None:
         connection.execute("PRAGMA trusted_schema = OFF")
         connection.execute("PRAGMA synchronous = FULL")
         connection.execute("PRAGMA secure_delete = ON")
         connection.execute("PRAGMA cache_size = -65536")  # KiB
-        connection.execute("PRAGMA wal_autocheckpoint = 0")  # never beside others
+        connection.execute("PRAGMA wal_autocheckpoint = 0")  # never checkpoint while other connections are open
+
         if self._writable and self._is_new(connection):
             with _writing(connection):
-                if self._is_new(connection):
+                if self._is_new(connection):  # another process may have created the schema before this one got the lock
                     for statement in _SCHEMA:
                         connection.execute(statement)
         self._check_kind(connection)
-        if not self._writable:
-            connection.execute("PRAGMA query_only = ON")
-        else:
+
+        if self._writable:
             _use_log(connection)
+        else:
+            connection.execute("PRAGMA query_only = ON")
 
     def _is_new(self, connection: sqlite3.Connection) -> bool:
-        tables = connection.execute("SELECT count(*) FROM sqlite_master").fetchone()[0]
-        return self._read_kind(connection) == (0, 0) and tables == 0
+        schema_entries = connection.execute("SELECT count(*) FROM sqlite_master").fetchone()[0]
+        return self._read_kind(connection) == (0, 0) and schema_entries == 0
 
     def _read_kind(self, connection: sqlite3.Connection) -> tuple[int, int]:
-        return tuple(connection.execute(f"PRAGMA {name}").fetchone()[0] for name in ("application_id", "user_version"))
+        application_id = connection.execute("PRAGMA application_id").fetchone()[0]
+        version = connection.execute("PRAGMA user_version").fetchone()[0]
+        return application_id, version
 
     def _check_kind(self, connection: sqlite3.Connection) -> None:
-        application, version = self._read_kind(connection)
-        if application != APPLICATION_ID:
+        application_id, version = self._read_kind(connection)
+        if application_id != APPLICATION_ID:
             raise NotAVault(
                 f"vault.path: {self._path} is another application's database; name the vault file or a new one"
             )
@@ -268,15 +288,16 @@ class SqliteVault(Vault):
         if not self._writable:
             raise VaultReadOnly(f"the vault {self._path} was opened for reading only (check mode)")
 
-    def _run(self, work: Callable[[sqlite3.Connection], _Result], patience: float | None = None) -> _Result:
+    def _run(self, operation: Callable[[sqlite3.Connection], _Result], timeout: float | None = None) -> _Result:
         """The result of ``work``, which is done again from its start while other processes hold the lock."""
         if os.getpid() != self._process:
             raise VaultError("an open vault cannot be passed to another process; open it there")
-        deadline = time.monotonic() + (patience or PATIENCE)
+
+        deadline = time.monotonic() + (timeout or PATIENCE)
         pause = 0.001
         while True:
             try:
-                return work(self._connection)
+                return operation(self._connection)
             except sqlite3.Error as error:
                 if "lock" not in str(error) or time.monotonic() > deadline:
                     raise self._translate(error) from error
@@ -285,9 +306,9 @@ class SqliteVault(Vault):
             pause = min(pause * 1.5, 0.02)
 
     def _translate(self, error: sqlite3.Error) -> VaultError:
-        for text, kind, remedy in _REMEDIES:
-            if text in str(error):
-                return kind(f"vault.path: {self._path}: {remedy} ({error})")
+        for fragment, error_class, remedy in _REMEDIES:
+            if fragment in str(error):
+                return error_class(f"vault.path: {self._path}: {remedy} ({error})")
         return VaultError(f"vault.path: {self._path}: {error}; check the disk, and that it is a local file system")
 
 

@@ -37,6 +37,8 @@ def list_warnings(path: str) -> list[str]:
             table = mounts.read()
     except OSError:
         return []  # only Linux has this table
+
+    # A line has the mount ID, the parent's ID, major:minor and further fields, then " - " and the file system type.
     mount = re.search(rf"^\d+ \d+ {os.major(device)}:{os.minor(device)} .*? - (\S+)", table, re.MULTILINE)
     if not mount or mount[1] not in _NETWORK_TYPES:
         return []
@@ -57,9 +59,9 @@ def check(path: str) -> bool:
         NotAVault: when it is no regular file.
         VaultForbidden: when the folder cannot be searched.
     """
+    directory = os.path.dirname(path)
     try:
-        folder = os.stat(os.path.dirname(path))
-        _check_folder(os.path.dirname(path), folder)
+        _check_folder(directory, os.stat(directory))
         status = os.lstat(path)
     except FileNotFoundError:
         return False
@@ -75,58 +77,61 @@ def make(path: str) -> None:
     Raises:
         VaultForbidden, VaultFull, OptionError: when the file or folder cannot be made.
     """
-    folder = os.path.dirname(path)
+    directory = os.path.dirname(path)
     try:
-        _make_folders(folder)
-        _check_folder(folder, os.stat(folder))
+        _make_folders(directory)
+        _check_folder(directory, os.stat(directory))
         # Others never have it, and its owner has it under any umask; a link planted here is not followed.
         descriptor = os.open(path, os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_WRONLY | os.O_CLOEXEC, 0o600)
         os.fchmod(descriptor, 0o600)
-        # Nobody in this process can hold a lock on a file that did not exist, so closing it drops none.
+        # This process cannot hold a lock on a file that did not exist, so closing the descriptor drops none.
         os.close(descriptor)
-        _sync_folder(folder)
+        _sync_folder(directory)
     except FileExistsError:
-        return  # another process was first
+        return  # another process created it first
     except NotADirectoryError as error:
-        raise OptionError(f"vault.path: {folder} is not a directory; specify a file in a directory") from error
+        raise OptionError(f"vault.path: {directory} is not a directory; specify a file in a directory") from error
     except OSError as error:
-        kind = VaultFull if error.errno in (errno.ENOSPC, errno.EDQUOT) else VaultForbidden
-        raise kind(
-            f"vault.path: {path} cannot be created: {error.strerror}; check {folder} and its free space"
+        error_class = VaultFull if error.errno in (errno.ENOSPC, errno.EDQUOT) else VaultForbidden
+        raise error_class(
+            f"vault.path: {path} cannot be created: {error.strerror}; check {directory} and its free space"
         ) from error
 
 
-def _make_folders(folder: str) -> None:
-    if not os.path.isdir(folder):
-        if os.path.dirname(folder) != folder:
-            _make_folders(os.path.dirname(folder))
-        try:
-            os.mkdir(folder, 0o700)
-        except FileExistsError:
-            if not os.path.isdir(folder):
-                raise NotADirectoryError(folder) from None
-            return
-        _sync_folder(os.path.dirname(folder))
+def _make_folders(directory: str) -> None:
+    if os.path.isdir(directory):
+        return
+
+    parent = os.path.dirname(directory)
+    if parent != directory:
+        _make_folders(parent)
+    try:
+        os.mkdir(directory, 0o700)
+    except FileExistsError:
+        if not os.path.isdir(directory):
+            raise NotADirectoryError(directory) from None
+        return
+    _sync_folder(parent)
 
 
-def _sync_folder(folder: str) -> None:
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+def _sync_folder(directory: str) -> None:
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
 
 
-def _check_folder(folder: str, status: os.stat_result) -> None:
+def _check_folder(directory: str, status: os.stat_result) -> None:
     if not stat.S_ISDIR(status.st_mode):
-        raise OptionError(f"vault.path: {folder} is not a directory; specify a file in a directory")
+        raise OptionError(f"vault.path: {directory} is not a directory; specify a file in a directory")
     if status.st_mode & 0o022:
         raise VaultUnsafe(
-            f"vault.path: others can write to the directory {folder}, so they could plant files next to the vault; "
-            f"run 'chmod go-w {folder}', or give the vault its own directory (it is created if missing)"
+            f"vault.path: others can write to the directory {directory}, so they could plant files next to the vault; "
+            f"run 'chmod go-w {directory}', or give the vault its own directory (it is created if missing)"
         )
     if status.st_uid not in (0, os.geteuid()):
-        raise VaultUnsafe(f"vault.path: the directory {folder} belongs to another user; use a directory of your own")
+        raise VaultUnsafe(f"vault.path: the directory {directory} belongs to another user; use a directory of your own")
 
 
 def _check_file(path: str, status: os.stat_result) -> None:

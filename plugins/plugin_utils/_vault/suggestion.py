@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import difflib
 from collections.abc import Collection, Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
@@ -14,35 +15,55 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 def suggest(value: object, names: Collection[str]) -> str:
     """The end of a message: the nearest name, or nothing when none is near."""
-    import difflib  # imported here: few inventories and documents have a mistake
-
-    close = difflib.get_close_matches(str(value), names, n=1)
-    return f" (did you mean {close[0]}?)" if close else ""
+    return _format_hint(difflib.get_close_matches(str(value), names, n=1))
 
 
 def list_unknown(typed: Iterable[object], known: Iterable[object]) -> list[str]:
     """The typed names that are not known, each with a suggestion. Another case, white space or domain is preferred."""
-    names = set(map(str, known))
-    return [name + _suggest_alike(name, names) for name in map(str, typed) if name not in names]
+    known_names = {str(name) for name in known}
+    unknown = []
+    for value in typed:
+        name = str(value)
+        if name not in known_names:
+            unknown.append(name + _suggest_alike(name, known_names))
+    return unknown
 
 
 def _suggest_alike(typed: str, names: set[str]) -> str:
-    alike = sorted(name for name in names if typed.strip().lower() in (name.lower(), name.lower().partition(".")[0]))
-    return f" (did you mean {alike[0]}?)" if alike else suggest(typed, names)
+    normalized = typed.strip().lower()
+    equivalent = []
+    for name in names:
+        full_name = name.lower()
+        short_name = full_name.partition(".")[0]
+        if normalized in (full_name, short_name):
+            equivalent.append(name)
+
+    if equivalent:
+        return _format_hint(sorted(equivalent))
+    return suggest(typed, names)
 
 
 def suggest_id(value: str, ids: Iterable[str]) -> str:
     """The same for an ID. Only a slip of a few digits is near: nobody can construct such a digest to be suggested."""
-    import difflib
-
     pieces = [value[start : start + 8] for start in range(0, 64, 8)]
-    close = difflib.get_close_matches(value, [name for name in ids if any(piece in name for piece in pieces)], 1, 0.85)
-    return f" (did you mean {close[0]}?)" if close else ""
+    candidates = []
+    for candidate in ids:
+        if any(piece in candidate for piece in pieces):
+            candidates.append(candidate)
+    return _format_hint(difflib.get_close_matches(value, candidates, n=1, cutoff=0.85))
 
 
 def suggest_stored(vault: Vault, prefix: str, value: str) -> str:
     """The nearest ID below a prefix of a vault, if the credential may list it."""
     try:
-        return suggest_id(value, {path.split("/")[1] for path in vault.list(prefix)} - {value})
+        stored_ids = {path.split("/")[1] for path in vault.list(prefix)}
     except VaultForbidden:
         return ""
+    return suggest_id(value, stored_ids - {value})
+
+
+def _format_hint(matches: list[str]) -> str:
+    """Return a "did you mean" suffix with the first match, or an empty string if there is none."""
+    if not matches:
+        return ""
+    return f" (did you mean {matches[0]}?)"

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from itertools import count
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
@@ -24,11 +25,12 @@ def walk(vault: Vault, series: str) -> Iterator[tuple[str, bytes]]:
         series: ends with a slash, and the numbers follow.
     """
     try:
-        names = [f"{series}{number}" for number in sorted(_list_numbers(vault, series))]
+        numbers = _list_numbers(vault, series)
     except VaultForbidden:
         yield from numbered.walk(vault, lambda number: f"{series}{number}")
         return
-    yield from paging.read_each(vault, names, 4)
+    paths = [f"{series}{number}" for number in sorted(numbers)]
+    yield from paging.read_each(vault, paths, batch_size=4)
 
 
 def add(vault: Vault, series: str, content: bytes) -> None:
@@ -36,14 +38,22 @@ def add(vault: Vault, series: str, content: bytes) -> None:
     try:
         taken = _list_numbers(vault, series)
     except VaultForbidden:
-        numbered.add(vault, lambda name, number: f"{name}{number}", {series: lambda dummy: content})
+        numbered.add(vault, lambda name, number: f"{name}{number}", {series: lambda _number: content})
         return
-    number = 1
-    while number in taken or not vault.create({f"{series}{number}": content}):
-        number += 1
+
+    for number in count(1):
+        if number in taken:
+            continue
+        created = vault.create({f"{series}{number}": content})
+        if created:
+            return
 
 
 def _list_numbers(vault: Vault, series: str) -> set[int]:
     """Those of destroyed objects among them."""
-    last = (path.rsplit("/", 1)[1] for path in vault.list(series))
-    return {int(text) for text in last if re.fullmatch("[1-9][0-9]{0,11}", text)}
+    numbers = set()
+    for path in vault.list(series):
+        last_segment = path.rsplit("/", 1)[1]
+        if re.fullmatch("[1-9][0-9]{0,11}", last_segment):
+            numbers.add(int(last_segment))
+    return numbers
