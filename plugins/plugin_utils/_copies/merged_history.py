@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Holds, destruction marks and events that a copy has and the vault lacks.
+"""Find the legal holds, destruction marks and events that a copy of the vault has and the vault lacks.
 
-The copy is not trusted. Anybody may place a hold, so all are taken. A release or a mark is taken with its decision, and
-has an effect only where decisions.py counts a quorum for it. Nothing is destroyed here. Events are kept
-unverified, beside the vault's own log.
+The copy is not trusted. Placing a hold needs no approval, so all holds are merged. A release or a destruction mark is
+merged with its decision, and takes effect only if decisions.py counts a quorum for it. Nothing is destroyed here.
+Events are stored unverified, separately from the vault's own log.
 """
 
 from __future__ import annotations
@@ -25,18 +25,19 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _VERSION = "keyops-merged-log/1"
-#: Bytes of the events in one object: in base64 it fits any vault.
+#: The maximum total size in bytes of the events in one object, so that their Base64 encoding fits any vault.
 _LARGEST = 450_000
 
 
 @dataclass
 class Retention:
-    """What is to be merged.
+    """The legal holds and destruction marks to merge from a copy.
 
     Attributes:
-        objects: by path in the vault.
-        held: keys that get a hold; marked: by key ID, the decision that destroyed it.
-        rejected: paths in the copy of what is not valid.
+        objects: The objects to create in the vault, by path.
+        held: The IDs of the keys that get a hold or a release.
+        marked: By key ID, the ID of the decision that destroyed the key's archive.
+        rejected: The paths of invalid objects in the copy.
     """
 
     objects: dict[str, bytes] = field(default_factory=dict)
@@ -46,7 +47,7 @@ class Retention:
 
 
 def read_missing(copy: Vault, vault: Vault) -> Retention:
-    """Compare the two."""
+    """Return the legal holds and destruction marks that only the copy has, with the decisions that they cite."""
     missing = Retention()
 
     copy_holds = decisions.read_holds(copy, _list_key_ids(copy, "holds/"))
@@ -90,7 +91,7 @@ def _add_decision(missing: Retention, copy: Vault, decision_id: str) -> None:
 
 
 def _add_holds(missing: Retention, key_id: str, copy_holds: Sequence[bytes], vault_holds: Sequence[bytes]) -> set[str]:
-    """Append the holds that the vault lacks; returns the IDs of the decisions that release some."""
+    """Add a key's legal holds and releases that the vault lacks to ``missing``; return the releases' decision IDs."""
     unmatched = Counter(_identify(decisions.parse_hold(content)) for content in vault_holds)
     # A release covers all earlier holds, so it is merged only if the vault has no hold that the agents did not see.
     copy_extends_vault = list(vault_holds) == list(copy_holds[: len(vault_holds)])
@@ -114,11 +115,15 @@ def _add_holds(missing: Retention, key_id: str, copy_holds: Sequence[bytes], vau
 
 
 def _identify(hold: decisions.Hold) -> tuple[str, str, str]:
+    """Return the fields that identify a legal hold or release, regardless of its number."""
     return hold["reason"], hold["decision_id"], hold["created"]
 
 
 def read_own_events(copy: Vault, vault: Vault) -> dict[str, bytes]:
-    """The objects to create for the events that only the copy has; none when the vault has them."""
+    """Return, by path, the vault objects that would preserve the events that only the copy has.
+
+    The result is empty if the vault has all of the copy's events, in its own log or from an earlier merge.
+    """
     head = event_log.read_head(copy)
 
     def event_differs(number: int) -> bool:
@@ -145,6 +150,7 @@ def read_own_events(copy: Vault, vault: Vault) -> dict[str, bytes]:
 
 
 def _split(events: Sequence[bytes]) -> Iterator[list[bytes]]:
+    """Split serialized events into consecutive groups that each fit one vault object."""
     part: list[bytes] = []
     size = 0
     for event in events:

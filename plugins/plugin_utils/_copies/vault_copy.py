@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Comparing two vaults and copying what one of them lacks, page by page: the memory does not grow with the vaults.
+"""Compare two vaults and copy what the destination lacks, page by page, so that memory use stays constant.
 
-- An object that both have is compared and never written. The destination may lack what the source has, and nothing
-  else: any other difference ends in ``VaultsDiffer``, which names it.
-- No record is shown before its sealed key and shares, also when the source is written to meanwhile: each page of
-  records is preceded by what it names and the destination lacks.
-- A name that was destroyed in the source is taken in the destination by a placeholder, which is destroyed. Nothing else
-  is ever destroyed here.
+- An object that both vaults have is compared and never written. The destination may only lack objects of the source;
+  any other difference raises ``VaultsDiffer``, which names the objects.
+- No record appears before its sealed key and shares, even if the source is written to meanwhile: the missing objects
+  that a page of records refers to are copied before that page.
+- A name that was destroyed in the source is reserved in the destination with a placeholder, which is then destroyed.
+  Nothing else is ever destroyed here.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: What takes a destroyed name, for the moment until it is destroyed.
+#: The content that reserves a destroyed object's name in the destination, until it is destroyed there too.
 PLACEHOLDER = b"keyops: this name was destroyed in the vault that it comes from\n"
 
-#: Objects whose contents are in memory at once.
+#: The number of objects whose contents are in memory at once.
 _PAGE = 200
-#: Records whose sealed keys and shares are looked for at once.
+#: The number of records whose sealed keys and shares are looked up at once.
 _RECORDS = 50
 
 #: The positions of the two vaults' listings when they are merged.
@@ -42,12 +42,12 @@ _DESTINATION = 1
 
 @dataclass
 class Count:
-    """What one walk through one folder found.
+    """The numbers of objects that one pass found under one prefix.
 
     Attributes:
-        objects: names in the source, those of destroyed objects among them.
-        missing: of these, what the destination lacks, or lacked until it was copied.
-        destroyed: of these, names of destroyed objects, where they were looked at.
+        objects: The names in the source, including those of destroyed objects.
+        missing: The names that the destination lacks, or lacked until this pass copied them.
+        destroyed: The names of destroyed objects, among those that this pass examined.
     """
 
     objects: int = 0
@@ -57,16 +57,19 @@ class Count:
 
 @dataclass(frozen=True)
 class _Page:
+    """One page of the source's paths, split into those that the destination lacks and those that both vaults have."""
 
     missing: list[str]
     common: list[str]
 
 
 class Copier:
-    """From one vault to another.
+    """Compare and copy objects between two vaults, one top-level prefix at a time.
+
+    The methods take the prefix without its trailing slash, such as ``records``.
 
     Args:
-        tell: called with the folder and the number of objects so far, often.
+        report_progress: Called after each page, with the prefix and the number of objects so far.
     """
 
     def __init__(self, source: Vault, destination: Vault, report_progress: Callable[[str, int], None]) -> None:
@@ -75,10 +78,10 @@ class Copier:
         self._tell = report_progress
 
     def compare(self, prefix: str) -> Count:
-        """Compare the contents of every object of a folder that both have; nothing is written.
+        """Compare the objects under a prefix that both vaults have, and count the missing ones. Write nothing.
 
         Raises:
-            VaultsDiffer: when the destination has anything that the source has not.
+            VaultsDiffer: The destination has a name or content that the source does not have.
         """
         count = Count()
         for page in self._read_pages(prefix, count):
@@ -89,10 +92,10 @@ class Copier:
         return count
 
     def copy(self, prefix: str) -> Count:
-        """Copy every object of a folder that the destination lacks.
+        """Copy every object under a prefix that the destination lacks.
 
         Raises:
-            VaultsDiffer: when the destination has names that the source has not.
+            VaultsDiffer: The destination has names that the source does not have.
         """
         count = Count()
         for page in self._read_pages(prefix, count):
@@ -102,22 +105,23 @@ class Copier:
         return count
 
     def verify(self, prefix: str) -> Count:
-        """Compare every object of a folder, and copy before what came since.
+        """Copy the objects that were added under a prefix meanwhile, and compare the contents of all its objects.
 
         Raises:
-            VaultsDiffer: when the destination is not like the source.
+            VaultsDiffer: The destination differs from the source.
         """
         return self._complete(prefix, compare_all=True)
 
     def complete(self, prefix: str) -> Count:
-        """Copy what came since, and compare that; of everything else, the names.
+        """Copy and compare the objects that were added under a prefix meanwhile; of the rest, compare only the names.
 
         Raises:
-            VaultsDiffer: when the destination is not like the source.
+            VaultsDiffer: The destination differs from the source.
         """
         return self._complete(prefix, compare_all=False)
 
     def _complete(self, prefix: str, compare_all: bool) -> Count:
+        """Copy the missing objects, compare them (or all objects), and destroy leftover placeholders among them."""
         count = Count()
         for page in self._read_pages(prefix, count):
             self._copy(prefix, page.missing)
@@ -133,6 +137,11 @@ class Copier:
         return count
 
     def _read_pages(self, prefix: str, count: Count) -> Iterator[_Page]:
+        """List both vaults under a prefix, and yield the source's paths page by page, adding their number to ``count``.
+
+        Raises:
+            VaultsDiffer: The destination has names that the source does not have.
+        """
         source_paths = paging.walk_paths(self._source, f"{prefix}/")
         destination_paths = paging.walk_paths(self._destination, f"{prefix}/")
         merged = _merge(source_paths, destination_paths)
@@ -153,6 +162,7 @@ class Copier:
             self._tell(prefix, count.objects)
 
     def _refuse_additional(self, paths: list[str]) -> None:
+        """Raise VaultsDiffer unless these paths, which only the destination listed, now exist in the source too."""
         # A concurrent migration may have copied objects that were added to the source after it was listed here.
         additional = sorted(set(paths) - self._source.exists(paths))
         if additional:
@@ -162,7 +172,12 @@ class Copier:
             )
 
     def _compare(self, paths: list[str]) -> tuple[list[str], int]:
-        """Names that still have to be destroyed, and how many are destroyed in the source."""
+        """Raise VaultsDiffer unless the given objects have the same content in both vaults, or are destroyed in both.
+
+        Returns:
+            The paths of placeholders that must still be destroyed in the destination, and the number of the given
+            objects that are destroyed in the source.
+        """
         # Read the destination first, so that an object that is destroyed between the two reads shows as a difference.
         in_destination = self._destination.read(paths)
         in_source = self._source.read(paths)
@@ -199,7 +214,7 @@ class Copier:
         return only_in_destination, len(paths) - len(in_source)
 
     def _copy(self, prefix: str, paths: list[str]) -> int:
-        """How many of them are destroyed ones."""
+        """Copy objects to the destination, reserve the names of destroyed ones, and return how many are destroyed."""
         contents = self._source.read(paths)
         if prefix == "records":
             self._copy_parts(contents)
@@ -212,6 +227,7 @@ class Copier:
         return len(destroyed)
 
     def _copy_parts(self, contents: Mapping[str, bytes]) -> None:
+        """Copy the sealed keys and shares that the given archive records refer to and the destination lacks."""
         records = iter(contents.values())
         while batch := list(itertools.islice(records, _RECORDS)):
             parts: set[str] = set()
@@ -224,6 +240,7 @@ class Copier:
 
 
 def _list_parts(content: bytes) -> frozenset[str]:
+    """Return the paths of the sealed key and the shares that a serialized archive record refers to."""
     try:
         return parts_of(record.parse(content))
     except FormatError:
@@ -231,7 +248,7 @@ def _list_parts(content: bytes) -> frozenset[str]:
 
 
 def _merge(*listings: Iterable[str]) -> Iterator[tuple[str, set[int]]]:
-    """Every name once, with the numbers of those who have it."""
+    """Merge sorted listings of paths, and yield each path once, with the indexes of the listings that contain it."""
     tagged_listings = [zip(listing, itertools.repeat(index)) for index, listing in enumerate(listings)]
     merged = heapq.merge(*tagged_listings)
     for path, entries in itertools.groupby(merged, key=itemgetter(0)):
@@ -239,6 +256,7 @@ def _merge(*listings: Iterable[str]) -> Iterator[tuple[str, set[int]]]:
 
 
 def _list_some(paths: list[str]) -> str:
+    """Format the first five paths, and the number of further paths, for an error message."""
     text = ", ".join(paths[:5])
     if len(paths) > 5:
         text += f" and {len(paths) - 5} more"

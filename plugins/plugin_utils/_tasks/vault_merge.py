@@ -2,12 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What agents have signed in a copy of the vault comes into the vault itself, which was in use meanwhile.
+"""Merge the statements that agents have signed in a copy of the vault into the vault, which was in use meanwhile.
 
-A statement is taken when its name ends with the ID of an agent, and that agent has signed it. Where the vault has
-another one of the same number, it gets the next free number. What was destroyed by a decision since does not come back.
-Whoever reads statements verifies what they say, as ever.
-The events that only the copy has are kept, too, and so are its holds and destruction marks (merged_history.py).
+A statement is merged if its path ends with an agent's ID and a number, and that agent has signed it. If the vault has
+a different statement under that number, it gets the next free number. A statement that a decision has since destroyed
+is not restored. Readers verify the content of statements, as always.
+
+The events, legal holds and destruction marks that only the copy has are merged too (see merged_history.py).
 """
 
 from __future__ import annotations
@@ -36,17 +37,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 #: Values that show that the operator mistook a reason option for a switch.
 _NOT_REASONS = ("", "yes", "no", "y", "n", "true", "false", "on", "off", "0", "1", "none", "null", "reason")
 _AFTER_ROLLBACK = "Approved destructions can be carried out again: compare decisions and holds in the status first."
-#: Where agents write.
+#: The vault prefixes under which agents store their signed statements.
 _FOLDERS = ("approvals/", "lifts/")
-#: Statements in memory at once: some have half a megabyte.
+#: The number of statements in memory at once. Some have half a megabyte.
 _PAGE = 8
-#: The next run of the playbook agents writes these again.
+#: These objects need no merging, because the next run of the playbook agents writes them again.
 _NOTES_OF_AGENTS = ("freezes/agent/", "freezes/successor/", "freezes/alarm/")
 
 
 @dataclass
 class _Agent:
-    """Who may sign as an agent ID: the same keys may have several certificates."""
+    """A recovery agent's name and signing certificates. The keys of one agent ID may have several certificates."""
 
     name: str
     certificates: set[bytes] = field(default_factory=set)
@@ -54,7 +55,12 @@ class _Agent:
 
 @dataclass(frozen=True)
 class _Known:
-    """What a series of the vault has: all names that it ever had, and the digests of what is there."""
+    """The state of one numbered series of statements in the vault.
+
+    Attributes:
+        names: Every path that the series ever had, including those of destroyed statements.
+        digests: The digests of the statements that still exist.
+    """
 
     names: frozenset[str]
     digests: frozenset[str]
@@ -76,7 +82,7 @@ class _MissingStatements:
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Merge a copy; then accept a rollback or a new vault, if the task says so and nothing was rejected."""
+    """Merge a copy into the vault; then accept a rollback or a new vault, if requested and nothing was rejected."""
     copy_path = task.params["copy"]
     reasons = _read_reasons(task.params)
     if not copy_path and not reasons:
@@ -121,7 +127,11 @@ def _read_reasons(params: protocol.Options) -> dict[str, str]:
 
 
 def _accept_rollback(task: ControllerTask[protocol.Options], reason: str) -> tuple[bool, str]:
-    """Return whether there was a rollback, and the line for the summary."""
+    """Record that the operator accepts the vault's rollback to an earlier state, and forget the lost event log heads.
+
+    Returns:
+        Whether there was a rollback, and a line for the summary.
+    """
     lost_heads = known_heads.find_lost(task.vault)
     if not lost_heads:
         return False, "There is no rollback to accept."
@@ -136,7 +146,11 @@ def _accept_rollback(task: ControllerTask[protocol.Options], reason: str) -> tup
 
 
 def _accept_new_vault(task: ControllerTask[protocol.Options], reason: str) -> tuple[bool, str]:
-    """Return whether the acceptance is new, and the line for the summary."""
+    """Record that the operator accepts this vault for hosts whose keys were archived in another vault.
+
+    Returns:
+        Whether the acceptance is new, and a line for the summary.
+    """
     if acceptances.is_recorded(task.vault, [acceptances.NEW_VAULT]):
         return False, "This vault is already accepted."
 
@@ -149,11 +163,12 @@ def _accept_new_vault(task: ControllerTask[protocol.Options], reason: str) -> tu
     )
 
 
-#: By option, which is also the action of its event.
+#: The handlers by option name, which is also the action of the event that each one writes.
 _ACCEPTANCES = {acceptances.ROLLBACK: _accept_rollback, acceptances.NEW_VAULT: _accept_new_vault}
 
 
 def _merge(task: ControllerTask[protocol.Options], copy: Vault) -> protocol.Result:
+    """Store the copy's new statements, events, legal holds and destruction marks in the vault, except in check mode."""
     agents = _list_agents(task)
     statements = _find_new(copy, task.vault, agents)
     counts_by_agent = Counter(path.split("/")[-2] for path in statements.new)
@@ -206,6 +221,7 @@ def _build_event_detail(copy: Vault, agents: Mapping[str, _Agent], counts_by_age
 def _list_warnings(
     copy: Vault, vault: Vault, statements: _MissingStatements, retention: merged_history.Retention
 ) -> Iterator[str]:
+    """Yield warnings about the copy's objects that are not merged, and about keys that must be destroyed again."""
     unsigned = statements.unsigned
     if unsigned:
         text = f"{len(unsigned)} statements were not merged, such as {unsigned[0]}: no known agent has signed them"
@@ -234,11 +250,12 @@ def _list_records_and_freezes(vault: Vault) -> set[str]:
 
 
 def _name_series(path: str) -> str:
+    """Return the prefix of a numbered object's series, which is its path without the number."""
     return path.rsplit("/", 1)[0] + "/"
 
 
 def _list_agents(task: ControllerTask[protocol.Options]) -> dict[str, _Agent]:
-    """By ID the agents of all records and of the option ``recovery_groups``."""
+    """Return, by agent ID, the recovery agents of all archive records and of the option ``recovery_groups``."""
     agents: dict[str, _Agent] = {}
     for valid_revisions, _current_revisions in current_revisions.walk_present(task.vault):
         for revisions in valid_revisions.values():
@@ -263,8 +280,7 @@ def _add_agent(agents: dict[str, _Agent], agent_id: str, name: str, certificate:
 
 
 def _find_new(copy: Vault, vault: Vault, agents: Mapping[str, _Agent]) -> _MissingStatements:
-    """Names of statements that the vault lacks, in the order of their numbers; of those that nobody signed; and how
-    many it had before they were destroyed."""
+    """Find the agents' statements that the copy has and the vault lacks, and verify their signatures."""
     missing = _MissingStatements()
     stored_by_series: dict[str, _Known] = {}
     copy_paths = chain.from_iterable(paging.walk_paths(copy, prefix) for prefix in _FOLDERS)
@@ -300,12 +316,13 @@ def _split_series_and_number(path: str) -> tuple[str, int]:
 
 
 def _read_known(vault: Vault, series: str) -> _Known:
+    """Read the paths and content digests of one numbered series of statements in the vault."""
     digests = frozenset(canonical.hash_bytes(content) for _path, content in thinned_series.walk(vault, series))
     return _Known(frozenset(vault.list(series)), digests)
 
 
 def _is_signed(path: str, envelope: bytes, agents: Mapping[str, _Agent]) -> bool:
-    """Whether the agent whose ID is in the name has signed it, and the name ends with a number."""
+    """Return whether a statement's path ends with a known agent's ID and a number, and that agent has signed it."""
     agent_id, number = path.split("/")[-2:]
     try:
         payload_type = canonical.loads(envelope).get("payloadType", "")

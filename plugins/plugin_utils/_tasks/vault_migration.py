@@ -2,17 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Moving a vault, in five steps:
+"""Migrate a vault in five steps:
 
-1. Compare. Before anything is written: the destination must hold nothing but objects of the source.
-2. Copy what it lacks; sealed keys and shares come before records, events last.
-3. Verify: the contents of all objects in both vaults, once more. What came into the source meanwhile is copied.
-4. Close the source: its next event says where the vault goes on. The event claims its number in the source, so it
-   stands behind everything that was done there before, and whatever is done there later can be seen to be later.
-5. Copy what came until then, that event too, and verify the destination's log against the source's head.
+1. Compare the vaults before anything is written. The destination must hold only objects of the source.
+2. Copy what the destination lacks: sealed keys and shares before records, and events last.
+3. Verify the contents of all objects in both vaults again, and copy what was added to the source meanwhile.
+4. Close the source with an event that names the destination. The event claims the next number in the source's log, so
+   it follows everything that was done there before, and any later use of the source is visible as such.
+5. Copy what was added until then, including that event, and verify the destination's log against the source's head.
 
-Both logs then end with the same event, so the log goes on in the destination without a break, and the vault can move
-back later to where it was. A killed run is run again: it compares both vaults and goes on.
+Both logs then end with the same event, so the log continues in the destination without a break, and the vault can
+later be migrated back. An interrupted migration can be run again: it compares both vaults and continues.
 """
 
 from __future__ import annotations
@@ -35,24 +35,24 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault
 
-#: Seconds between two words about the progress.
+#: Seconds between two progress messages.
 _PAUSE = 10.0
 
-#: What was found or copied in each folder.
+#: The numbers of objects found or copied, by top-level prefix.
 _Counts = Mapping[str, Count]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of vault_migration.
+    """Copy the source vault to the destination, verify the copy, and record the migration in both event logs.
 
     Args:
-        task: its vaults ``source`` and ``destination`` are NamedVaults.
+        task: Its vaults ``source`` and ``destination`` are of the class ``NamedVault``.
 
     Raises:
-        OptionError: when both are one vault.
-        VaultsDiffer: when the destination has anything that the source has not; nothing was overwritten.
-        VaultStillUsed: when the source was written to after it was closed.
-        EventLogError: when the destination's log does not verify as the source's does.
+        OptionError: The source and the destination are the same vault.
+        VaultsDiffer: The destination has a name or content that the source does not have. Nothing was overwritten.
+        VaultStillUsed: The source was written to after it was closed.
+        EventLogError: The destination's log has different problems from the source's.
     """
     source = task.vaults["source"]
     destination = task.vaults["destination"]
@@ -99,7 +99,7 @@ def _predict_result(source: NamedVault, destination: NamedVault, counts: _Counts
 
 
 class _Walks:
-    """Walks through all folders of both vaults, with a word to the user now and then."""
+    """Run passes over all prefixes of both vaults, and show their progress at intervals."""
 
     def __init__(self, source: Vault, destination: Vault, show: Callable[[str], None]) -> None:
         self._copier = Copier(source, destination, self._tell)
@@ -108,6 +108,11 @@ class _Walks:
         self._last = time.monotonic()
 
     def all(self, activity: str, operation: Callable[[Copier, str], Count]) -> dict[str, Count]:
+        """Apply a ``Copier`` method to every top-level vault prefix, and return the object counts by prefix.
+
+        Args:
+            activity: The name of the pass in progress messages.
+        """
         self._doing = activity
         counts = {}
         for prefix in paths.FOLDERS:
@@ -115,18 +120,19 @@ class _Walks:
         return counts
 
     def _tell(self, prefix: str, object_count: int) -> None:
+        """Show a progress message, unless the previous one is recent."""
         if time.monotonic() > self._last + _PAUSE:
             self._last = time.monotonic()
             self._show(f"vault_migration: {self._doing}, {object_count} objects of {prefix}/ so far")
 
 
 def _count_copied(counts: _Counts) -> Counter[str]:
-    """How many objects were, or are to be, copied; only folders with any."""
+    """Return the number of objects that were copied or remain to be copied, for each prefix that has any."""
     return Counter({prefix: count.missing for prefix, count in counts.items() if count.missing})
 
 
 def _find_closing(source: NamedVault, destination: NamedVault) -> Head | None:
-    """The head of the source, when its last event says that the vault goes on in this destination."""
+    """Return the head of the source's event log if its last event records a migration to this destination."""
     head = event_log.read_head(source)
     event = _find_event(source, head.number)
     if event is None or event.action != moved_vault.ACTION:
@@ -137,6 +143,7 @@ def _find_closing(source: NamedVault, destination: NamedVault) -> Head | None:
 
 
 def _close(task: ControllerTask[protocol.Options], counts: _Counts) -> Head:
+    """Append the event that records the migration to the source's log, and return the log's new head."""
     source = task.vaults["source"]
     destination = task.vaults["destination"]
     object_count = sum(count.objects for count in counts.values())
@@ -152,6 +159,7 @@ def _close(task: ControllerTask[protocol.Options], counts: _Counts) -> Head:
 
 
 def _check_closed(source: NamedVault, closing_head: Head) -> None:
+    """Raise VaultStillUsed if the source's log has an event after the one that records the migration."""
     last_number = event_log.read_head(source).number
     if last_number == closing_head.number:
         return
@@ -167,13 +175,18 @@ def _check_closed(source: NamedVault, closing_head: Head) -> None:
 
 
 def _find_event(vault: Vault, number: int) -> Event | None:
+    """Return the event with this number, or None if it is missing or cannot be parsed."""
     contents = vault.read([paths.event(number)])
     events = event_statement.parse_all(contents.values())
     return next(events, None)
 
 
 def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
-    """Warnings: problems of the log that came along from the source."""
+    """Verify the destination's event log, and return warnings about problems that were copied from the source.
+
+    Raises:
+        EventLogError: The destination's log has problems, and they differ from those of the source's log.
+    """
     problems = _list_problems(destination, head)
     if problems and problems != _list_problems(source, head):
         raise EventLogError(f"destination: the log does not verify: {problems[0].text}; see lifecycle_log_info")
@@ -181,13 +194,13 @@ def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
 
 
 def _list_problems(vault: Vault, head: Head) -> list[event_check.Problem]:
-    """What does not verify, but for strangers, which stay where they are."""
+    """Verify the event log from ``head`` on, and return its problems except invalid names, which are not copied."""
     problems = event_log.verify(vault, [head], since=head.number).problems
     return [problem for problem in problems if problem.kind != "stranger"]
 
 
 def _warn_of_strangers(source: Vault) -> list[str]:
-    """A warning when something in the source is no object of a vault."""
+    """Return a warning if the source has entries whose names are not valid object paths."""
     names = []
     for prefix in paths.FOLDERS:
         names += source.strangers(f"{prefix}/", 10)
@@ -199,6 +212,7 @@ def _warn_of_strangers(source: Vault) -> list[str]:
 
 
 def _make_result(counts: _Counts, copied: Counter[str], head: Head, changed: bool) -> TaskResult:
+    """Build the module's result, with one row of object counts for each vault prefix."""
     rows: list[protocol.Row] = []
     for prefix, count in counts.items():
         rows.append(

@@ -2,11 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A recovery request in a file, for one agent who reaches no vault; and the agent's approvals in another file.
+"""Carry a recovery request in a file to an agent who cannot reach the vault, and the approvals back in another file.
 
-The file has what the agent's machine would read from the vault (docs/formats.md, "Carried requests"): public facts, and
-shares that this agent alone can open. So it may go by mail, stick or chat, and may be lost. Whoever alters it gets what
-a forger in the vault would: the agent's machine verifies it all. Only approvals are written, into a file beside it.
+The request file holds what the agent's machine would read from the vault (docs/formats.md, "Carried requests"): public
+facts, and shares that only this agent can decrypt. It may therefore travel by mail, USB stick or chat, and may be lost.
+Altering it gains an attacker no more than forging objects in the vault, because the agent's machine verifies
+everything. Only approvals are written, to a second file in the same directory.
 """
 
 from __future__ import annotations
@@ -21,26 +22,26 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
 
 _FORMAT = "keyops-carried/1"
-#: Bytes of a file: some hundred keys.
+#: The maximum file size in bytes, which is enough for a few hundred keys.
 _LIMIT = 64 * 1024 * 1024
 REQUEST = ".request"
 APPROVAL = ".approval"
-#: Where agents write.
+#: The vault prefixes under which agents store their signed statements.
 AGENTS_PREFIXES = ("approvals/", "lifts/")
 
 
 def dump(objects: Mapping[str, bytes]) -> bytes:
-    """The bytes of a file with these objects."""
+    """Serialize vault objects, given by path, as the content of a request file or an approval file."""
     encoded = {path: canonical.encode(content) for path, content in objects.items()}
     return canonical.dumps({"format": _FORMAT, "objects": encoded})
 
 
 def load(path: str) -> dict[str, bytes]:
-    """The objects of a file.
+    """Read a request file or an approval file, and return its vault objects by path.
 
     Raises:
-        FileError: it cannot be read.
-        FormatError: it is none of these files, or was damaged on its way.
+        FileError: The file cannot be read.
+        FormatError: The file is of another kind, or was damaged in transit.
     """
     content = safe_files.read_file(path, _LIMIT)
     try:
@@ -61,7 +62,11 @@ def _undo_transport_changes(content: bytes) -> bytes:
 
 
 def open_request(path: object, writable: bool) -> CarriedVault:
-    """The vault of a request file; raises OptionError if the path names none."""
+    """Open a recovery request file as a vault that saves new approvals to the approval file of the same name.
+
+    Raises:
+        OptionError: ``path`` is not the absolute path of a request file.
+    """
     if not isinstance(path, str) or not os.path.isabs(path) or not path.endswith(REQUEST):
         raise OptionError(
             "vault.path (keyops_request_file of the playbook): give the absolute path of the file that was sent to "
@@ -75,6 +80,7 @@ def open_request(path: object, writable: bool) -> CarriedVault:
         approvals = load(approval_path)
 
     def save(statements: dict[str, bytes]) -> None:
+        """Add the approvals among an agent's new statements to the approval file."""
         if not writable:
             raise VaultReadOnly("nothing is written in check mode")
         new_approvals = {name: content for name, content in statements.items() if name.startswith("approvals/")}
@@ -86,7 +92,10 @@ def open_request(path: object, writable: bool) -> CarriedVault:
 
 
 class CarriedVault(Vault):
-    """The objects of a request file or a letter as a vault. ``on_create`` gets the agent's new statements."""
+    """An in-memory vault with the objects of a request file or a letter.
+
+    The callback ``on_create`` receives the agent's new statements, by path.
+    """
 
     place = "request_file in memory"
 
@@ -106,6 +115,10 @@ class CarriedVault(Vault):
         return frozenset(new)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
+        """Return the paths that are in memory, and those of earlier events.
+
+        A request carries only the last event of the log, which implies that all lower numbers are taken.
+        """
         existing = set()
         for path in paths:
             is_earlier_event = path.startswith("events/") and path <= self._last_event
@@ -125,15 +138,15 @@ class CarriedVault(Vault):
 
 
 class RememberingVault(Vault):
-    """A vault that is asked once for each object, however many agents get it.
+    """A read-only cache that fetches each vault object once, however many agents receive it.
 
     Attributes:
-        objects: what was read since somebody emptied it.
+        objects: The objects that were read since the caller last emptied this dictionary, by path.
     """
 
     def __init__(self, vault: Vault) -> None:
         self._vault = vault
-        #: By path, the content; None where there is no object.
+        #: The content by path, or None if the object does not exist.
         self._contents: dict[str, bytes | None] = {}
         self._existing: dict[str, bool] = {}
         self.objects: dict[str, bytes] = {}

@@ -2,19 +2,20 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a vault is: a create-only object store, and nothing more.
+"""Define the vault contract: a create-only object store.
 
-Invariants, which one contract test suite checks for every backend:
+One contract test suite checks these invariants for every backend:
 
-- An object never changes. ``create`` leaves a name that exists as it is and says so, whatever the content.
-- ``create`` returns when what it created is durable, and two writers of one name never both create it.
-- The name of a destroyed object stays taken: it cannot be created again, so nobody can put another object there.
-- ``list`` names everything that was ever created; ``exists`` and ``read`` tell what still is.
-- What another program has put below a folder under a name that no object has is no object: ``list`` leaves it out, so
-  nobody can stop a reader with it, and ``strangers`` names it.
+- An object never changes. ``create`` leaves an existing object as it is, whatever the new content, and does not report
+  it as created.
+- ``create`` returns only when the new objects are durable. Of two writers of one name, at most one creates it.
+- The name of a destroyed object stays taken. It cannot be created again, so no other object can replace it.
+- ``list`` returns every name that was ever created; ``exists`` and ``read`` report only objects that still exist.
+- An entry that another program has stored under an invalid name is not an object. ``list`` skips it, so that it cannot
+  be used to stop a reader, and ``strangers`` reports it.
 
-All meaning lives above it, once (records, event log, ...). Names are checked here for every backend, so that no caller
-can reach anything but an object. An open vault belongs to the process that opened it.
+The meaning of objects (records, the event log, ...) is implemented once, above this contract. Names are validated here
+for every backend, so that a caller can reach nothing but objects. An open vault belongs to the process that opened it.
 """
 
 from __future__ import annotations
@@ -27,25 +28,28 @@ from types import TracebackType
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNameError
 
-#: One folder and one to four segments. No dots, no upper case: the same name means the same object everywhere.
+#: A top-level prefix and one to four segments. Without dots or upper case, a name means the same in every backend.
 _PATH = re.compile(r"[a-z]{1,32}(?:/[0-9a-z]{1,64}){1,4}")
 _PREFIX = re.compile(r"[a-z]{1,32}/(?:[0-9a-z]{1,64}/){0,3}")
 
-#: Bytes. Base64 of this still fits one entry of a Raft log with the usual limit of 1 MiB, so any vault can move to any.
+#: The maximum size of an object in bytes. In Base64, it still fits one entry of a Raft log with the usual limit of
+#: 1 MiB, so any vault can be migrated to any backend.
 CONTENT_LIMIT = 700_000
 
-#: Names in one page of the search for strangers.
+#: The number of names per page in the search for invalid names.
 _PAGE = 1000
 
-#: ``list`` means the method inside the classes.
+#: An alias for annotations inside vault classes, where the method ``list`` hides the built-in type.
 Paths = list[str]
 
 
 class Vault(ABC):
-    """The contract. Backends implement the methods with an underscore; paths reach them checked, unique and sorted.
+    """The base class of all vaults.
+
+    Backends implement the abstract methods, which receive validated, unique and sorted paths.
 
     Attributes:
-        place: where it is, in words without a credential (named.place_of); empty where it is unknown.
+        place: The vault's backend and location, without any credential (see named.py). It is empty if unknown.
     """
 
     place = ""
@@ -53,11 +57,11 @@ class Vault(ABC):
     _kept: dict[str, bytes] | None = None
 
     def create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
-        """Create objects, many at once, durably; returns the paths that were newly created.
+        """Store a batch of objects durably, and return the paths that were newly created.
 
         Raises:
-            ObjectNameError: for a name or content that no vault takes; nothing was created.
-            VaultError: when the vault cannot do it; some objects may have been created (ask again, it is idempotent).
+            ObjectNameError: A name or content is invalid. Nothing was created.
+            VaultError: The backend failed. Some objects may have been created; the call is safe to repeat.
         """
         for path, content in objects.items():
             if not isinstance(content, bytes) or len(content) > CONTENT_LIMIT:
@@ -68,14 +72,14 @@ class Vault(ABC):
         return self._create({path: objects[path] for path in sorted_paths})
 
     def exists(self, paths: Iterable[str]) -> frozenset[str]:
-        """Those of ``paths`` that exist (destroyed objects do not)."""
+        """Return the given paths whose objects exist. A destroyed object does not exist."""
         sorted_paths = _checked(paths)
         if not sorted_paths:
             return frozenset()
         return self._exists(sorted_paths)
 
     def read(self, paths: Iterable[str]) -> dict[str, bytes]:
-        """The content of those of ``paths`` that exist."""
+        """Return the contents of the given objects by path, omitting objects that do not exist."""
         unread = _checked(paths)
 
         prefetched = {}
@@ -93,20 +97,18 @@ class Vault(ABC):
         return contents
 
     def read_ahead(self, paths: Iterable[str]) -> dict[str, bytes]:
-        """Read objects that are never destroyed, and answer the next ``read`` of each of them from memory."""
+        """Read objects that are never destroyed, and serve the next ``read`` of each of them from memory."""
         contents = self.read(paths)
         self._kept = dict(contents)
         return contents
 
     def list(self, prefix: str, after: str = "", limit: int | None = None) -> Paths:
-        """Full paths below ``prefix`` (``records/``, ``records/<key ID>/``), sorted as bytes, greater than ``after``.
-
-        Destroyed objects are among them: their names are all that is left of them.
+        """Return the full paths under a prefix in byte order, including those of destroyed objects.
 
         Args:
-            prefix: ends with a slash.
-            after: the last path of the page before, or empty.
-            limit: at most so many, or None for all.
+            prefix: A prefix that ends with a slash, such as ``records/`` or ``records/<key ID>/``.
+            after: The last path of the previous page, or an empty string. Only greater paths are returned.
+            limit: The maximum number of paths, or None for all.
         """
         if not _PREFIX.fullmatch(prefix):
             raise ObjectNameError(f"{prefix[:200]!r} is not a valid vault object prefix")
@@ -123,7 +125,7 @@ class Vault(ABC):
         return names[:limit]
 
     def strangers(self, prefix: str, limit: int = 100) -> Paths:
-        """What lies below ``prefix`` and is no object, at most ``limit`` names: for reports, not for use."""
+        """Return up to ``limit`` entries under a prefix whose names are not valid object paths, for reporting only."""
         names: Paths = []
         cursor = ""
         while page := self._list(prefix, cursor, _PAGE):
@@ -134,46 +136,49 @@ class Vault(ABC):
         return names[:limit]
 
     def destroy(self, paths: Iterable[str]) -> None:
-        """Destroy the content of those of ``paths`` that exist, for good. Only for what dual control has condemned."""
+        """Permanently destroy the contents of the given objects, if they exist.
+
+        Call this only for objects whose destruction was approved under dual control.
+        """
         sorted_paths = _checked(paths)
         if sorted_paths:
             self._destroy(sorted_paths)
 
     @contextmanager
     def destroying(self) -> Iterator[None]:
-        """For a block that destroys objects: raises VaultError before it if they could not be erased afterwards."""
+        """Wrap a block that destroys objects; raise VaultError before it if their bytes could not be erased."""
         yield
 
     def require_writable(self) -> None:
-        """Raise VaultError when nothing can be written here: for who changes a host first, and then writes.
+        """Raise VaultError if the vault is read-only. Use this before changing a host and then writing to the vault.
 
-        What is found out only by writing (a full disk, a policy for this one folder) is not looked for.
+        Failures that only a write reveals, such as a full disk or a policy for one prefix, are not detected.
         """
         return
 
     def share_end(self, prefix: str, number: int) -> None:
-        """Tell the other workers of this play where a numbered series ends, if searching for that is expensive."""
+        """Pass the last number of a numbered series to the play's other workers, if searching for it is expensive."""
         return
 
     def recall_end(self, prefix: str) -> int:
-        """The highest number that a worker has shared, or 0. It is only a hint where to start the search."""
+        """Return the highest number of a series that a worker has shared, or 0, as a hint where to start searching."""
         return 0
 
     def release_memory(self) -> None:
-        """Drop what is cached: for a long task that does not come back to the objects it has used."""
+        """Drop cached data. This is for long tasks that do not read the same objects again."""
         return
 
     def warnings(self) -> Paths:
-        """Warnings about the storage, which every task reports. It sends no request, and works after ``close``."""
+        """Return the storage warnings that every task reports. This sends no request, and works after ``close``."""
         return []
 
     def remarks(self) -> list[str]:  # type: ignore[valid-type]  # ``list`` is the method here
-        """What whoever uses this vault should know of their credential, a sentence each."""
+        """Return warnings about the credential in use, such as its approaching expiry, one sentence each."""
         return []
 
     @abstractmethod
     def close(self) -> None:
-        """Give up all resources; closing twice is no error."""
+        """Release all resources. Closing a vault twice is not an error."""
 
     def __enter__(self) -> Vault:
         return self
@@ -205,6 +210,7 @@ class Vault(ABC):
 
 
 def _checked(paths: Iterable[str]) -> Paths:
+    """Return the object paths sorted and without duplicates; raise ObjectNameError if one is invalid."""
     unique = set(paths)
     for path in unique:
         if not isinstance(path, str) or not _PATH.fullmatch(path):

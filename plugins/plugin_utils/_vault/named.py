@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Which of several vaults: its place in words, and errors that name the option by which it was given.
+"""Distinguish several vaults by their addresses, and by the option names in their error messages.
 
-Backends call the option ``vault`` in their messages. Where it has another name, the message gets that.
+Backends always call the option ``vault`` in their messages. If it has another name, the messages are rewritten.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ _OPTION = re.compile(rf"\bvault(?=\.(?:{_SUBOPTIONS})\b)|^vault(?=:)")
 
 @contextmanager
 def naming_option(name: str, always: bool = False) -> Iterator[None]:
-    """Errors of the block name this option.
+    """Replace the option name ``vault`` with ``name`` in the messages of errors that the block raises.
 
     Args:
-        always: also those that name no option; for blocks in which several vaults are open.
+        always: Also prefix every message that does not begin with ``name``. Use this if several vaults are open.
     """
     try:
         yield
@@ -42,10 +42,10 @@ def naming_option(name: str, always: bool = False) -> Iterator[None]:
 
 
 def place_of(options: Mapping[str, object]) -> str:
-    """Where a vault is, for people and the event log; holds no credential.
+    """Return a vault's backend and location as text for messages and the event log, without any credential.
 
     Raises:
-        OptionError: when the options cannot be.
+        OptionError: The options are invalid.
     """
     if options.get("backend") != "openbao":
         backend = options.get("backend") or "sqlite"
@@ -60,7 +60,7 @@ def place_of(options: Mapping[str, object]) -> str:
 
 
 class NamedVault(Vault):
-    """A vault that knows its option and its place."""
+    """A wrapper that names the vault's option, such as ``source``, in all errors and warnings."""
 
     def __init__(self, vault: Vault, name: str, address: str) -> None:
         self.name = name
@@ -71,12 +71,12 @@ class NamedVault(Vault):
         self._vault.close()
 
     def require_writable(self) -> None:
-        """As in the contract."""
+        """Raise VaultError if the wrapped vault is read-only."""
         with naming_option(self.name, always=True):
             self._vault.require_writable()
 
     def warnings(self) -> Paths:
-        """As in the contract."""
+        """Return the wrapped vault's storage warnings, with this vault's option name in them."""
         return [_OPTION.sub(self.name, text) for text in self._vault.warnings()]
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
@@ -96,7 +96,7 @@ class NamedVault(Vault):
             return self._vault.list(prefix, after, limit)
 
     def strangers(self, prefix: str, limit: int = 100) -> Paths:
-        """What lies below ``prefix`` and is no object."""
+        """Return up to ``limit`` entries under a prefix whose names are not valid object paths."""
         with naming_option(self.name, always=True):
             return self._vault.strangers(prefix, limit)
 

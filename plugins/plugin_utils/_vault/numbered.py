@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Numbered objects in a vault (record revisions, freezes, approvals): read and added in bulk, many series at once.
+"""Read and extend series of numbered vault objects (record revisions, freezes, approvals), many series at once.
 
-A series is counted from 1; readers walk from 1 while the numbers exist. A number is claimed by creating it, so two
-writers never share one and nothing is overwritten. A number whose object was destroyed stays taken and ends the series:
-adding behind it would hide the new object from every reader, so that is refused.
+A series starts at 1, and readers continue until a number is missing. A writer claims a number by creating its object,
+so two writers never share a number and nothing is overwritten. The number of a destroyed object stays taken and ends
+the series. Adding an object after it is refused, because no reader would find that object.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from itertools import chain, count
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DestroyedRefused
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: From the name of a series and a number to the object's path.
+#: Returns an object's path, given the name of its series and its number.
 PathOf = Callable[[str, int], str]
 #: The number of large objects that are read in one call.
 _AT_ONCE = 4
@@ -26,7 +26,10 @@ _MAX_WINDOW = 64
 
 
 def read(vault: Vault, path_of: PathOf, names: Iterable[str]) -> dict[str, list[bytes]]:
-    """Every series from 1 while it goes on, in rounds for all of them at once; an unknown name has an empty list."""
+    """Return the contents of each named series, from number 1 up to the first gap.
+
+    Each round reads from all series in one call. A series that does not exist has an empty list.
+    """
     series: dict[str, list[bytes]] = {name: [] for name in names}
     unfinished = set(series)
     window = 1
@@ -48,7 +51,7 @@ def read(vault: Vault, path_of: PathOf, names: Iterable[str]) -> dict[str, list[
 
 
 def walk(vault: Vault, path_of: Callable[[int], str]) -> Iterator[tuple[str, bytes]]:
-    """Paths and contents of one series of large objects, a few at a time."""
+    """Yield the path and content of each object in one series of large objects, reading a few at a time."""
     for start in count(1, _AT_ONCE):
         paths = [path_of(number) for number in range(start, start + _AT_ONCE)]
         objects = vault.read(paths)
@@ -59,13 +62,13 @@ def walk(vault: Vault, path_of: Callable[[int], str]) -> Iterator[tuple[str, byt
 
 
 def add(vault: Vault, path_of: PathOf, contents: Mapping[str, Callable[[int], bytes]]) -> dict[str, int]:
-    """Add one object to each series; returns the number that each got.
+    """Append one object to each series, and return the new objects' numbers by series name.
 
     Args:
-        contents: per series, from its number to the content.
+        contents: By series name, a function that builds the object's content from its number.
 
     Raises:
-        DestroyedRefused: when a series ends in a destroyed object; the others were added.
+        DestroyedRefused: A series ends with a destroyed object. The objects of the other series were added.
     """
     assigned: dict[str, int] = {}
     destroyed: list[str] = []
@@ -104,6 +107,7 @@ def add(vault: Vault, path_of: PathOf, contents: Mapping[str, Callable[[int], by
 
 
 def _find_first_free(vault: Vault, path_of: PathOf, starts: Mapping[str, int]) -> dict[str, int]:
+    """Return, for each series, the first number at or after its start number under which no object exists."""
     free: dict[str, int] = {}
     pending = dict(starts)
     window = 1

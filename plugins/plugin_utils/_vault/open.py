@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""From the option ``vault`` to an open vault."""
+"""Open the vault that the option ``vault`` specifies."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named impo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
-# The client of a server takes a while to load, and its workers share their login. So it is loaded before Ansible forks.
-# Only the workers know the option: whoever has installed the library is taken to use it.
+# The server client is slow to import, and the workers share one login, so it is imported before Ansible forks.
+# Only the workers know which backend is configured, so an installed hvac is taken to mean that a server is used.
 if importlib.util.find_spec("hvac"):
     importlib.import_module("ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao")
 
@@ -31,19 +31,19 @@ if importlib.util.find_spec("hvac"):
 def open_vault(
     options: Mapping[str, object] | None, check_mode: bool = False, make: bool = True, allow_missing: bool = False
 ) -> Vault:
-    """The vault that the option ``vault`` names.
+    """Open and return the vault that the option ``vault`` specifies.
 
     Args:
-        options: the validated value of the option ``vault``.
-        check_mode: open for reading only and make nothing.
-        make: a missing SQLite vault is made; in check mode it behaves as an empty one. Otherwise it must be there: a
-            mistyped path must not look like a vault that holds nothing.
-        may_miss: a missing SQLite vault is an ``EmptyVault``, and is not made.
+        options: The validated value of the option ``vault``.
+        check_mode: Open the vault read-only, and create nothing.
+        make: Create a missing SQLite vault; in check mode, treat it as empty. If false, the vault must exist, so
+            that a mistyped path is not mistaken for an empty vault.
+        allow_missing: Return an ``EmptyVault`` for a missing SQLite vault instead of creating it.
 
     Raises:
-        OptionError: when the option is missing or incomplete.
-        VaultUnavailable: when there is none, and none may be made.
-        VaultError: when the vault cannot be opened.
+        OptionError: The option is missing or incomplete.
+        VaultUnavailable: The vault does not exist and may not be created.
+        VaultError: The vault cannot be opened.
     """
     if not options:
         raise OptionError("vault: this needs a vault; set for example vault: {backend: sqlite, path: /absolute/path}")
@@ -60,10 +60,12 @@ def open_vault(
 
 
 def _open_carried(options: Mapping[str, object], check_mode: bool) -> Vault:
+    """Open a recovery request file as a vault."""
     return open_request(options.get("path"), writable=not check_mode)
 
 
 def _open_openbao(options: Mapping[str, object], check_mode: bool) -> Vault:
+    """Open a vault on an OpenBao or HashiCorp Vault server."""
     # Imported here because it needs the optional library hvac.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao import OpenBaoVault
 
@@ -81,6 +83,7 @@ def find_path_to_create(options: Mapping[str, object]) -> str | None:
 
 
 def _read_path(options: Mapping[str, object]) -> str:
+    """Return the normalized path of a SQLite vault's file; raise OptionError unless it is an absolute file path."""
     path = options.get("path")
     if not isinstance(path, str) or not os.path.isabs(path) or path.endswith("/") or "\0" in path:
         raise OptionError("vault.path: the SQLite vault needs the absolute path of its file")
@@ -88,11 +91,13 @@ def _read_path(options: Mapping[str, object]) -> str:
 
 
 def _exists(path: str) -> bool:
-    # An empty file is what a run leaves that was killed before it made the tables.
+    """Return whether a non-empty SQLite vault file exists; raise VaultUnsafe if other users could tamper with it."""
+    # A run that was killed before it created the tables leaves an empty file.
     return sqlite_file.check(path) and os.path.getsize(path) > 0
 
 
 def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bool, allow_missing: bool) -> Vault:
+    """Open a SQLite vault. If it is missing, create it, treat it as empty or fail, as ``open_vault`` describes."""
     path = _read_path(options)
     if _exists(path):
         return SqliteVault(path, writable=not check_mode)
@@ -113,7 +118,7 @@ def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bo
 
 
 def announce_creation(path: str, check_mode: bool) -> str:
-    """Return the warning about a vault that a task creates."""
+    """Return the warning that a task has created a new, empty vault, or would create one in check mode."""
     action = "would be created" if check_mode else "was created"
     return (
         f"A new, empty vault {action} at {path}. If you have a vault already, stop and correct keyops_vault. "
@@ -122,18 +127,18 @@ def announce_creation(path: str, check_mode: bool) -> str:
 
 
 def explain_missing(path: str) -> VaultUnavailable:
-    """That there is no SQLite vault at a path."""
+    """Return the error for a SQLite vault that does not exist."""
     return VaultUnavailable(f"vault.path: there is no vault at {path}; specify the one that key_archive created")
 
 
 class EmptyVault(Vault):
-    """What a vault that was never made looks like in check mode."""
+    """A read-only stand-in for a vault that has not been created, as in check mode."""
 
     def close(self) -> None:
         return
 
     def require_writable(self) -> None:
-        """As in the contract."""
+        """Raise VaultReadOnly, because this vault has no storage."""
         raise VaultReadOnly("nothing is created in check mode")
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:

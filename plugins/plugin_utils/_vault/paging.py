@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Reads everything below a prefix, in the order of the paths, in memory that does not grow with the vault."""
+"""Read everything under a vault prefix in path order, with memory use that does not grow with the vault."""
 
 from __future__ import annotations
 
@@ -11,19 +11,22 @@ from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Paths in one listing.
+#: The number of paths that one call lists.
 _NAMES = 5000
 
 
 def walk_paths(vault: Vault, prefix: str, after: str = "") -> Iterator[str]:
-    """The paths, including those of destroyed objects."""
+    """Yield the sorted paths under a prefix that are greater than ``after``, including those of destroyed objects."""
     while page := vault.list(prefix, after=after, limit=_NAMES):
         yield from page
         after = page[-1]
 
 
 def read_each(vault: Vault, paths: Iterable[str], batch_size: int = 8) -> Iterator[tuple[str, bytes]]:
-    """Path and content of those that exist. The default suits handovers, which may have half a megabyte each."""
+    """Yield the path and content of each given object that exists, reading in batches.
+
+    The default batch size suits share handovers, which may have half a megabyte each.
+    """
     remaining = iter(paths)
     while batch := list(islice(remaining, batch_size)):
         contents = vault.read(batch)
@@ -33,5 +36,5 @@ def read_each(vault: Vault, paths: Iterable[str], batch_size: int = 8) -> Iterat
 
 
 def walk_objects(vault: Vault, prefix: str, batch_size: int = 8) -> Iterator[tuple[str, bytes]]:
-    """Both together."""
+    """Yield the path and content of every existing object under a prefix, in path order."""
     return read_each(vault, walk_paths(vault, prefix), batch_size)

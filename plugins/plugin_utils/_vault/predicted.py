@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Check mode: a vault as it would be with some more objects, which nobody writes."""
+"""Simulate writes to a vault in check mode."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 class PredictedVault(Vault):
-    """Reads ``objects`` as if the vault had them, and creates more in memory."""
+    """A view of a vault with additional objects, which are held in memory and never written."""
 
     def __init__(self, vault: Vault, objects: Mapping[str, bytes]) -> None:
         self.place = vault.place
@@ -21,9 +21,10 @@ class PredictedVault(Vault):
         self._objects = dict(objects)
 
     def close(self) -> None:
-        """The vault is closed by who has opened it."""
+        """Leave the underlying vault open; the caller that opened it closes it."""
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        """Add the objects whose names are not taken to memory only, and return their paths."""
         # The name of a destroyed object stays taken, and only a listing shows it.
         prefixes = {path.rpartition("/")[0] for path in objects}
         taken: set[str] = set()

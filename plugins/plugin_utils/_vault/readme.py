@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The pages that every vault carries, so that whoever finds only the vault can open its keys.
+"""Store the recovery instructions in every vault, so that its keys can be recovered without this software.
 
-- They are generated copies of pages in docs/, since a distribution may package the collection without that directory.
-- They stand under the name README, which no object can have: no reader of objects meets them.
-- Pages of a newer release stay: they know formats that the vault may hold and an older release does not.
+- The pages are generated copies of pages in docs/, since a distribution may omit that directory from the collection.
+- They are stored under the name README, which is not a valid object name, so readers of objects never see them.
+- Pages from a newer release are kept, because the vault may hold formats that only they describe.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ from functools import lru_cache
 from pathlib import Path
 
 _PAGES = Path(__file__).with_name("pages")
-#: In the order in which they are read.
+#: The pages' names, in reading order.
 NAMES = ("break-glass.md", "break-glass-special.md", "formats.md")
 
-#: What a key is opened with. No release drops one of these formats, so the pages that name more of them are newer.
+#: The formats that are needed to recover a key. No release drops one, so pages that mention more of them are newer.
 _FORMAT = re.compile(r"keyops-(?:record|share)/[0-9]+")
 
-#: The file keeps this text as it stands, at its beginning: ``strings`` and ``.schema`` show it.
+#: SQLite stores this text verbatim near the start of the file, where ``strings`` and ``.schema`` show it.
 _TABLE = """CREATE TABLE IF NOT EXISTS README (
   -- This file holds private keys, sealed. How to open one without the software that wrote it: SELECT text FROM README
   page TEXT NOT NULL, text TEXT NOT NULL)"""
@@ -32,12 +32,12 @@ _TABLE = """CREATE TABLE IF NOT EXISTS README (
 
 @lru_cache(maxsize=1)
 def write_pages() -> dict[str, str]:
-    """The text of each page by its name."""
+    """Return this release's recovery instructions, as text by page name."""
     return {name: (_PAGES / f"{name}.txt").read_text(encoding="utf-8") for name in NAMES}
 
 
 def is_due(stored_pages: Mapping[str, object]) -> bool:
-    """Whether a vault that carries these pages should get ours in their place."""
+    """Return whether a vault's recovery instructions differ from this release's and are not from a newer release."""
     own_pages = write_pages()
     if stored_pages == own_pages:
         return False
@@ -45,7 +45,7 @@ def is_due(stored_pages: Mapping[str, object]) -> bool:
 
 
 def write(connection: sqlite3.Connection) -> None:
-    """Put the pages into a SQLite vault where they are due, in the transaction that is open."""
+    """Store the recovery instructions in a SQLite vault if they are missing or outdated, in the open transaction."""
     connection.execute(_TABLE)
     stored_pages = dict(connection.execute("SELECT page, text FROM README"))
     if is_due(stored_pages):
@@ -54,6 +54,7 @@ def write(connection: sqlite3.Connection) -> None:
 
 
 def _list_formats(pages: Mapping[str, object]) -> set[str]:
+    """Return the identifiers of the record and share formats that the pages mention."""
     formats = set()
     for text in pages.values():
         formats.update(_FORMAT.findall(str(text)))

@@ -2,17 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The embedded vault: one SQLite file with one owner.
+"""Implement the embedded vault: one SQLite file with one owner.
 
-- Write-ahead log with ``synchronous=FULL``: what ``create`` returned is on the disk. The file must lie on a local file
-  system (SQLite's write-ahead log does not work over NFS).
-- The log is written back into the file by who is alone with it, and by nobody else: SQLite up to 3.51.2 can damage a
-  file when one connection writes the log back while another one commits and starts the log anew. A log that nobody
-  writes back beside others is never started anew beside others.
-- Rows are immutable: triggers let no UPDATE, no REPLACE, and no DELETE but of condemned objects pass. That guards
-  against accidents and other tools; the file's owner can always drop a trigger, and the event log's chain and the heads
-  kept elsewhere find that out. There is one file owner instead of the separate credentials that a vault server has.
-- A file that is another application's database is refused before anything in it is changed.
+- The database uses a write-ahead log (WAL) with ``synchronous=FULL``, so objects are on disk when ``create`` returns.
+  The file must be on a local file system, because SQLite's WAL does not work over NFS.
+- The WAL is checkpointed (written back into the file) only by a connection that has the file to itself. SQLite up to
+  3.51.2 can corrupt a file if one connection checkpoints while another commits and resets the WAL. A WAL that is never
+  checkpointed while other connections are open is never reset while they are open.
+- Rows are immutable: triggers block UPDATE, REPLACE, and DELETE except of objects in the table ``condemned``, which
+  holds the names of destroyed objects. This guards against accidents and other tools. The file's owner can always drop
+  a trigger; the event log's hash chain and the heads kept elsewhere detect that. One file owner takes the role of the
+  separate credentials of a vault server.
+- Another application's database is refused before anything in it is changed.
 """
 
 from __future__ import annotations
@@ -51,13 +52,13 @@ _NOT_ERASED = "the objects were deleted, but their bytes are not erased yet"
 #: Old builds of SQLite accept at most 999 variables in a statement.
 _PATHS_PER_QUERY = 500
 
-#: Bytes of the write-ahead log at which a writer that is alone writes it back before it goes on. Names are digests:
-#: among a million, each new one changes another page of the index. The longer the log, the more of its pages replace
-#: earlier ones, which are not written back. With 64 MiB, one more record took 1.3 times as long.
+#: The WAL size in bytes above which a writer checkpoints, if it has the file to itself. Names are digests, so among a
+#: million objects each new one changes a different index page. The longer the WAL, the more of its pages supersede
+#: earlier ones, which then need not be written back. With 64 MiB, adding a record took 1.3 times as long.
 LOG_LIMIT = 256 << 20
 
-#: ``content`` lies in the order of creation and the index holds names alone, so asking for names reads no content.
-#: REPLACE deletes without firing DELETE triggers, therefore the INSERT trigger leaves taken names and numbers alone.
+#: ``content`` is stored in creation order and the index holds only names, so a query for names reads no content.
+#: REPLACE deletes without firing DELETE triggers, so the INSERT trigger ignores rows whose name or number is taken.
 _SCHEMA = (
     "CREATE TABLE object (number INTEGER PRIMARY KEY, path TEXT NOT NULL UNIQUE, content BLOB NOT NULL)",
     "CREATE TABLE condemned (path TEXT NOT NULL PRIMARY KEY) WITHOUT ROWID",
@@ -94,14 +95,14 @@ _REMEDIES = (
 
 
 class SqliteVault(Vault):
-    """A vault in the file ``path``, which exists and was checked (see sqlite_file.py)."""
+    """A vault in a SQLite file that already exists and has passed the checks of sqlite_file.py."""
 
     def __init__(self, path: str, writable: bool = True) -> None:
-        """Open the file; make the tables when it is empty.
+        """Open the database, and create the tables if it is empty and ``writable`` is true.
 
         Raises:
-            NotAVault: when the file is something else, damaged, or of another release.
-            VaultError: when it cannot be opened or is busy for too long.
+            NotAVault: The file is not a vault, is damaged, or has another release's schema.
+            VaultError: The file cannot be opened, or stays locked for too long.
         """
         self._path = path
         self._process = os.getpid()
@@ -109,7 +110,7 @@ class SqliteVault(Vault):
         self._has_readme = False
         self._is_destroying = False
         try:
-            # mode=rw: never make a file here; sqlite_file.make does it with the right mode.
+            # mode=rw never creates the file; sqlite_file.py does that, with the right permissions.
             self._connection = sqlite3.connect(
                 f"file://{quote(path)}?mode=rw", uri=True, isolation_level=None, timeout=0
             )
@@ -125,20 +126,21 @@ class SqliteVault(Vault):
         self._connection.close()
 
     def release_memory(self) -> None:
-        """As in the contract."""
+        """Free SQLite's page cache."""
         self._run(lambda connection: connection.execute("PRAGMA shrink_memory"))
 
     def warnings(self) -> Paths:
-        """As in the contract."""
+        """Return a warning if the vault file is on a network file system."""
         return sqlite_file.list_warnings(self._path)
 
     def require_writable(self) -> None:
-        """As in the contract. SQLite opens a file that can only be read, and tells so with the first object."""
+        """Raise VaultReadOnly unless the file is writable. SQLite itself reports that only at the first write."""
         self._refuse_unless_writable()
         if not os.access(self._path, os.W_OK, effective_ids=True):
             raise self._translate(sqlite3.OperationalError("readonly database"))
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        """Insert the objects whose names are not taken, in one transaction, and return their paths."""
 
         def insert_objects(connection: sqlite3.Connection) -> frozenset[str]:
             statement = "INSERT OR IGNORE INTO object (path, content) VALUES (?, ?)"
@@ -182,6 +184,7 @@ class SqliteVault(Vault):
         return [path for (path,) in rows]
 
     def _destroy(self, paths: Paths) -> None:
+        """Delete the objects and record their names as destroyed. Outside ``destroying``, also erase their bytes."""
 
         def delete_objects(connection: sqlite3.Connection) -> None:
             with _writing(connection):
@@ -196,7 +199,10 @@ class SqliteVault(Vault):
 
     @contextmanager
     def destroying(self) -> Iterator[None]:
-        """As in the contract. The log is erased once, at the end: a reader who comes later interrupts nothing."""
+        """Wrap a block that destroys objects; raise VaultError before it if another process has the file open.
+
+        Deleted bytes are erased once, at the end, so a reader that opens the file later does not interrupt the block.
+        """
         self._refuse_unless_writable()
         self._erase_log(READER_PATIENCE, "nothing was destroyed")
         self._is_destroying = True
@@ -207,7 +213,12 @@ class SqliteVault(Vault):
         self._erase_log(PATIENCE, _NOT_ERASED)
 
     def _erase_log(self, timeout: float, outcome: str) -> None:
-        """Deleted content is overwritten with zeros (secure_delete) once the write-ahead log is written back."""
+        """Checkpoint the write-ahead log, which overwrites deleted content with zeros (``secure_delete``).
+
+        Args:
+            timeout: Seconds to wait for other processes to close the file.
+            outcome: The consequence of a timeout, for the error message.
+        """
         try:
             self._run(_write_log_back, timeout)
         except VaultUnavailable as error:
@@ -219,7 +230,7 @@ class SqliteVault(Vault):
             ) from error
 
     def _shorten_log(self) -> None:
-        """Write a long log back if nobody else has the file open; otherwise whoever closes it last does."""
+        """Checkpoint an oversized write-ahead log, unless another connection is open; the last one to close does it."""
         wal_path = f"{self._path}-wal"
         if not os.path.exists(wal_path) or os.path.getsize(wal_path) <= LOG_LIMIT:
             return
@@ -232,6 +243,7 @@ class SqliteVault(Vault):
         self._run(_use_log)
 
     def _select(self, columns: str, paths: Paths) -> list[tuple[Any, ...]]:
+        """Return the given columns of the objects with these paths."""
 
         def fetch_rows(connection: sqlite3.Connection) -> list[tuple[Any, ...]]:
             rows: list[tuple[Any, ...]] = []
@@ -246,6 +258,7 @@ class SqliteVault(Vault):
         return self._run(fetch_rows)
 
     def _prepare(self, connection: sqlite3.Connection) -> None:
+        """Configure a new connection, create the schema in an empty database, and check that the file is a vault."""
         connection.execute("PRAGMA trusted_schema = OFF")
         connection.execute("PRAGMA synchronous = FULL")
         connection.execute("PRAGMA secure_delete = ON")
@@ -265,15 +278,18 @@ class SqliteVault(Vault):
             connection.execute("PRAGMA query_only = ON")
 
     def _is_new(self, connection: sqlite3.Connection) -> bool:
+        """Return whether the database has no schema, application ID or schema version yet."""
         schema_entries = connection.execute("SELECT count(*) FROM sqlite_master").fetchone()[0]
         return self._read_kind(connection) == (0, 0) and schema_entries == 0
 
     def _read_kind(self, connection: sqlite3.Connection) -> tuple[int, int]:
+        """Return the database's application ID and schema version."""
         application_id = connection.execute("PRAGMA application_id").fetchone()[0]
         version = connection.execute("PRAGMA user_version").fetchone()[0]
         return application_id, version
 
     def _check_kind(self, connection: sqlite3.Connection) -> None:
+        """Raise NotAVault unless the database is a vault with this release's schema version."""
         application_id, version = self._read_kind(connection)
         if application_id != APPLICATION_ID:
             raise NotAVault(
@@ -285,11 +301,12 @@ class SqliteVault(Vault):
             )
 
     def _refuse_unless_writable(self) -> None:
+        """Raise VaultReadOnly if the vault was opened read-only."""
         if not self._writable:
             raise VaultReadOnly(f"the vault {self._path} was opened for reading only (check mode)")
 
     def _run(self, operation: Callable[[sqlite3.Connection], _Result], timeout: float | None = None) -> _Result:
-        """The result of ``work``, which is done again from its start while other processes hold the lock."""
+        """Run a database operation and return its result, retrying from its start while the database is locked."""
         if os.getpid() != self._process:
             raise VaultError("an open vault cannot be passed to another process; open it there")
 
@@ -301,11 +318,12 @@ class SqliteVault(Vault):
             except sqlite3.Error as error:
                 if "lock" not in str(error) or time.monotonic() > deadline:
                     raise self._translate(error) from error
-            # SQLite's own waiting goes up to 100 ms; with many short writers that leaves the disk idle.
+            # SQLite's own busy handler sleeps for up to 100 ms, which leaves the disk idle with many short writers.
             time.sleep(pause * random.uniform(0.5, 1.5))  # noqa: S311
             pause = min(pause * 1.5, 0.02)
 
     def _translate(self, error: sqlite3.Error) -> VaultError:
+        """Convert a SQLite error to the matching VaultError, with a remedy in its message."""
         for fragment, error_class, remedy in _REMEDIES:
             if fragment in str(error):
                 return error_class(f"vault.path: {self._path}: {remedy} ({error})")
@@ -313,23 +331,24 @@ class SqliteVault(Vault):
 
 
 def _write_log_back(connection: sqlite3.Connection) -> None:
-    """Write the log back and remove it. SQLite leaves the log only under the exclusive lock of the whole file.
+    """Checkpoint and remove the write-ahead log by leaving WAL mode, which needs an exclusive lock on the whole file.
 
     Raises:
-        sqlite3.OperationalError: that the database is locked, while anybody else has it open.
+        sqlite3.OperationalError: The database is locked, because another connection is open.
     """
     connection.execute("PRAGMA journal_mode = DELETE")
     _use_log(connection)
 
 
 def _use_log(connection: sqlite3.Connection) -> None:
+    """Switch the database to write-ahead logging, unless it is already in that mode."""
     if connection.execute("PRAGMA journal_mode").fetchone()[0] != "wal":
         connection.execute("PRAGMA journal_mode = WAL")
 
 
 @contextmanager
 def _writing(connection: sqlite3.Connection) -> Iterator[None]:
-    """One transaction that holds the write lock from its start, so that no check in it can become stale."""
+    """Run the block in a transaction that holds the write lock from its start, so that no check in it becomes stale."""
     connection.execute("BEGIN IMMEDIATE")
     try:
         yield

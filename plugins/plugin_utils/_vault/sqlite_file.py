@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The file of a SQLite vault: made for its owner alone, and refused when anybody else could have touched it.
+"""Create a SQLite vault's file for its owner only, and refuse a file that another user could have changed.
 
-The vault holds no secret, but whoever can write the file can withhold and forge, and whoever can write the folder can
-plant a ``-wal`` or ``-journal`` beside the file, which SQLite would play back into it.
+The vault holds no secret, but an attacker who can write the file can withhold and forge objects. One who can write the
+directory can plant a ``-wal`` or ``-journal`` file, which SQLite would replay into the vault.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _NETWORK_TYPES = frozenset(
 
 
 def list_warnings(path: str) -> list[str]:
-    """A warning if the file is on a network file system, where clients do not share the write-ahead log's index."""
+    """Return a warning if the file is on a network file system, whose clients do not share SQLite's WAL index."""
     try:
         device = os.stat(path).st_dev
         with open(_MOUNTS, encoding="utf-8", errors="replace") as mounts:
@@ -49,15 +49,15 @@ def list_warnings(path: str) -> list[str]:
 
 
 def check(path: str) -> bool:
-    """Whether there is a vault file; a file or folder that others can reach is refused.
+    """Check the ownership and permissions of a vault file and its directory, and return whether the file exists.
 
-    It only looks at the file and never opens it: closing any descriptor of it would drop the locks that SQLite holds on
-    it in this process (POSIX advisory locks). Looking by name is safe because nobody else can write the folder.
+    The file is never opened, because closing any descriptor of it would drop the POSIX advisory locks that SQLite holds
+    on it in this process. Checking by name is safe because no other user can write the directory.
 
     Raises:
-        VaultUnsafe: for a symlink, a foreign owner, or an open mode; the message tells the remedy.
-        NotAVault: when it is no regular file.
-        VaultForbidden: when the folder cannot be searched.
+        VaultUnsafe: The file is a symbolic link, or the file or directory has another owner or a permissive mode.
+        NotAVault: The file is not a regular file.
+        VaultForbidden: The directory cannot be searched.
     """
     directory = os.path.dirname(path)
     try:
@@ -72,16 +72,16 @@ def check(path: str) -> bool:
 
 
 def make(path: str) -> None:
-    """Make an empty vault file, mode 0600, and its folder, mode 0700, durably; a file that exists is left alone.
+    """Durably create an empty vault file with mode 0600, and its directory with mode 0700. Keep an existing file.
 
     Raises:
-        VaultForbidden, VaultFull, OptionError: when the file or folder cannot be made.
+        VaultForbidden, VaultFull, OptionError: The file or directory cannot be created.
     """
     directory = os.path.dirname(path)
     try:
         _make_folders(directory)
         _check_folder(directory, os.stat(directory))
-        # Others never have it, and its owner has it under any umask; a link planted here is not followed.
+        # Other users never have access, the owner has it under any umask, and a planted link is not followed.
         descriptor = os.open(path, os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_WRONLY | os.O_CLOEXEC, 0o600)
         os.fchmod(descriptor, 0o600)
         # This process cannot hold a lock on a file that did not exist, so closing the descriptor drops none.
@@ -99,6 +99,7 @@ def make(path: str) -> None:
 
 
 def _make_folders(directory: str) -> None:
+    """Durably create a directory and its missing parents, each with mode 0700."""
     if os.path.isdir(directory):
         return
 
@@ -115,6 +116,7 @@ def _make_folders(directory: str) -> None:
 
 
 def _sync_folder(directory: str) -> None:
+    """Flush a directory's entries to disk."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(descriptor)
@@ -123,6 +125,7 @@ def _sync_folder(directory: str) -> None:
 
 
 def _check_folder(directory: str, status: os.stat_result) -> None:
+    """Raise an error unless the vault's directory belongs to root or this user, and only its owner can write it."""
     if not stat.S_ISDIR(status.st_mode):
         raise OptionError(f"vault.path: {directory} is not a directory; specify a file in a directory")
     if status.st_mode & 0o022:
@@ -135,6 +138,7 @@ def _check_folder(directory: str, status: os.stat_result) -> None:
 
 
 def _check_file(path: str, status: os.stat_result) -> None:
+    """Raise an error unless the vault file is a regular file of this user, with no permissions beyond mode 0600."""
     if stat.S_ISLNK(status.st_mode):
         raise VaultUnsafe(f"vault.path: {path} is a symbolic link; name the vault file itself")
     if not stat.S_ISREG(status.st_mode):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What was probably meant by a mistyped name or value."""
+"""Build "did you mean" hints for mistyped names and IDs."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def suggest(value: object, names: Collection[str]) -> str:
-    """The end of a message: the nearest name, or nothing when none is near."""
+    """Return a "did you mean" suffix with the name closest to ``value``, or an empty string if none is close."""
     return _format_hint(difflib.get_close_matches(str(value), names, n=1))
 
 
 def list_unknown(typed: Iterable[object], known: Iterable[object]) -> list[str]:
-    """The typed names that are not known, each with a suggestion. Another case, white space or domain is preferred."""
+    """Return the names in ``typed`` that are not in ``known``, each with a "did you mean" suffix if there is one."""
     known_names = {str(name) for name in known}
     unknown = []
     for value in typed:
@@ -30,6 +30,7 @@ def list_unknown(typed: Iterable[object], known: Iterable[object]) -> list[str]:
 
 
 def _suggest_alike(typed: str, names: set[str]) -> str:
+    """Return a "did you mean" suffix, preferring a name that differs only in case, white space or DNS domain."""
     normalized = typed.strip().lower()
     equivalent = []
     for name in names:
@@ -44,7 +45,10 @@ def _suggest_alike(typed: str, names: set[str]) -> str:
 
 
 def suggest_id(value: str, ids: Iterable[str]) -> str:
-    """The same for an ID. Only a slip of a few digits is near: nobody can construct such a digest to be suggested."""
+    """Return a "did you mean" suffix with the hexadecimal ID closest to ``value``, or an empty string.
+
+    Only an ID that differs in a few digits is close, so an attacker cannot construct a digest that gets suggested.
+    """
     pieces = [value[start : start + 8] for start in range(0, 64, 8)]
     candidates = []
     for candidate in ids:
@@ -54,7 +58,7 @@ def suggest_id(value: str, ids: Iterable[str]) -> str:
 
 
 def suggest_stored(vault: Vault, prefix: str, value: str) -> str:
-    """The nearest ID below a prefix of a vault, if the credential may list it."""
+    """Return a "did you mean" suffix with the closest other ID under a vault prefix, if the credential may list it."""
     try:
         stored_ids = {path.split("/")[1] for path in vault.list(prefix)}
     except VaultForbidden:

@@ -1,10 +1,10 @@
 # Copyright: keyops.lifecycle contributors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Numbered objects of which single ones may be destroyed by a decision; the others are still read.
+"""Read and extend a series of numbered objects that may have gaps, where a quorum's decision has destroyed objects.
 
-That takes the right to list their names. A server whose policies are of an earlier release does not give it, and lets
-nobody destroy them: there the series has no gaps, and numbered.py reads it.
+Reading past a gap requires permission to list the names. A server with the policies of an earlier release does not
+grant it, but does not allow destroying these objects either. There the series has no gaps, and numbered.py handles it.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def walk(vault: Vault, series: str) -> Iterator[tuple[str, bytes]]:
-    """Paths and contents, in the order of their numbers.
+    """Yield the path and content of each existing object of a numbered series, in numerical order.
 
     Args:
-        series: ends with a slash, and the numbers follow.
+        series: The prefix that the numbers follow. It ends with a slash.
     """
     try:
         numbers = _list_numbers(vault, series)
@@ -34,7 +34,7 @@ def walk(vault: Vault, series: str) -> Iterator[tuple[str, bytes]]:
 
 
 def add(vault: Vault, series: str, content: bytes) -> None:
-    """Add an object under the first number that none ever had."""
+    """Add an object to a numbered series, under the lowest number that has never been used."""
     try:
         taken = _list_numbers(vault, series)
     except VaultForbidden:
@@ -50,7 +50,7 @@ def add(vault: Vault, series: str, content: bytes) -> None:
 
 
 def _list_numbers(vault: Vault, series: str) -> set[int]:
-    """Those of destroyed objects among them."""
+    """Return the numbers that are taken in a series, including those of destroyed objects."""
     numbers = set()
     for path in vault.list(series):
         last_segment = path.rsplit("/", 1)[1]
