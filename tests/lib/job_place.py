@@ -26,18 +26,22 @@ class Place:
         for name in ("state/job", "log/job", "metrics"):
             (folder / name).mkdir(parents=True)
         (folder / "numbers").write_text(numbers)
+
         playbook = folder / "playbook"
         lines = ["#!/bin/sh", f'cat {folder}/numbers > "$KEYOPS_JOB_STATISTICS"', f"exit {status}"]
         if environment:
             lines.insert(1, f'printf %s "$BAO_SECRET_ID" > {folder}/used')
         playbook.write_text("\n".join(lines) + "\n")
+
         secrets = folder / "job.env"
         secrets.touch(0o600)
         secrets.write_text("".join(f"{name}={value}\n" for name, value in environment.items()))
+
         hook = folder / "hook"
         hook.write_text(f'#!/bin/sh\necho "$KEYOPS_REASON $KEYOPS_STATUS" > {folder}/told\n')
         for path in (playbook, hook):
             path.chmod(0o700)
+
         options = {
             "name": "job",
             "playbook": "p",
@@ -54,7 +58,8 @@ class Place:
             "log_bytes": 1000,
             "log_keep": 1,
             "ansible_playbook": str(playbook),
-            **{f"{name}_dir": str(folder / name) for name in ("state", "log")},
+            "state_dir": str(folder / "state"),
+            "log_dir": str(folder / "log"),
             "metrics_dir": str(folder / "metrics"),
         }
         (folder / "job.json").write_text(json.dumps(options))

@@ -36,7 +36,7 @@ def run_in_child(work: Work, kill_after: float | None = None) -> tuple[bool, flo
     begin = time.monotonic()
     if kill_after is not None:
         time.sleep(kill_after)
-        os.kill(pid, signal.SIGKILL)  # nobody has waited for it yet, so the number is still its own
+        os.kill(pid, signal.SIGKILL)  # the child is not reaped yet, so its PID cannot have been reused
     status = os.waitpid(pid, 0)[1]
     os.close(reading)
     assert os.WIFSIGNALED(status) or os.WEXITSTATUS(status) == 0, "the work failed before it was killed"
@@ -53,11 +53,11 @@ def fork(work: Work) -> int:
         try:
             work()
             code = 0
-        except BaseException:  # noqa: BLE001 - it is shown, and the parent sees the status
+        except BaseException:  # noqa: BLE001 - the traceback is printed, and the parent sees the exit status
             traceback.print_exc(file=sys.stderr)
         finally:
             sys.stderr.flush()
-            os._exit(code)  # without any of the test runner's exits
+            os._exit(code)  # skip the test runner's exit handlers
     return pid
 
 
@@ -67,19 +67,20 @@ def die_after(number: int, work: Work, effects: Iterable[tuple[object, str]]) ->
     Args:
         effects: what has them: a class or module, and the name of its function.
     """
-    left = iter(range(number - 1, -1, -1))
+    countdown = iter(range(number - 1, -1, -1))
 
-    def dying(effect: Callable) -> Callable:
+    def count_calls(effect: Callable) -> Callable:
         def wrapped(*arguments: object, **options: object) -> object:
             result = effect(*arguments, **options)
-            if next(left) == 0:
+            remaining = next(countdown)
+            if remaining == 0:
                 os.kill(os.getpid(), signal.SIGKILL)
             return result
 
         return wrapped
 
     for owner, name in effects:
-        setattr(owner, name, dying(getattr(owner, name)))
+        setattr(owner, name, count_calls(getattr(owner, name)))
     work()
 
 

@@ -18,34 +18,35 @@ Write = Callable[[Path, Sequence[Sent]], object]
 
 
 def _write_files(ending: str, pack: Callable[[bytes], bytes] = lambda mail: mail, folder: str = "") -> Write:
-    def write(place: Path, mails: Sequence[Sent]) -> None:
+
+    def write(path: Path, mails: Sequence[Sent]) -> None:
         for number, mail in enumerate(mails):
-            below = place / folder.format(number % 7)
-            below.mkdir(parents=True, exist_ok=True)
-            (below / f"{number}{ending}").write_bytes(pack(mail.content))
+            directory = path / folder.format(number % 7)
+            directory.mkdir(parents=True, exist_ok=True)
+            (directory / f"{number}{ending}").write_bytes(pack(mail.content))
 
     return write
 
 
-def _write_mailbox(place: Path, mails: Sequence[Sent]) -> None:
-    place.parent.mkdir(parents=True, exist_ok=True)
-    place.write_bytes(b"".join(b"From - Mon Jan  1 00:00:00 2024\n" + mail.content + b"\n" for mail in mails))
+def _write_mailbox(path: Path, mails: Sequence[Sent]) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(b"".join(b"From - Mon Jan  1 00:00:00 2024\n" + mail.content + b"\n" for mail in mails))
 
 
-def _write_wild_mailbox(place: Path, mails: Sequence[Sent]) -> None:
-    place.write_bytes(mail_forms.write_mailbox(mails))
+def _write_wild_mailbox(path: Path, mails: Sequence[Sent]) -> None:
+    path.write_bytes(mail_forms.write_mailbox(mails))
 
 
-def _write_packed_mailbox(place: Path, mails: Sequence[Sent]) -> None:
-    place.write_bytes(gzip.compress(mail_forms.write_mailbox(mails)))
+def _write_packed_mailbox(path: Path, mails: Sequence[Sent]) -> None:
+    path.write_bytes(gzip.compress(mail_forms.write_mailbox(mails)))
 
 
-def _write_export(place: Path, mails: Sequence[Sent]) -> None:
+def _write_export(path: Path, mails: Sequence[Sent]) -> None:
     """As Thunderbird keeps folders and their indexes."""
-    half = len(mails) // 2
-    _write_mailbox(place / "Inbox", mails[:half])
-    _write_mailbox(place / "Inbox.sbd/Projects", mails[half:])
-    (place / "Inbox.msf").write_bytes(b'// <!-- <mdb:mork:z v="1.4"/> -->\n')
+    middle = len(mails) // 2
+    _write_mailbox(path / "Inbox", mails[:middle])
+    _write_mailbox(path / "Inbox.sbd/Projects", mails[middle:])
+    (path / "Inbox.msf").write_bytes(b'// <!-- <mdb:mork:z v="1.4"/> -->\n')
 
 
 #: Form: how it is written. ``export`` has one more file, an index.
@@ -67,10 +68,15 @@ FORMS: dict[str, Write] = {
 
 def write_archive(folder: Path, post: Post, count: int) -> dict[str, list[Sent]]:
     """So many mails in all forms; each hundredth cannot be read. The mails of each form."""
-    readable = [kind for kind in mail_forms.KINDS if kind != "stranger"]
-    mails = [post.write("stranger" if number % 100 == 50 else random.choice(readable)) for number in range(count)]
+    readable_kinds = [kind for kind in mail_forms.KINDS if kind != "stranger"]
+    mails = []
+    for number in range(count):
+        kind = "stranger" if number % 100 == 50 else random.choice(readable_kinds)
+        mails.append(post.write(kind))
     random.shuffle(mails)
-    shares = {name: mails[number :: len(FORMS)] for number, name in enumerate(FORMS)}
-    for name, share in shares.items():
-        FORMS[name](folder / name, share)
-    return shares
+
+    mails_by_format = {}
+    for number, (name, write) in enumerate(FORMS.items()):
+        mails_by_format[name] = mails[number :: len(FORMS)]
+        write(folder / name, mails_by_format[name])
+    return mails_by_format

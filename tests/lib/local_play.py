@@ -77,21 +77,24 @@ class Controller:
     def start_playbook(self, host: story.Machine, names: str, variables: dict) -> Play:
         """Start playbooks of the collection on one host, in one run of Ansible, which costs a second to start."""
         file = self.folder / f"{self.started + 1}-{host.name}.variables"
-        file.write_text(
-            json.dumps({"keyops_host": host.name, "keyops_vault": {"path": str(host.vault_path)}, **variables})
-        )
-        first, *others = (f"keyops.lifecycle.{name}" for name in names.split())
-        return self.start_file(host, first, *others, "-e", f"@{file}")
+        extra_vars = {"keyops_host": host.name, "keyops_vault": {"path": str(host.vault_path)}, **variables}
+        file.write_text(json.dumps(extra_vars))
+        playbooks = [f"keyops.lifecycle.{name}" for name in names.split()]
+        return self.start_file(host, *playbooks, "-e", f"@{file}")
 
-    def playbooks(self, host: story.Machine, *wanted: tuple[str, dict]) -> list[str]:
+    def playbooks(self, host: story.Machine, *imports: tuple[str, dict]) -> list[str]:
         """Run playbooks of the collection, each with its own variables, in one run; returns what each play printed."""
         file = self.folder / f"{self.started + 1}-{host.name}.playbooks"
         vault = {"keyops_vault": {"path": str(host.vault_path)}}
-        plays = [{"import_playbook": f"keyops.lifecycle.{name}", "vars": {**vault, **own}} for name, own in wanted]
+        plays = []
+        for name, variables in imports:
+            plays.append({"import_playbook": f"keyops.lifecycle.{name}", "vars": {**vault, **variables}})
         file.write_text(json.dumps(plays))
-        # What a playbook would ask for has to come from the command line.
-        printed = self.start_file(host, file, "-e", f"keyops_host={host.name} keyops_agent_passphrase=").finish()
-        return [" ".join(text.split()) for text in printed.split("\nPLAY [")[1:]]
+
+        # Variables that a playbook would prompt for must come from the command line.
+        output = self.start_file(host, file, "-e", f"keyops_host={host.name} keyops_agent_passphrase=").finish()
+        play_outputs = output.split("\nPLAY [")[1:]
+        return [" ".join(text.split()) for text in play_outputs]
 
     def start_file(self, host: story.Machine, playbook: Path | str, *arguments: str) -> Play:
         """Start a playbook as it is, with one host in the inventory."""
@@ -100,16 +103,18 @@ class Controller:
         output = self.folder / f"{name}.out"
         inventory = self.folder / f"{name}.inventory"
         inventory.write_text(f"{host.name} ansible_connection=local ansible_python_interpreter={sys.executable}\n")
+
         mark = f"KEYOPS_TEST_RUN={secrets.token_hex(16)}"
+        mark_name, mark_value = mark.split("=")
         command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", inventory, playbook, *arguments]
-        variables = dict([mark.split("=")], ANSIBLE_NOCOLOR="1", **self.environment)
-        with output.open("wb") as to:
+        variables = {mark_name: mark_value, "ANSIBLE_NOCOLOR": "1", **self.environment}
+        with output.open("wb") as stream:
             process = subprocess.Popen(
                 list(map(str, command)),
                 cwd=self.folder,
                 env={**os.environ, **variables},
                 stdin=subprocess.DEVNULL,
-                stdout=to,
+                stdout=stream,
                 stderr=subprocess.STDOUT,
                 start_new_session=True,
             )
@@ -139,8 +144,9 @@ def archiving(host: story.Machine, scene: story.Scene, names: list[str]) -> dict
 
 def recovering(host: story.Machine, scene: story.Scene, key_ids: dict[str, str]) -> list[dict]:
     """The tasks from the request to the recovered keys (file name to key ID), with two approvals between."""
-    back = [{"key_id": key_id, "key": str(host.folder / name)} for name, key_id in key_ids.items()]
-    return recovering_to(host, scene, [{"key_id": key_id} for key_id in key_ids.values()], back)
+    request_items = [{"key_id": key_id} for key_id in key_ids.values()]
+    recovery_items = [{"key_id": key_id, "key": str(host.folder / name)} for name, key_id in key_ids.items()]
+    return recovering_to(host, scene, request_items, recovery_items)
 
 
 def recovering_to(host: story.Machine, scene: story.Scene, asked: list[dict], back: list[dict]) -> list[dict]:
@@ -149,18 +155,18 @@ def recovering_to(host: story.Machine, scene: story.Scene, asked: list[dict], ba
     request = task(
         "recovery_request", keys=asked, key_owner=host.name, reason="a test", **scene.requester(host), **state
     )
-    approvals = [
-        task(
-            "recovery_approval",
-            request_id="{{ asked.request_id }}",
-            expected_owner=host.name,
-            agent=agent.name,
-            **{
-                f"{kind}_key": str(agent.folder / f"{kind}.key")
-                for kind in ("encryption", "signing", *(["wrapping"] if agent.wraps else []))
-            },
-        )
-        for agent in scene.agents[:2]
-    ]
+    request["register"] = "asked"
+    approvals = [_build_approval_task(host, agent) for agent in scene.agents[:2]]
     recovery = task("key_recovery", request_id="{{ asked.request_id }}", keys=back, **state)
-    return [{**request, "register": "asked"}, *approvals, recovery]
+    return [request, *approvals, recovery]
+
+
+def _build_approval_task(host: story.Machine, agent: story.Agent) -> dict:
+    """Return the task in which an agent approves the recovery request that is registered as ``asked``."""
+    kinds = ["encryption", "signing"]
+    if agent.wraps:
+        kinds.append("wrapping")
+    keys = {f"{kind}_key": str(agent.folder / f"{kind}.key") for kind in kinds}
+    return task(
+        "recovery_approval", request_id="{{ asked.request_id }}", expected_owner=host.name, agent=agent.name, **keys
+    )

@@ -93,7 +93,10 @@ class Firm(company.Company):
         """Return the objects that a run could change."""
         prefixes = ("records/", "shares/", "destroyed/", "decisions/", "approvals/", "events/", "freezes/", "requests/")
         with self.open() as vault:
-            return vault.read(path for prefix in prefixes for path in vault.list(prefix))
+            paths = []
+            for prefix in prefixes:
+                paths.extend(vault.list(prefix))
+            return vault.read(paths)
 
     def read_revisions(self, host: str = "mail1") -> list[Record]:
         """Return the valid revisions of a host's key."""
@@ -143,7 +146,8 @@ class Officer(Post):
     def run(self, **options: object) -> dict:
         """Run the module of the playbook agents once."""
         result = super().run(**{**self.options, **options})
-        self._spoken = list((result["codes"] or {}).values()) or self._spoken
+        if result["codes"]:
+            self._spoken = list(result["codes"].values())
         return result
 
     def reply(self, row: Mapping, *arguments: str) -> str:
@@ -202,7 +206,10 @@ def list_commands(status: Mapping) -> list[list[str]]:
     """Return the playbook and the arguments of each next step of a status, apart from the drill."""
     commands = []
     for step in status["next"]:
-        words = shlex.split(step["command"] or "")
-        if words and words[3] != "keyops.lifecycle.drill":
-            commands.append([words[3].removeprefix("keyops.lifecycle."), *words[4:]])
+        argv = shlex.split(step["command"] or "")
+        if not argv:
+            continue
+        playbook = argv[3]
+        if playbook != "keyops.lifecycle.drill":
+            commands.append([playbook.removeprefix("keyops.lifecycle."), *argv[4:]])
     return commands

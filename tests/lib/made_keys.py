@@ -42,15 +42,25 @@ def _make_rsa_keys(bits: int) -> Iterator[bytes]:
     while True:
         numbers = rsa.generate_private_key(_EXPONENT, bits).private_numbers()
         for prime in (numbers.p, numbers.q):
-            yield from (_join(max(prime, other), min(prime, other)) for other in primes)
+            for other in primes:
+                yield _join(max(prime, other), min(prime, other))
             primes.append(prime)
 
 
 def _join(p: int, q: int) -> bytes:
     d = pow(_EXPONENT, -1, (p - 1) * (q - 1))
-    parts = {"modulus": p * q, "public_exponent": _EXPONENT, "private_exponent": d, "prime1": p, "prime2": q}
-    parts.update(exponent1=d % (p - 1), exponent2=d % (q - 1), coefficient=pow(q, -1, p))
-    key = keys.RSAPrivateKey({"version": "two-prime", **parts})
+    fields = {
+        "version": "two-prime",
+        "modulus": p * q,
+        "public_exponent": _EXPONENT,
+        "private_exponent": d,
+        "prime1": p,
+        "prime2": q,
+        "exponent1": d % (p - 1),
+        "exponent2": d % (q - 1),
+        "coefficient": pow(q, -1, p),
+    }
+    key = keys.RSAPrivateKey(fields)
     return pem.armor("PRIVATE KEY", keys.PrivateKeyInfo.wrap(key, "rsa").dump())
 
 
@@ -60,18 +70,21 @@ def make_certificate(key: Path, certificate: Path, name: str, algorithm: str, us
     key.chmod(0o600)
     kind, _colon, size = algorithm.partition(":")
     if kind == "EC" and size in _CURVES:
-        made = ec.generate_private_key(_CURVES[size]())
-        form = (serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
-        key.write_bytes(made.private_bytes(*form))
-        certificate.write_bytes(_certify(made, name, usage, days))
+        private_key = ec.generate_private_key(_CURVES[size]())
+        key_pem = private_key.private_bytes(
+            serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+        )
+        key.write_bytes(key_pem)
+        certificate.write_bytes(_certify(private_key, name, usage, days))
         return
+
     if kind == "RSA":
         key.write_bytes(rsa_key(int(size)))
     else:
-        choice = ["-pkeyopt", f"ec_paramgen_curve:{size}"] if size else []
-        _openssl("genpkey", "-algorithm", kind, *choice, "-out", key)
-    wanted = ("-addext", f"keyUsage=critical,{usage}", "-addext", "basicConstraints=critical,CA:FALSE")
-    _openssl("req", "-x509", "-new", "-key", key, "-subj", f"/CN={name}", "-days", days, "-out", certificate, *wanted)
+        curve_options = ["-pkeyopt", f"ec_paramgen_curve:{size}"] if size else []
+        _openssl("genpkey", "-algorithm", kind, *curve_options, "-out", key)
+    options = ("-addext", f"keyUsage=critical,{usage}", "-addext", "basicConstraints=critical,CA:FALSE")
+    _openssl("req", "-x509", "-new", "-key", key, "-subj", f"/CN={name}", "-days", days, "-out", certificate, *options)
 
 
 def _openssl(*arguments: object) -> None:
@@ -80,18 +93,20 @@ def _openssl(*arguments: object) -> None:
 
 
 def _certify(key: ec.EllipticCurvePrivateKey, name: str, usage: str, days: int) -> bytes:
-    named = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
-    wanted = {_BITS[bit] for bit in usage.split(",")}
+    subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
+    set_bits = {_BITS[bit] for bit in usage.split(",")}
     all_bits = (*_BITS.values(), "content_commitment", "crl_sign", "encipher_only", "decipher_only")
+    usage_flags = {bit: bit in set_bits for bit in all_bits}
     now = datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0)
     identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
-    made = (
-        x509.CertificateBuilder(named, named, key.public_key(), x509.random_serial_number())
+
+    builder = (
+        x509.CertificateBuilder(subject, subject, key.public_key(), x509.random_serial_number())
         .not_valid_before(now)
         .not_valid_after(now + datetime.timedelta(days=days))
-        .add_extension(x509.KeyUsage(**{bit: bit in wanted for bit in all_bits}), critical=True)
+        .add_extension(x509.KeyUsage(**usage_flags), critical=True)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(identifier, critical=False)
         .add_extension(x509.AuthorityKeyIdentifier(identifier.digest, None, None), critical=False)
     )
-    return made.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+    return builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)

@@ -62,7 +62,8 @@ class Post:
 
     def write(self, kind: str = "") -> Sent:
         """A mail of this kind, or of any."""
-        kind = kind or random.choice(KINDS)
+        if not kind:
+            kind = random.choice(KINDS)
         self._count += 1
         identifier = f"<{self._count}@example.com>"
         head = b"Message-ID: %s\nFrom: a@example.com\nSubject: %s\n" % (identifier.encode(), kind.encode())
@@ -101,6 +102,7 @@ def _sign_around(message: bytes) -> bytes:
 
 
 def _write_tnef(message: bytes) -> bytes:
+
     def attribute(level: int, name: int, data: bytes) -> bytes:
         return struct.pack("<BII", level, name, len(data)) + data + struct.pack("<H", sum(data) & 0xFFFF)
 
@@ -136,8 +138,11 @@ def write_mailbox(mails: Sequence[Sent]) -> bytes:
     """An mbox file, with everything that programs do to it: each mail in another way."""
     pieces = [random.choice(IN_FRONT)]
     for mail in mails:
-        whole = random.choice(FIRST_LINES) + random.choice((b"", b">From b@example.com\n")) + mail.content
-        pieces.append(random.choice(LINE_ENDS)(whole + random.choice((b"", b"\n"))))
+        from_line = random.choice(FIRST_LINES)
+        quoted_from_line = random.choice((b"", b">From b@example.com\n"))
+        convert_line_endings = random.choice(LINE_ENDS)
+        separator = random.choice((b"", b"\n"))
+        pieces.append(convert_line_endings(from_line + quoted_from_line + mail.content + separator))
     return b"".join(pieces)
 
 
@@ -160,17 +165,26 @@ COMPRESSIONS: dict[str, Callable[[bytes], bytes]] = {
 
 def read_below(folder: Path) -> bytes:
     """Everything that files below a folder hold, decompressed, and without line ends and quotation of mailboxes."""
+    paths = sorted(folder.rglob("*"))
+    if not paths:
+        paths = [folder]
+
     contents = []
-    for path in sorted(folder.rglob("*")) or [folder]:
+    for path in paths:
         if path.is_file():
-            content = path.read_bytes()
-            for begin, opened in (
-                (b"\x1f\x8b", gzip.decompress),
-                (b"BZh", bz2.decompress),
-                (b"\xfd7z", lzma.decompress),
-            ):
-                content = opened(content) if content.startswith(begin) else content
-            if content.startswith(b"\x28\xb5\x2f\xfd"):
-                content = subprocess.run(["zstd", "-dqc"], input=content, capture_output=True, check=True).stdout
+            content = _decompress(path.read_bytes())
             contents.append(content.replace(b"\r", b"\n").replace(b"\n\n", b"\n"))
     return b"\n".join(contents)
+
+
+def _decompress(content: bytes) -> bytes:
+    """Remove gzip, bzip2, xz and Zstandard compression, in this order, where the magic number matches."""
+    if content.startswith(b"\x1f\x8b"):
+        content = gzip.decompress(content)
+    if content.startswith(b"BZh"):
+        content = bz2.decompress(content)
+    if content.startswith(b"\xfd7z"):
+        content = lzma.decompress(content)
+    if content.startswith(b"\x28\xb5\x2f\xfd"):
+        content = subprocess.run(["zstd", "-dqc"], input=content, capture_output=True, check=True).stdout
+    return content

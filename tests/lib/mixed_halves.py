@@ -18,9 +18,15 @@ _PRIVATE = {
 
 def with_half_of(path: Path, other: Path) -> None:
     """Put the private half of another key into the file: its public half stays, and so does its key ID."""
-    own, foreign = (keys.PrivateKeyInfo.load(pem.unarmor(file.read_bytes())[2]) for file in (path, other))
-    numbers = own["private_key"].parsed
-    for name in _PRIVATE[own.algorithm]:
-        numbers[name] = foreign["private_key"].parsed[name]
-    own["private_key"] = numbers
-    path.write_bytes(pem.armor("PRIVATE KEY", own.dump()))
+    key = _read_private_key(path)
+    other_key = _read_private_key(other)
+    numbers = key["private_key"].parsed
+    for name in _PRIVATE[key.algorithm]:
+        numbers[name] = other_key["private_key"].parsed[name]
+    key["private_key"] = numbers
+    path.write_bytes(pem.armor("PRIVATE KEY", key.dump()))
+
+
+def _read_private_key(path: Path) -> keys.PrivateKeyInfo:
+    _label, _headers, der = pem.unarmor(path.read_bytes())
+    return keys.PrivateKeyInfo.load(der)

@@ -31,8 +31,15 @@ SCHEMES = {
     "OpenSSL 1, Java 8": ("-legacy", "-certpbe", "PBE-SHA1-RC2-40", "-keypbe", "PBE-SHA1-3DES"),
 }
 _BITS = (
-    *("digital_signature", "content_commitment", "key_encipherment", "data_encipherment", "key_agreement"),
-    *("key_cert_sign", "crl_sign", "encipher_only", "decipher_only"),
+    "digital_signature",
+    "content_commitment",
+    "key_encipherment",
+    "data_encipherment",
+    "key_agreement",
+    "key_cert_sign",
+    "crl_sign",
+    "encipher_only",
+    "decipher_only",
 )
 _CA = ec.generate_private_key(ec.SECP256R1())
 _PEM = serialization.Encoding.PEM
@@ -60,9 +67,12 @@ def certify(key: Key, bits: tuple[str, ...] = ENCRYPTS, *names: x509.GeneralName
     start = datetime.datetime(2015, 1, 1, tzinfo=datetime.timezone.utc)
     public_key = serialization.load_der_public_key(key.public_key)
     issuer = x509.Name.from_rfc4514_string("CN=Old CA")
-    own = x509.Name.from_rfc4514_string(subject)
-    builder = x509.CertificateBuilder(issuer, own, public_key, x509.random_serial_number(), start, start.replace(2017))
-    builder = builder.add_extension(x509.KeyUsage(**{bit: bit in bits for bit in _BITS}), critical=True)
+    subject_name = x509.Name.from_rfc4514_string(subject)
+    expiry = start.replace(year=2017)
+    usage_flags = {bit: bit in bits for bit in _BITS}
+
+    builder = x509.CertificateBuilder(issuer, subject_name, public_key, x509.random_serial_number(), start, expiry)
+    builder = builder.add_extension(x509.KeyUsage(**usage_flags), critical=True)
     if names:
         builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
     return builder.sign(_CA, hashes.SHA256()).public_bytes(_PEM)
@@ -94,11 +104,19 @@ class Archive:
         """A new file with its row. Without a key it has the certificate alone."""
         path = self.directory / name
         path.parent.mkdir(parents=True, exist_ok=True)
-        password = secrets.token_urlsafe(12) if password is None else password
+        if password is None:
+            password = secrets.token_urlsafe(12)
+
+        flags = []
+        if not key:
+            flags.append("-nokeys")
+        if not certificate:
+            flags.append("-nocerts")
+
+        key_pem = key.pem if key else b""
         source = self.directory.with_name("source.pem")
-        source.write_bytes((key.pem if key else b"") + certificate)
-        parts = (*(() if key else ("-nokeys",)), *(() if certificate else ("-nocerts",)))
-        openssl("pkcs12", "-export", "-in", source, "-passout", f"pass:{password}", "-out", path, *parts, *options)
+        source.write_bytes(key_pem + certificate)
+        openssl("pkcs12", "-export", "-in", source, "-passout", f"pass:{password}", "-out", path, *flags, *options)
         source.unlink()
         self.rows.append([name, owner, password])
         return path
@@ -130,8 +148,12 @@ def fill(archive: Archive, owners: int) -> dict[str, Expected]:
         owner = f"user{number // 2}@example.com"
         name = f"user{number // 2}-{2015 + number % 2}.pfx"
         state = {7: "dual-use", 12: "dual-use", 19: "failed"}.get(number % 20, "archived")
-        certificate = certify(key, DUAL_USE if state == "dual-use" else ENCRYPTS, x509.RFC822Name(owner))
-        archive.add(name, key, certificate, *schemes[number % len(schemes)], owner=owner if number % 3 else "")
+        usage_bits = DUAL_USE if state == "dual-use" else ENCRYPTS
+        certificate = certify(key, usage_bits, x509.RFC822Name(owner))
+
+        scheme = schemes[number % len(schemes)]
+        listed_owner = owner if number % 3 else ""
+        archive.add(name, key, certificate, *scheme, owner=listed_owner)
         if state == "failed":
             archive.rows[-1][2] = secrets.token_urlsafe(12)
         expected[name] = Expected(state, owner, key.key_id)
@@ -148,9 +170,10 @@ def check_report(path: Path, expected: dict[str, Expected]) -> None:
     rows = read_report(path)
     assert [row["file"] for row in rows] == list(expected)
     for row in rows:
-        wanted = expected[row["file"]]
-        known = Expected("failed", "", "") if wanted.state == "failed" else wanted
-        assert Expected(row["state"], row["owner"], row["key_id"]) == known
+        expected_row = expected[row["file"]]
+        if expected_row.state == "failed":
+            expected_row = Expected("failed", "", "")
+        assert Expected(row["state"], row["owner"], row["key_id"]) == expected_row
 
 
 def recover_history(scene: Scene, owner: str) -> set[str]:
@@ -160,7 +183,9 @@ def recover_history(scene: Scene, owner: str) -> set[str]:
     for agent in scene.agents[:2]:
         agent.approve(scene.vault_path, request_id, owner)
     host.run("key_recovery", request_id=request_id, into={"folder": str(host.folder / "back")})
-    public_keys = (
-        openssl("pkey", "-in", path, "-pubout", "-outform", "DER") for path in host.folder.glob("back/*.key")
-    )
-    return {hashlib.sha256(public_key).hexdigest() for public_key in public_keys}
+
+    key_ids = set()
+    for path in host.folder.glob("back/*.key"):
+        public_key = openssl("pkey", "-in", path, "-pubout", "-outform", "DER")
+        key_ids.add(hashlib.sha256(public_key).hexdigest())
+    return key_ids

@@ -71,7 +71,9 @@ class FaultyCluster(Cluster):
 
     def _votes(self) -> int:
         answer = self.root("GET", "sys/storage/raft/configuration")
-        return sum(server["voter"] for server in answer["data"]["config"]["servers"]) if answer else 0
+        if not answer:
+            return 0
+        return sum(server["voter"] for server in answer["data"]["config"]["servers"])
 
     def down(self) -> None:
         for node in self.nodes:
@@ -85,18 +87,21 @@ class FaultyCluster(Cluster):
     def _make(self, count: int) -> None:
         super()._make(count)
         links = {self._relays[node.name]: [node.cluster_port] for node in self.nodes}
-        self.proxy = Proxy({**links, self._balancer: [node.port for node in self.nodes]})
+        links[self._balancer] = [node.port for node in self.nodes]
+        self.proxy = Proxy(links)
 
     def _configure(self, node: dict, nodes: list[dict]) -> None:
         super()._configure(node, nodes)
-        folder = self.folder / node["name"]
+        directory = self.folder / node["name"]
         if self._has_small_disks:
-            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK}m", "tmpfs", folder / "raft"], check=True)
-        relay = self._relays[node["name"]] = free_ports(1)[0]
-        config = json.loads((folder / "config.json").read_text())
-        config["cluster_addr"] = f"https://127.0.0.1:{relay}"
-        config["storage"]["raft"]["performance_multiplier"] = 1  # what the server's manual tells to set in production
-        (folder / "config.json").write_text(json.dumps(config, indent=2))
+            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK}m", "tmpfs", directory / "raft"], check=True)
+        relay_port = free_ports(1)[0]
+        self._relays[node["name"]] = relay_port
+
+        config = json.loads((directory / "config.json").read_text())
+        config["cluster_addr"] = f"https://127.0.0.1:{relay_port}"
+        config["storage"]["raft"]["performance_multiplier"] = 1  # the server's manual recommends this for production
+        (directory / "config.json").write_text(json.dumps(config, indent=2))
 
     @contextlib.contextmanager
     def lost_answers(self, every: int) -> Iterator[None]:
@@ -168,7 +173,7 @@ class FaultyCluster(Cluster):
 
     def _restart(self, node: Node) -> None:
         """As production.md says: OpenBao 2.7.2 may go on as a second leader, or as one that takes nothing."""
-        time.sleep(0.5)  # what it does in between, its clients see
+        time.sleep(0.5)  # expose the clients to the node's behaviour before the restart
         self.kill(node)
         self.start(node)
         self.unseal(node)
@@ -189,9 +194,15 @@ class FaultyCluster(Cluster):
 
     def logins(self) -> int:
         """How many logins the nodes have answered, by their audit logs."""
-        lines = (self.folder / "audit").read_text().splitlines()
-        requests = [entry["request"]["path"] for entry in map(json.loads, lines) if entry["type"] == "response"]
-        return sum(path.startswith("auth/") and path.endswith("/login") for path in requests)
+        count = 0
+        for line in (self.folder / "audit").read_text().splitlines():
+            entry = json.loads(line)
+            if entry["type"] != "response":
+                continue
+            path = entry["request"]["path"]
+            if path.startswith("auth/") and path.endswith("/login"):
+                count += 1
+        return count
 
 
 def _disk(node: Node) -> Path:

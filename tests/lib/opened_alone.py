@@ -25,30 +25,34 @@ from break_glass import PROGRAMS, Terminal
 def main(vault: str, owner: str, *agents: str) -> None:
     """See the module's docstring."""
     openssl = str(other_openssl.find("3.6"))
-    programs = [openssl, *(name for name in PROGRAMS if name != "openssl")]
+    other_programs = [name for name in PROGRAMS if name != "openssl"]
+    programs = [openssl, *other_programs]
     with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
+        directory = Path(name)
         for agent in map(Path, agents):
-            _unlock(openssl, agent, folder / agent.name)
-        with contextlib.closing(Terminal(folder, programs, VAULT=vault)) as terminal:
-            for key_id, (revision, places) in _list_newest(terminal.run("list"), owner).items():
+            _unlock(openssl, agent, directory / agent.name)
+
+        with contextlib.closing(Terminal(directory, programs, VAULT=vault)) as terminal:
+            newest = _list_newest(terminal.run("list"), owner)
+            for key_id, (revision, share_indexes) in newest.items():
                 terminal.run("take", KEY_ID=key_id, REVISION=revision, GROUP=0)
                 for agent in map(Path, agents):
-                    keys = folder / agent.name
-                    place = places[agent.name]
-                    if (terminal.folder / f"layered-{place}.der").exists():
-                        terminal.run("take layer off", PLACE=place, POST_QUANTUM_KEY=keys / "post-quantum.key")
-                    terminal.run("open share", PLACE=place, AGENT_KEY=keys / "encryption.key")
+                    keys = directory / agent.name
+                    share_index = share_indexes[agent.name]
+                    if (terminal.folder / f"layered-{share_index}.der").exists():
+                        terminal.run("take layer off", PLACE=share_index, POST_QUANTUM_KEY=keys / "post-quantum.key")
+                    terminal.run("open share", PLACE=share_index, AGENT_KEY=keys / "encryption.key")
                 terminal.run("open key")
                 assert key_id in terminal.run("check key")
                 sys.stdout.write(f"{key_id}\n")
 
 
-def _unlock(openssl: str, agent: Path, folder: Path) -> None:
+def _unlock(openssl: str, agent: Path, directory: Path) -> None:
     """The agent's keys without their passphrase, which nobody types here."""
-    folder.mkdir()
+    directory.mkdir()
     for key in agent.glob("*.key"):
-        command = [openssl, "pkey", "-in", key, "-passin", f"file:{agent / 'passphrase'}", "-out", folder / key.name]
+        copy = directory / key.name
+        command = [openssl, "pkey", "-in", key, "-passin", f"file:{agent / 'passphrase'}", "-out", copy]
         subprocess.run(list(map(str, command)), check=True)
 
 
@@ -58,8 +62,8 @@ def _list_newest(listed: str, owner: str) -> dict[str, tuple[int, dict[str, str]
     for entry in listed.split("\n\n"):
         row = dict(re.findall(r"^ *(\w+) = (.*)$", entry, re.MULTILINE))
         if (row["owner"], row["GROUP"]) == (owner, "0"):
-            places = {name: place for place, name in re.findall(r"([0-9]+) (\w+)", row["agents"])}
-            newest.setdefault(row["KEY_ID"], (int(row["REVISION"]), places))
+            share_indexes = {name: index for index, name in re.findall(r"([0-9]+) (\w+)", row["agents"])}
+            newest.setdefault(row["KEY_ID"], (int(row["REVISION"]), share_indexes))
     return newest
 
 

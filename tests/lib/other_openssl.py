@@ -16,9 +16,9 @@ BUILD = Path(__file__).resolve().parents[2] / ".build"
 
 def find(version: str) -> Path:
     """The program ``openssl`` of a version (``3.5``), installed from conda-forge when it is not there yet."""
-    folder = BUILD / f"openssl-{version}"
-    program = folder / "bin/openssl"
+    directory = BUILD / f"openssl-{version}"
+    program = directory / "bin/openssl"
     if not program.exists():
         prerequisites.require(f"openssl-{version}")
-        subprocess.run([BUILD.parent / "tests/tools/conda-forge", folder, f"openssl={version}"], check=True)
+        subprocess.run([BUILD.parent / "tests/tools/conda-forge", directory, f"openssl={version}"], check=True)
     return program

@@ -65,8 +65,12 @@ class _Form(NamedTuple):
     places: tuple[int, int]
 
 
-#: Of Outlook 97 to 2002, since 2003, and of its .ost since 2013, which are compressed.
-OLD, USUAL, COMPRESSED = 14, 23, 36
+#: The format version of Outlook 97 to 2002.
+OLD = 14
+#: The format version since Outlook 2003.
+USUAL = 23
+#: The format version of .ost files since Outlook 2013, whose blocks are compressed.
+COMPRESSED = 36
 _FORMS = {
     OLD: _Form("I", 512, 496, "<BBBB", "<IIHH", "<IIII", (164, 460)),
     USUAL: _Form("Q", 512, 488, "<BBBB4x", "<QQHH4x", "<QQQI4x", (180, 512)),
@@ -91,61 +95,80 @@ class _File:
 
     def add_data(self, data: bytes) -> int:
         """The number of a block, or of several in their order."""
-        pieces = [data[start : start + _LARGEST_BLOCK] for start in range(0, len(data), _LARGEST_BLOCK)] or [b""]
-        numbers = [self._add(piece.translate(self.table) if self.table else piece, 0) for piece in pieces]
-        if len(numbers) == 1:
-            return numbers[0]
-        return self._add(struct.pack("<BBHI", 1, 1, len(numbers), len(data)) + _pack(self.form.word, numbers), 2)
+        block_ids = []
+        for start in range(0, max(len(data), 1), _LARGEST_BLOCK):  # empty data also gets a block
+            piece = data[start : start + _LARGEST_BLOCK]
+            if self.table:
+                piece = piece.translate(self.table)
+            block_ids.append(self._add(piece, 0))
+
+        if len(block_ids) == 1:
+            return block_ids[0]
+        header = struct.pack("<BBHI", 1, 1, len(block_ids), len(data))
+        return self._add(header + _pack(self.form.word, block_ids), 2)
 
     def add_nodes(self, nodes: list[tuple[int, int, int]]) -> int:
         """The number of the block that names the nodes below another; 0 when there are none."""
+        if not nodes:
+            return 0
+        header = struct.pack("<BBH", 2, 0, len(nodes))
+        if self.form.word == "Q":
+            header += bytes(4)
         rows = b"".join(_pack(self.form.word, node) for node in sorted(nodes))
-        begin = struct.pack("<BBH", 2, 0, len(nodes)) + bytes(4 * (self.form.word == "Q"))
-        return self._add(begin + rows, 2) if nodes else 0
+        return self._add(header + rows, 2)
 
     def _add(self, data: bytes, is_internal: int) -> int:
-        number = self.next_block | is_internal
-        place = len(self.content)
+        block_id = self.next_block | is_internal
+        offset = len(self.content)
         self.next_block += 4
-        whole = 2  # who uses it, in other versions
+
+        # This field is the reference count, except in the compressed version, where it is the uncompressed size.
+        count_or_size = 2
         if self.version == COMPRESSED:
-            whole = len(data)
+            count_or_size = len(data)
             data = min(data, zlib.compress(data), key=len)
-        self.blocks.append((number, place, len(data), whole))
-        end = struct.pack("<HH", len(data), _sign(place, number)) + self._end(number, data)
-        self.content += data + bytes(-(len(data) + len(end)) % 64) + end
-        return number
+        self.blocks.append((block_id, offset, len(data), count_or_size))
+
+        trailer = struct.pack("<HH", len(data), _sign(offset, block_id)) + self._end(block_id, data)
+        padding = bytes(-(len(data) + len(trailer)) % 64)
+        self.content += data + padding + trailer
+        return block_id
 
     def add_tree(self, kind: int, rows: list[tuple[int, bytes]]) -> tuple[int, int]:
         """Number and place of the page that a tree begins with."""
         level = 0
         while True:
-            size = len(rows[0][1])
-            count = self.form.room // size
-            above = []
-            for start in range(0, len(rows), count):
-                part = rows[start : start + count]
-                number, place = self._add_page(kind, b"".join(row for dummy, row in part), len(part), size, level)
-                above.append((part[0][0], _pack(self.form.word, (part[0][0], number, place))))
-            if len(above) == 1:
-                return number, place
-            rows = above
-            level = level + 1
+            row_size = len(rows[0][1])
+            rows_per_page = self.form.room // row_size
+            parent_rows = []
+            for start in range(0, len(rows), rows_per_page):
+                page_rows = rows[start : start + rows_per_page]
+                entries = b"".join(entry for _key, entry in page_rows)
+                page_id, offset = self._add_page(kind, entries, len(page_rows), row_size, level)
+                first_key = page_rows[0][0]
+                parent_rows.append((first_key, _pack(self.form.word, (first_key, page_id, offset))))
+            if len(parent_rows) == 1:
+                return page_id, offset
+            rows = parent_rows
+            level += 1
 
     def _add_page(self, kind: int, rows: bytes, count: int, size: int, level: int) -> tuple[int, int]:
         self.content += bytes(-len(self.content) % self.form.page)
-        number = self.next_block
-        place = len(self.content)
+        page_id = self.next_block
+        offset = len(self.content)
         self.next_block += 4
+
         counts = struct.pack(self.form.counts, count, self.form.room // size, size, level)
         page = rows.ljust(self.form.room, b"\0") + counts
-        end = struct.pack("<BBH", kind, kind, _sign(place, number)) + self._end(number, page)
-        self.content += (page + end).ljust(self.form.page, b"\0")
-        return number, place
+        trailer = struct.pack("<BBH", kind, kind, _sign(offset, page_id)) + self._end(page_id, page)
+        self.content += (page + trailer).ljust(self.form.page, b"\0")
+        return page_id, offset
 
-    def _end(self, number: int, data: bytes) -> bytes:
+    def _end(self, block_id: int, data: bytes) -> bytes:
         checksum = _checksum(data)
-        return struct.pack("<IQ", checksum, number) if self.form.word == "Q" else struct.pack("<II", number, checksum)
+        if self.form.word == "Q":
+            return struct.pack("<IQ", checksum, block_id)
+        return struct.pack("<II", block_id, checksum)
 
 
 def write(
@@ -164,13 +187,17 @@ def write(
         version: of its form.
         lost: mails that are in no folder.
     """
-    file = _File(version, bytes(map(data_file.PLAIN.index, range(256))) if is_permuted else None)
+    permutation = None
+    if is_permuted:
+        permutation = bytes(data_file.PLAIN.index(byte) for byte in range(256))
+    file = _File(version, permutation)
     _add_node(file, _STORE, 0, {(0x3001, _TEXT): "Outlook", (0x35E0, _BINARY): bytes(20) + struct.pack("<I", _TOP)})
     _add_node(file, _ROOT, _ROOT, {(0x3001, _TEXT): ""})
     _add_node(file, _TOP, _ROOT, {(0x3001, _TEXT): "Outlook data"})
+
     number = 0x10000
-    for place, (name, mails) in enumerate(folders.items(), start=1):
-        folder = (0x410 + place) << 5 | 2
+    for index, (name, mails) in enumerate(folders.items(), start=1):
+        folder = (0x410 + index) << 5 | 2
         _add_node(file, folder, _TOP, {(0x3001, _TEXT): name, (0x3602, _NUMBER): len(mails)})
         for mail in mails:
             number += 1
@@ -178,18 +205,21 @@ def write(
     for mail in lost:
         number += 1
         _add_mail(file, number << 5 | 4, _STORE, mail)
+
     blocks = [(row[0], struct.pack(file.form.block, *row)) for row in file.blocks]
     nodes = [(row[0], struct.pack(file.form.node, *row)) for row in sorted(file.nodes)]
-    trees = (*file.add_tree(_NODES, nodes), *file.add_tree(_BLOCKS, blocks))
-    path.write_bytes(_make_header(file, trees) + file.content[564:])
+    node_root = file.add_tree(_NODES, nodes)
+    block_root = file.add_tree(_BLOCKS, blocks)
+    header = _make_header(file, node_root + block_root)
+    path.write_bytes(header + file.content[564:])
 
 
 def _make_header(file: _File, trees: tuple[int, ...]) -> bytes:
-    root, mark = file.form.places
+    root_offset, sentinel_offset = file.form.places
     header = bytearray(564)
     struct.pack_into("<4sIHHHBB", header, 0, b"!BDN", 0, 0x4D53, file.version, 19, 1, 1)
-    struct.pack_into(f"<I8{file.form.word}", header, root, 0, len(file.content), 0, 0, 0, *trees)
-    struct.pack_into("<BB", header, mark, 0x80, int(file.table is not None))
+    struct.pack_into(f"<I8{file.form.word}", header, root_offset, 0, len(file.content), 0, 0, 0, *trees)
+    struct.pack_into("<BB", header, sentinel_offset, 0x80, int(file.table is not None))
     struct.pack_into("<I", header, 4, _checksum(header[8:479]))
     if file.version != OLD:
         struct.pack_into("<I", header, 524, _checksum(header[8:524]))
@@ -198,17 +228,20 @@ def _make_header(file: _File, trees: tuple[int, ...]) -> bytes:
 
 def _add_mail(file: _File, number: int, folder: int, mail: Mail) -> None:
     nodes = []
-    for place, (name, kind, content) in enumerate(mail.attachments, start=1):
+    for index, (name, kind, content) in enumerate(mail.attachments, start=1):
         properties = {
             (0x3701, _BINARY): content,
             (0x3705, _NUMBER): 1,
             (0x3707, _TEXT): name,
             (0x370E, _TEXT): kind,
         }
-        nodes.append((place << 5 | 5, *_make_node(file, properties, [])))
+        data_block, subnode_block = _make_node(file, properties, [])
+        nodes.append((index << 5 | 5, data_block, subnode_block))
     if nodes:
         table = _make_table([node[0] for node in nodes])
-        nodes.append((_ATTACHMENTS, file.add_data(table), 0))
+        table_block = file.add_data(table)
+        nodes.append((_ATTACHMENTS, table_block, 0))
+
     people = "From: bob@example.com\r\nTo: owner@example.com\r\n"
     header = f"{people}Subject: {mail.subject}\r\nMessage-ID: <{number}@example.com>\r\n"
     properties = {
@@ -218,62 +251,68 @@ def _add_mail(file: _File, number: int, folder: int, mail: Mail) -> None:
         (0x0E07, _NUMBER): 1,
         (0x1000, _TEXT): mail.text,
     }
-    file.nodes.append((number, *_make_node(file, properties, nodes), folder))
+    data_block, subnode_block = _make_node(file, properties, nodes)
+    file.nodes.append((number, data_block, subnode_block, folder))
 
 
 def _add_node(file: _File, number: int, parent: int, properties: dict) -> None:
-    file.nodes.append((number, *_make_node(file, properties, []), parent))
+    data_block, subnode_block = _make_node(file, properties, [])
+    file.nodes.append((number, data_block, subnode_block, parent))
 
 
-def _make_node(file: _File, properties: dict, below: list[tuple[int, int, int]]) -> tuple[int, int]:
+def _make_node(file: _File, properties: dict, subnodes: list[tuple[int, int, int]]) -> tuple[int, int]:
     """The blocks of a node with these properties, and of what is below it."""
     values = []
     rows = b""
-    below = list(below)
+    subnodes = list(subnodes)
     for (name, kind), value in sorted(properties.items()):
         if kind == _NUMBER:
             rows += struct.pack("<HHI", name, kind, value)
             continue
         content = value.encode("utf-16-le") if kind == _TEXT else value
         if len(content) > _LARGEST_VALUE:
-            place = (0x400 + len(below)) << 5 | 0x1F
-            below.append((place, file.add_data(content), 0))
+            reference = (0x400 + len(subnodes)) << 5 | 0x1F
+            value_block = file.add_data(content)
+            subnodes.append((reference, value_block, 0))
         else:
             values.append(content)
-            place = (len(values) + 2) << 5 if content else 0
-        rows += struct.pack("<HHI", name, kind, place)
+            reference = (len(values) + 2) << 5 if content else 0
+        rows += struct.pack("<HHI", name, kind, reference)
+
     heap = _make_heap(0xBC, [struct.pack("<BBBBI", 0xB5, 2, 6, 0, 2 << 5), rows, *values])
-    return file.add_data(heap), file.add_nodes(below)
+    data_block = file.add_data(heap)
+    subnode_block = file.add_nodes(subnodes)
+    return data_block, subnode_block
 
 
-def _make_table(numbers: list[int]) -> bytes:
+def _make_table(node_ids: list[int]) -> bytes:
     """A table whose rows name the nodes of the attachments."""
-    columns = b"".join(
-        struct.pack("<IHBB", kind, place, 4, place // 4) for kind, place in ((0x67F20003, 0), (0x67F30003, 4))
-    )
-    about = struct.pack("<BB4HIII", 0x7C, 2, 8, 8, 8, 9, 2 << 5, 4 << 5, 0) + columns
-    index = b"".join(struct.pack("<II", number, place) for place, number in enumerate(numbers))
-    rows = b"".join(struct.pack("<IIB", number, 1, 0xC0) for number in numbers)
-    return _make_heap(0x7C, [about, struct.pack("<BBBBI", 0xB5, 4, 4, 0, 3 << 5), index, rows])
+    columns = b""
+    for tag, offset in ((0x67F20003, 0), (0x67F30003, 4)):
+        columns += struct.pack("<IHBB", tag, offset, 4, offset // 4)
+    table_info = struct.pack("<BB4HIII", 0x7C, 2, 8, 8, 8, 9, 2 << 5, 4 << 5, 0) + columns
+    index = b"".join(struct.pack("<II", node_id, position) for position, node_id in enumerate(node_ids))
+    rows = b"".join(struct.pack("<IIB", node_id, 1, 0xC0) for node_id in node_ids)
+    return _make_heap(0x7C, [table_info, struct.pack("<BBBBI", 0xB5, 4, 4, 0, 3 << 5), index, rows])
 
 
 def _make_heap(kind: int, values: list[bytes]) -> bytes:
     """Values one behind the other, with a list of where each begins; the first is what the heap is about."""
-    places = [12]
+    offsets = [12]
     for value in values:
-        places.append(places[-1] + len(value))
+        offsets.append(offsets[-1] + len(value))
     content = b"".join(values)
     content += bytes(len(content) % 2)
-    begin = struct.pack("<HBBII", 12 + len(content), 0xEC, kind, 1 << 5, 0)
-    return begin + content + struct.pack("<HH", len(values), 0) + _pack("H", places)
+    header = struct.pack("<HBBII", 12 + len(content), 0xEC, kind, 1 << 5, 0)
+    return header + content + struct.pack("<HH", len(values), 0) + _pack("H", offsets)
 
 
 def _pack(kind: str, numbers: Sequence[int]) -> bytes:
     return struct.pack(f"<{len(numbers)}{kind}", *numbers)
 
 
-def _sign(place: int, number: int) -> int:
-    mixed = (place ^ number) & 0xFFFFFFFF
+def _sign(offset: int, block_id: int) -> int:
+    mixed = (offset ^ block_id) & 0xFFFFFFFF
     return (mixed >> 16 ^ mixed) & 0xFFFF
 
 

@@ -57,13 +57,19 @@ class HostFolder:
 def look_at_host(folder: Path) -> HostFolder:
     """Read everything below a host's folder; every file is whole, has its mode, and nothing else lies around."""
     host = HostFolder()
-    names = {path.name for path in folder.glob("*.key") if path.is_file() and path.name != "requester.key"}
+    key_files = []
+    for path in sorted(folder.glob("*.key")):
+        if path.is_file() and path.name != "requester.key":
+            key_files.append(path)
     with ThreadPoolExecutor(2) as pool:
-        host.keys = dict(zip(sorted(names), pool.map(lambda name: key_id(folder / name), sorted(names))))
+        for path, identifier in zip(key_files, pool.map(key_id, key_files)):
+            host.keys[path.name] = identifier
+
     for path in [*folder.glob("*.key"), *folder.glob("state/*/*")]:
         assert stat.S_IMODE(path.stat().st_mode) == 0o600, path
     for path in [*folder.glob(".*"), *folder.glob("state/*/.*")]:
         assert _HIDDEN.fullmatch(path.name), path
+
     for path in folder.glob("state/receipts/*.json"):
         receipt = json.loads(path.read_bytes())
         assert set(receipt) == _RECEIPT, path
@@ -91,14 +97,16 @@ class VaultFile:
 
     def events(self) -> list[dict]:
         """The event log in its order, parsed."""
-        return [json.loads(content) for dummy, content in sorted(self.below("events").items())]
+        return [json.loads(content) for _path, content in sorted(self.below("events").items())]
 
     def orphans(self) -> list[str]:
         """Sealed keys and shares that no record names."""
-        named = {f"sealed/{item['sealed_key']}" for item in self.records()}
-        for item in self.records():
-            named |= _shares(item)
-        return sorted({*self.below("sealed"), *self.below("shares")} - named)
+        referenced = set()
+        for record in self.records():
+            referenced.add(f"sealed/{record['sealed_key']}")
+            referenced |= _shares(record)
+        stored = self.below("sealed").keys() | self.below("shares").keys()
+        return sorted(stored - referenced)
 
 
 def look_at_vault(path: Path) -> VaultFile:
@@ -108,7 +116,9 @@ def look_at_vault(path: Path) -> VaultFile:
     with closing(sqlite3.connect(path)) as connection:
         assert connection.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
         tables = connection.execute("SELECT count(*) FROM sqlite_master WHERE name = 'object'").fetchone()[0]
-        rows = connection.execute("SELECT path, content FROM object").fetchall() if tables else []
+        rows = []
+        if tables:
+            rows = connection.execute("SELECT path, content FROM object").fetchall()
     return check_vault(VaultFile({path: bytes(content) for path, content in rows}))
 
 
@@ -124,8 +134,12 @@ def check_vault(vault: VaultFile) -> VaultFile:
     return vault
 
 
-def _shares(item: dict) -> set[str]:
-    return {f"shares/{agent['agent_id']}/{agent['share']}" for group in item["groups"] for agent in group["agents"]}
+def _shares(record: dict) -> set[str]:
+    paths = set()
+    for group in record["groups"]:
+        for agent in group["agents"]:
+            paths.add(f"shares/{agent['agent_id']}/{agent['share']}")
+    return paths
 
 
 def _check_record(vault: VaultFile, item: dict) -> None:

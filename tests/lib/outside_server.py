@@ -42,13 +42,16 @@ class OutsideServer:
         reader = _Reader(leader.url, self._cluster, self.mount)
         with ThreadPoolExecutor(_THREADS) as pool:
             paths: set[str] = set()
-            folders = [""]
-            while folders:
-                below = [name for names in pool.map(reader.names, folders) for name in names]
-                folders = [name for name in below if name.endswith("/")]
-                paths |= {name for name in below if not name.endswith("/")}
-            gone = self._known.keys() - paths
-            assert not gone, f"objects are gone: {sorted(gone)[:5]}"
+            prefixes = [""]
+            while prefixes:
+                children = []
+                for listing in pool.map(reader.names, prefixes):
+                    children.extend(listing)
+                prefixes = [name for name in children if name.endswith("/")]
+                paths.update(name for name in children if not name.endswith("/"))
+
+            missing = self._known.keys() - paths
+            assert not missing, f"objects are gone: {sorted(missing)[:5]}"
             new = sorted(paths - self._known.keys())
             self._known.update(zip(new, pool.map(reader.content, new)))
         return check_vault(VaultFile(dict(self._known)))
@@ -64,10 +67,12 @@ class _Reader:
         self._context = ssl.create_default_context(cafile=str(cluster.ca_cert))
         self._own = threading.local()
 
-    def names(self, folder: str) -> list[str]:
+    def names(self, prefix: str) -> list[str]:
         """Full paths directly below a folder."""
-        answer = self._get("LIST", f"metadata/{folder}")
-        return [folder + name for name in answer["data"]["keys"]] if answer else []
+        answer = self._get("LIST", f"metadata/{prefix}")
+        if not answer:
+            return []
+        return [prefix + name for name in answer["data"]["keys"]]
 
     def content(self, path: str) -> bytes:
         """Of one object, which has exactly one version."""

@@ -54,24 +54,33 @@ class Shell:
         """Run every block of commands in this part of a page; returns their output."""
         blocks = _BLOCK.findall(text)
         assert blocks, text
-        return "".join(self.run(commands, fails=bool(mark)) for mark, commands in blocks)
+        output = ""
+        for failure_marker, commands in blocks:
+            output += self.run(commands, fails=bool(failure_marker))
+        return output
 
     def run(self, commands: str, fails: bool = False) -> str:
         if "REQUEST_ID" in commands:
             commands = commands.replace("REQUEST_ID", _REQUEST_ID.findall(self.transcript)[-1])
         os.write(self._commands, f'failed=0\n{commands}\necho "@status $failed$(($? != 0))@"\n'.encode())
+
         output = ""
-        while not (status := _STATUS.search(output)):
+        status = None
+        while not status:
             assert select.select([self._terminal], [], [], _PATIENCE)[0], output
             output += os.read(self._terminal, 1 << 16).decode(errors="replace")
-            if prompt := _PROMPT.search(output):
+            prompt = _PROMPT.search(output)
+            if prompt:
                 is_code = prompt[1].lower() == "code from"
                 answer = self._find_code() if is_code else self._passphrase
                 os.write(self._terminal, f"{answer}\n".encode())
+            status = _STATUS.search(output)
+
         self.transcript += output
         assert status[1] == ("11" if fails else "00"), f"{commands}\n{output[-6000:]}"
         return output
 
     def _find_code(self) -> str:
         """The code that the latest recovery request showed."""
-        return _CODE.findall(self.transcript[self.transcript.rindex("Request ID:") :])[0]
+        start = self.transcript.rindex("Request ID:")
+        return _CODE.findall(self.transcript[start:])[0]

@@ -17,6 +17,7 @@ import json
 import re
 import shutil
 import sys
+import textwrap
 from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
@@ -27,7 +28,6 @@ import yaml
 CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(CHECKOUT / ".build" / "collections"))
 
-import textwrap
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility
@@ -43,13 +43,14 @@ _MARKUP = re.compile(r"\b(?:[CVOEM]|RV)\(((?:\\.|[^)\\])*)\)")
 _LISTING = re.compile(r"^\| (Module|Role|Filter|Test|Lookup) \| Purpose \|.*\n(?:\|.*\n)+", re.MULTILINE)
 #: The description of keyops_keys in a role's argument spec.
 _KEYS_DESCRIPTION = re.compile(r"(?<=^ {6}keyops_keys:\n) {8}description:.*\n(?: {10}.*\n)+", re.MULTILINE)
+#: The first two cells of a row in a table of plugins or roles. The groups are the first cell and the name in it.
 _LISTED = re.compile(r"^(\| \[?`(\w+)`[^|]*\|)[^|]*", re.MULTILINE)
 
 
 def refusals() -> str:
     """What refuses to archive a key, in the order in which it is judged."""
     steps = _STEP.findall(eligibility.__doc__ or "")
-    rows = ([number, f"`{name}`", _markdown(text)] for number, name, text in steps)
+    rows = [[number, f"`{name}`", _markdown(text)] for number, name, text in steps]
     return _table(["step", "class", "when"], rows)
 
 
@@ -61,18 +62,18 @@ def findings() -> str:
 
 def errors() -> str:
     """Every class of error, in the order of the tree."""
-    classes = [cls for cls in vars(_errors).values() if isinstance(cls, type) and issubclass(cls, _errors.KeyopsError)]
-    rows = (
-        [f"`{cls.__name__}`", f"`{_kind(cls)}`", _markdown(inspect.getdoc(cls) or "")]
-        for cls in classes
-        if cls is not _errors.KeyopsError
-    )
+    rows = []
+    for cls in vars(_errors).values():
+        is_error = isinstance(cls, type) and issubclass(cls, _errors.KeyopsError)
+        if is_error and cls is not _errors.KeyopsError:
+            rows.append([f"`{cls.__name__}`", f"`{_kind(cls)}`", _markdown(inspect.getdoc(cls) or "")])
     return _table(["class", "kind", "meaning"], rows)
 
 
 def _kind(cls: type) -> str:
     """The class below the root that a class belongs to."""
-    return cls.__mro__[cls.__mro__.index(_errors.KeyopsError) - 1].__name__
+    root_index = cls.__mro__.index(_errors.KeyopsError)
+    return cls.__mro__[root_index - 1].__name__
 
 
 def key_options() -> str:
@@ -112,23 +113,23 @@ def purpose(role: str) -> str:
 
 def variables(role: str) -> str:
     """The variables of all entry points of a role."""
-    options = {name: option for entry in entry_points(role).values() for name, option in entry["options"].items()}
-    rows = (
-        [
-            f"`{name}`",
-            option.get("type", "str"),
-            _default(option),
-            _from_markup(option["description"], "<br>").replace("|", "\\|"),
-        ]
-        for name, option in options.items()
-    )
+    options = {}
+    for entry in entry_points(role).values():
+        options.update(entry["options"])
+
+    rows = []
+    for name, option in options.items():
+        description = _from_markup(option["description"], "<br>").replace("|", "\\|")
+        rows.append([f"`{name}`", option.get("type", "str"), _default(option), description])
     return _table(["Variable", "Type", "Default", "Description"], rows)
 
 
 def _default(option: dict[str, Any]) -> str:
     if option.get("required"):
         return "required"
-    return f"`{json.dumps(option['default'])}`".replace("|", "\\|") if "default" in option else ""
+    if "default" not in option:
+        return ""
+    return f"`{json.dumps(option['default'])}`".replace("|", "\\|")
 
 
 def _from_markup(description: str | list[str], separator: str) -> str:
@@ -140,12 +141,24 @@ def _from_markup(description: str | list[str], separator: str) -> str:
 def _summary(kind: str, name: str) -> str:
     if kind == "Role":
         return entry_points(name)["main"]["short_description"]
-    source = CHECKOUT / "plugins" / ("modules" if kind == "Module" else kind.lower()) / f"{name}.py"
-    return yaml.safe_load(source.read_text().split('DOCUMENTATION = r"""')[1].split('"""')[0])["short_description"]
+    directory = "modules" if kind == "Module" else kind.lower()
+    source = (CHECKOUT / "plugins" / directory / f"{name}.py").read_text()
+    documentation = source.split('DOCUMENTATION = r"""')[1].split('"""')[0]
+    return yaml.safe_load(documentation)["short_description"]
 
 
 def _with_summaries(table: re.Match[str]) -> str:
     return _LISTED.sub(lambda row: f"{row[1]} {_summary(table[1], row[2])} ", table[0])
+
+
+def _list_role_tables(roles: list[str]) -> dict[tuple[str, str], Callable[[], str]]:
+    """Return the generators of the sections in the roles' READMEs, by page and section name."""
+    tables = {}
+    for role in roles:
+        page = f"roles/{role}/README.md"
+        tables[page, "purpose"] = partial(purpose, role)
+        tables[page, "variables"] = partial(variables, role)
+    return tables
 
 
 ROLES = sorted(path.parents[1].name for path in CHECKOUT.glob("roles/*/meta/argument_specs.yml"))
@@ -155,16 +168,12 @@ TABLES: dict[tuple[str, str], Callable[[], str]] = {
     ("docs/reference/audit.md", "findings"): findings,
     ("docs/reference/errors.md", "errors"): errors,
     ("docs/reference/fleet.md", "key_options"): key_options,
-    **{
-        (f"roles/{role}/README.md", part.__name__): partial(part, role)
-        for role in ROLES
-        for part in (purpose, variables)
-    },
+    **_list_role_tables(ROLES),
 }
 MODULES_PAGE = "docs/reference/modules.md"
 ARGUMENT_SPECS = [f"roles/{role}/meta/argument_specs.yml" for role in ROLES]
 #: The argument specs come first, because the roles' READMEs are generated from them.
-PAGES = ARGUMENT_SPECS + sorted({MODULES_PAGE, *(page for page, dummy_name in TABLES)})
+PAGES = ARGUMENT_SPECS + sorted({page for page, _name in TABLES} | {MODULES_PAGE})
 
 
 def updated(page: str, text: str) -> str:
@@ -175,16 +184,21 @@ def updated(page: str, text: str) -> str:
     """
     if page in ARGUMENT_SPECS:
         return _KEYS_DESCRIPTION.sub(_describe_keyops_keys(), text)
-    for (owner, name), make in TABLES.items():
-        if owner == page:
-            start = f"<!-- {name}: made by tests/lib/page_tables.py -->\n"
-            end = f"<!-- end of {name} -->\n"
-            before, opened, rest = text.partition(start)
-            dummy_old, closed, after = rest.partition(end)
-            if not (opened and closed):
-                raise ValueError(f"{page} lacks the marks {start.strip()} and {end.strip()}")
-            text = f"{before}{start}\n{make()}\n{end}{after}"
-    return _LISTING.sub(_with_summaries, text) if page == MODULES_PAGE else text
+
+    for (table_page, name), generate in TABLES.items():
+        if table_page != page:
+            continue
+        start = f"<!-- {name}: made by tests/lib/page_tables.py -->\n"
+        end = f"<!-- end of {name} -->\n"
+        before, opened, rest = text.partition(start)
+        _old_table, closed, after = rest.partition(end)
+        if not (opened and closed):
+            raise ValueError(f"{page} lacks the marks {start.strip()} and {end.strip()}")
+        text = f"{before}{start}\n{generate()}\n{end}{after}"
+
+    if page == MODULES_PAGE:
+        return _LISTING.sub(_with_summaries, text)
+    return text
 
 
 def _markdown(text: str) -> str:
@@ -195,12 +209,13 @@ def _markdown(text: str) -> str:
 
 def _table(header: list[str], rows: Iterable[list[str]]) -> str:
     lines = [f"| {' | '.join(cells)} |\n" for cells in (header, *rows)]
-    return "".join([lines[0], "|---" * len(header) + "|\n", *lines[1:]])
+    lines.insert(1, "|---" * len(header) + "|\n")
+    return "".join(lines)
 
 
 if __name__ == "__main__":
     for page in PAGES:
         path = CHECKOUT / page
         path.write_text(updated(page, path.read_text()))
-    for name in readme.NAMES:  # test_readme.py fails when a copy is behind
+    for name in readme.NAMES:  # test_readme.py fails when a copy is out of date
         shutil.copyfile(CHECKOUT / "docs" / name, CHECKOUT / "plugins/plugin_utils/_vault/pages" / f"{name}.txt")

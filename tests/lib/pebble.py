@@ -91,15 +91,15 @@ def generate_tls(folder: Path) -> ssl.SSLContext:
 @contextlib.contextmanager
 def _running(command: list[str], log: Path, port: int, **environment: str) -> Iterator[None]:
     with (
-        log.open("wb") as to,
-        subprocess.Popen(command, stdout=to, stderr=to, env={**os.environ, **environment}) as run,
+        log.open("wb") as stream,
+        subprocess.Popen(command, stdout=stream, stderr=stream, env={**os.environ, **environment}) as process,
     ):
         try:
-            wait(lambda: run.poll() is not None or _listens(port), f"{command[0]} does not start")
-            assert run.poll() is None, log.read_text()
+            wait(lambda: process.poll() is not None or _listens(port), f"{command[0]} does not start")
+            assert process.poll() is None, log.read_text()
             yield
         finally:
-            run.kill()
+            process.kill()
 
 
 @contextlib.contextmanager
@@ -111,6 +111,7 @@ def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[
     story.Machine("controller", folder, folder / "vault.db").run(
         "private_key", keys=[{"key": str(folder / "account.key"), "usage": "authentication", "algorithm": "ec-p256"}]
     )
+
     port, management, dns, dns_management = free_ports(4)
     settings = {
         "directory": f"https://127.0.0.1:{port}/dir",
@@ -132,11 +133,15 @@ def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[
         "externalAccountMACKeys": {"fleet": settings["eab_hmac_key"]},
     }
     (folder / "pebble.json").write_text(json.dumps({"pebble": config}))
-    off = [f"-{name}=" for name in ("http01", "https01", "tlsalpn01", "defaultIPv4", "defaultIPv6")]
-    resolver = ["pebble-challtestsrv", f"-dns01=127.0.0.1:{dns}", f"-management=127.0.0.1:{dns_management}", *off]
+
+    disabled = [f"-{name}=" for name in ("http01", "https01", "tlsalpn01", "defaultIPv4", "defaultIPv6")]
+    resolver = ["pebble-challtestsrv", f"-dns01=127.0.0.1:{dns}", f"-management=127.0.0.1:{dns_management}", *disabled]
     server = ["pebble", "-strict", f"-config={folder / 'pebble.json'}", f"-dnsserver=127.0.0.1:{dns}"]
-    behaviour = {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "30"}
-    behaviour["PEBBLE_AUTHZREUSE"] = "100" if reuses_authorizations else "0"
+    behaviour = {
+        "PEBBLE_VA_NOSLEEP": "1",
+        "PEBBLE_WFE_NONCEREJECT": "30",
+        "PEBBLE_AUTHZREUSE": "100" if reuses_authorizations else "0",
+    }
     with (
         _running(resolver, folder / "dns.log", dns_management),
         _running(server, folder / "pebble.log", port, **behaviour),

@@ -11,6 +11,7 @@ written here.
 
 from __future__ import annotations
 
+import datetime
 import hashlib
 import io
 import json
@@ -38,8 +39,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 FLEET = CHECKOUT / ".build" / "fleet-audit"
-_NOW = made.datetime.datetime.now(made.datetime.timezone.utc).replace(microsecond=0)
-_DAY = made.datetime.timedelta(days=1)
+_NOW = datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0)
+_DAY = datetime.timedelta(days=1)
 _PATHS = ("/etc", "/srv", "/home", "/root")
 _SIGNS = ("digitalSignature",)
 _AGREES = ("keyAgreement",)
@@ -55,13 +56,13 @@ POLICY = {
 }
 
 
-def command(*words: object, **more: object) -> subprocess.CompletedProcess:
+def command(*arguments: object, **options: object) -> subprocess.CompletedProcess:
     """Run a tool of the checkout to its success, or to the given code."""
     prerequisites.require(*prerequisites.FLEET)
-    environment = {**os.environ, "KEYOPS_FLEET": "audit", **more.pop("env", {})}
-    return subprocess.run(
-        [str(word) for word in words], env=environment, capture_output=True, timeout=600, check=False, **more
-    )
+    extra_environment = options.pop("env", {})
+    environment = {**os.environ, "KEYOPS_FLEET": "audit", **extra_environment}
+    argv = [str(argument) for argument in arguments]
+    return subprocess.run(argv, env=environment, capture_output=True, timeout=600, check=False, **options)
 
 
 def on_host(host: str, text: str, stdin: bytes = b"") -> str:
@@ -101,9 +102,12 @@ class HostFiles:
 
     def pair(self, name: str, key: object, usage: tuple[str, ...] | None = _SIGNS, **more: object) -> None:
         """A key in /srv and a certificate for it."""
-        certificate = {name: more.pop(name) for name in ("start", "days", "issuer", "ca") if name in more}
+        certificate_options = {}
+        for option in ("start", "days", "issuer", "ca"):
+            if option in more:
+                certificate_options[option] = more.pop(option)
         self.key(f"/srv/{name}.key", key, **more)
-        self.certificate(f"/srv/{name}.pem", key, usage, **certificate)
+        self.certificate(f"/srv/{name}.pem", key, usage, **certificate_options)
 
     def send(self, host: str) -> None:
         self._tar.close()
@@ -140,9 +144,9 @@ class Planted:
         """Run a playbook over the fleet."""
         file = self.folder / "variables.json"
         file.write_text(json.dumps(variables))
-        words = ["ansible-playbook", "-i", self.folder / "inventory.json", "-e", f"@{file}", playbook]
+        argv = ["ansible-playbook", "-i", self.folder / "inventory.json", "-e", f"@{file}", playbook]
         env = ["env", f"XDG_CACHE_HOME={self.folder / 'cache'}", "ANSIBLE_NOCOLOR=1", "ANSIBLE_PIPELINING=1"]
-        return command(CHECKOUT / "tests/tools/with-env", *env, *words, cwd=self.folder)
+        return command(CHECKOUT / "tests/tools/with-env", *env, *argv, cwd=self.folder)
 
 
 def plant(folder: Path) -> Planted:
@@ -167,8 +171,8 @@ def plant(folder: Path) -> Planted:
     return world
 
 
-def _expect(world: Planted, kind: str, host: str, place: str) -> None:
-    world.expected.append((kind, host, place))
+def _expect(world: Planted, kind: str, host: str, location: str) -> None:
+    world.expected.append((kind, host, location))
 
 
 def _plant_files(world: Planted, hosts: dict[str, HostFiles], anchor: object) -> None:
@@ -225,18 +229,17 @@ def _plant_signing(world: Planted, files: HostFiles, anchor: object) -> None:
     _expect(world, "KL011", "host2", "/srv/signs.key")
 
 
-def _write_blocklist(folder: Path, number: int) -> None:
+def _write_blocklist(directory: Path, number: int) -> None:
     """A blocklist of publicly known keys with one key, in badkeys' format."""
-    folder.mkdir(parents=True)
+    directory.mkdir(parents=True)
     data = number.to_bytes((number.bit_length() + 7) // 8, "big")
-    (folder / "blocklist.dat").write_bytes(hashlib.sha256(data).digest()[:15] + b"\x01")
-    (folder / "badkeysdata.json").write_text(json.dumps({"blocklists": [{"id": 1, "name": "planted"}]}))
+    (directory / "blocklist.dat").write_bytes(hashlib.sha256(data).digest()[:15] + b"\x01")
+    (directory / "badkeysdata.json").write_text(json.dumps({"blocklists": [{"id": 1, "name": "planted"}]}))
 
 
 def _write_inventory(world: Planted, agent: story.Agent, anchor: object) -> None:
-    inventory = json.loads(
-        command(CHECKOUT / "tests/tools/with-env", "ansible-inventory", "-i", FLEET / "inventory.yml", "--list").stdout
-    )
+    listing = command(CHECKOUT / "tests/tools/with-env", "ansible-inventory", "-i", FLEET / "inventory.yml", "--list")
+    inventory = json.loads(listing.stdout)
     hosts = dict(inventory["_meta"]["hostvars"])
     hosts["host1"]["keyops_keys"] = [
         {"key": "/srv/against.key", "usage": "authentication", "request": {"path": "/x", "subject": "CN=x"}},
@@ -297,20 +300,22 @@ def _archive_really(world: Planted) -> None:
 def _agent(name: str, days: int) -> RecordedAgent:
     """An agent whose certificates ended (or end) so many days from now."""
     key = made.new_key()
-    data = made.der(made.certificate(key, f"{name} agent", _AGREES, start=_NOW - 400 * _DAY, days=400 + days))
-    return RecordedAgent(name, made.key_id_of(key), data, data, "1" * 64, canonical.hash_bytes(name.encode()))
+    certificate = made.certificate(key, f"{name} agent", _AGREES, start=_NOW - 400 * _DAY, days=400 + days)
+    der = made.der(certificate)
+    return RecordedAgent(name, made.key_id_of(key), der, der, "1" * 64, canonical.hash_bytes(name.encode()))
 
 
-def _record(key: object, place: str, agents: tuple[RecordedAgent, ...]) -> Record:
+def _record(key: object, location: str, agents: tuple[RecordedAgent, ...]) -> Record:
+    host, path = location.split(":")
     return Record(
         key_id=made.key_id_of(key),
         number=1,
-        key_owner=place.split(":")[0],
+        key_owner=host,
         usage="key_agreement",
         algorithm="ec-p256",
         public_key=made.spki(key),
-        host=place.split(":")[0],
-        place=place.split(":")[1],
+        host=host,
+        place=path,
         created=_NOW.strftime("%Y-%m-%dT%H:%M:%SZ"),
         sealed_key=canonical.hash_bytes(b"sealed" + made.spki(key)),
         groups=(RecordedGroup("founders", 3, "3" * 32, agents),),
@@ -320,11 +325,11 @@ def _record(key: object, place: str, agents: tuple[RecordedAgent, ...]) -> Recor
 def _add_group(world: Planted, host: str, agents: tuple[RecordedAgent, ...]) -> None:
     """The founders are still the agents of one host."""
     path = world.folder / "inventory.json"
-    members = ("encryption_certificate", "signing_certificate")
-    listed = [
-        {"name": agent.name, **dict.fromkeys(members, ssl.DER_cert_to_PEM_cert(agent.signing_certificate))}
-        for agent in agents
-    ]
+    listed = []
+    for agent in agents:
+        certificate = ssl.DER_cert_to_PEM_cert(agent.signing_certificate)
+        listed.append({"name": agent.name, "encryption_certificate": certificate, "signing_certificate": certificate})
+
     inventory = json.loads(path.read_text())
     inventory["all"]["hosts"][host]["keyops_recovery_groups"] = [{"name": "founders", "threshold": 3, "agents": listed}]
     path.write_text(json.dumps(inventory))
@@ -333,31 +338,42 @@ def _add_group(world: Planted, host: str, agents: tuple[RecordedAgent, ...]) -> 
 def _plant_vault(world: Planted, vault: object, hosts: dict[str, HostFiles]) -> None:
     agents = (_agent("old-ann", -30), _agent("old-ben", 10), _agent("cleo", 300))
     _add_group(world, "host3", agents)
-    signs = world.keys["signs"]
-    quorum = made.new_key()
-    half = made.new_key()
-    gone = made.new_key()
-    for key, place in ((signs, "host2:/srv/signs.key"), (quorum, "host3:/srv/quorum.key")):
-        new = _record(key, place, agents)
+    signing_key = world.keys["signs"]
+    quorum_key = made.new_key()
+    incomplete_key = made.new_key()
+    unrecorded_key = made.new_key()
+
+    for key, location in ((signing_key, "host2:/srv/signs.key"), (quorum_key, "host3:/srv/quorum.key")):
+        record = _record(key, location, agents)
         shares = {paths.share(agent.agent_id, agent.share): agent.name.encode() for agent in agents}
-        vault.create({paths.sealed_key(new.sealed_key): b"sealed" + made.spki(key), **shares})
-        story.add_record(vault, new)
-    half_record = _record(half, "host3:/srv/half.key", agents)
-    story.add_record(vault, half_record)
-    _expect(world, "KL028", "", paths.record(half_record.key_id, 1))
+        vault.create({paths.sealed_key(record.sealed_key): b"sealed" + made.spki(key), **shares})
+        story.add_record(vault, record)
+
+    incomplete_record = _record(incomplete_key, "host3:/srv/half.key", agents)
+    story.add_record(vault, incomplete_record)
+    _expect(world, "KL028", "", paths.record(incomplete_record.key_id, 1))
     _expect(world, "KL010", "host3", "/srv/half.key")
-    for name, key in (("quorum", quorum), ("half", half)):
-        hosts["host3"].pair(name, key, _AGREES)
+
+    hosts["host3"].pair("quorum", quorum_key, _AGREES)
+    hosts["host3"].pair("half", incomplete_key, _AGREES)
     _expect(world, "KL016", "", "old-ann")
     _expect(world, "KL016", "", "old-ben")
-    _plant_objects(world, vault, made.key_id_of(quorum))
+    _plant_objects(world, vault, made.key_id_of(quorum_key))
+
     freezes.freeze(vault, world.ids["real"], "somebody said that it signs")
     _expect(world, "KL029", "host1", "/srv/real.key")
+
     sealed = canonical.hash_bytes(b"never stored")
-    key_id = made.key_id_of(gone)
-    receipt = {"format": "keyops-receipt/1", "key_id": key_id, "usage": "key_agreement", "sealed_key": sealed}
-    data = canonical.dumps({**receipt, "log_number": 0, "log_digest": "0" * 64})
-    hosts["host3"].add(f"/var/lib/keyops/receipts/{key_id}.json", data)
+    key_id = made.key_id_of(unrecorded_key)
+    receipt = {
+        "format": "keyops-receipt/1",
+        "key_id": key_id,
+        "usage": "key_agreement",
+        "sealed_key": sealed,
+        "log_number": 0,
+        "log_digest": "0" * 64,
+    }
+    hosts["host3"].add(f"/var/lib/keyops/receipts/{key_id}.json", canonical.dumps(receipt))
     _expect(world, "KL020", "host3", "")
 
 

@@ -30,21 +30,34 @@ class Post:
         self.extra = {}
         self.codes = {}
         self.said = []
-        self.inbox, self.outbox = (firm.path.parent / "letters" / name for name in ("inbox", "outbox"))
+        letters = firm.path.parent / "letters"
+        self.inbox = letters / "inbox"
+        self.outbox = letters / "outbox"
         self.desk = firm.directory / "desk"
         self.desk.mkdir(exist_ok=True)
 
     def run(self, **options) -> dict:
         """One run of the officer."""
-        groups = [{**group, **(self.extra if group["name"] == "office" else {})} for group in self.firm.groups()]
+        groups = []
+        for group in self.firm.groups():
+            extra = self.extra if group["name"] == "office" else {}
+            groups.append({**group, **extra})
         result = self.firm.controller.run("recovery_agents", recovery_groups=groups, **options)
-        self.codes["the officer"] = next(iter((result["codes"] or {}).values()), self.codes.get("the officer"))
+
+        if result["codes"]:
+            self.codes["the officer"] = next(iter(result["codes"].values()))
+        else:
+            self.codes.setdefault("the officer", None)
         return result
 
     def call(self, caller: str) -> str:
         """The code from somebody of today's inventory, or else from a former agent of that name."""
         people = [self.firm.people[name] for name in (*self.firm.list_present(), *self.firm.people)]
-        return self.codes.get(caller) or code_of(next(agent for agent in people if agent.name == caller))
+        code = self.codes.get(caller)
+        if code:
+            return code
+        agent = next(agent for agent in people if agent.name == caller)
+        return code_of(agent)
 
     def answer(self, files, *arguments, as_agent=None):
         """The addressee answers; returns click's result, with the files of the reply in ``replies``."""
@@ -58,8 +71,8 @@ class Post:
 
         found = [directory.read(agent.folder) for agent in own]
         with mock.patch.object(dialogue, "ask", ask), mock.patch.object(directory, "list_own", lambda _chosen: found):
-            words = ["answer", *map(str, files), "--output", str(output), *arguments]
-            result = CliRunner().invoke(cli.main, words, catch_exceptions=False)
+            argv = ["answer", *map(str, files), "--output", str(output), *arguments]
+            result = CliRunner().invoke(cli.main, argv, catch_exceptions=False)
         self.said.append(result.output)
         result.replies = sorted(output.iterdir())
         return result
@@ -77,11 +90,13 @@ class Post:
     def converge(self, until: str | None = None) -> list[str]:
         """Rounds until nobody is awaited, or until a step is asked for; returns who was asked what in each."""
         rounds = []
-        while not (result := self.run())["converged"] and until not in [row["step"] for row in result["results"]]:
+        while True:
+            result = self.run()
+            if result["converged"] or any(row["step"] == until for row in result["results"]):
+                return rounds
             assert result["results"] and len(rounds) < 20, result["lines"]
             rounds.append(" ".join(f"{row['agent']}:{row['step']}" for row in result["results"]))
             self.answer_all(result)
-        return rounds
 
     def letter_for(self, name: str) -> list[str]:
         (row,) = (row for row in self.run()["results"] if row["agent"] == name)
