@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The runner of scheduled jobs with a small program in ansible-playbook's place."""
+"""Run the runner of scheduled jobs with a shell script as a stand-in for ansible-playbook."""
 
 from __future__ import annotations
 
@@ -16,9 +16,10 @@ GOOD = {"keys": {"archived": 2, "present": 1}, "hosts": {"failed": 0}, "log": No
 
 
 class Place:
-    """A job whose playbook leaves the given numbers and ends with the given status.
+    """A scheduled job whose fake playbook writes the statistics ``numbers`` and exits with ``status``.
 
-    With an environment, which stands in the job's environment file, it writes the secret ID that it got into ``used``.
+    ``environment`` goes into the job's environment file. If it is given, the playbook writes the secret ID that it
+    received to the file ``used``. The failure hook writes its reason and status to the file ``told``.
     """
 
     def __init__(self, folder: Path, numbers: str = json.dumps(GOOD), status: int = 0, **environment: str) -> None:
@@ -65,17 +66,17 @@ class Place:
         (folder / "job.json").write_text(json.dumps(options))
 
     def start(self) -> subprocess.Popen:
-        """A run that goes on."""
+        """Start the job without waiting for it to exit."""
         command = [sys.executable, "-IB", str(RUNNER), "--now", str(self.folder / "job.json")]
         return subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
     def run(self) -> tuple[int, str]:
-        """The exit status, and what it printed; never a traceback."""
+        """Run the job and return its exit status and standard error, which must not contain a traceback."""
         process = self.start()
         errors = process.communicate(timeout=600)[1]
         assert "Traceback" not in errors, errors
         return process.returncode, errors
 
     def read(self, name: str) -> str:
-        """One of its files."""
+        """Return the text of a file in the job's directory."""
         return (self.folder / name).read_text()

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Work in forked processes, which start at once because nothing is imported again, and their end by kill -9."""
+"""Run functions in forked processes, which start quickly because they import nothing, and kill them with SIGKILL."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ Work = Callable[[], object]
 
 
 def run_in_child(work: Work, kill_after: float | None = None) -> tuple[bool, float]:
-    """Run ``work`` in a forked process and kill -9 that, when it still runs, after so many seconds of work.
+    """Run ``work`` in a forked process, and kill the process if it still runs after ``kill_after`` seconds.
 
     Returns:
-        Whether it was killed, and the seconds from the begin of its work to its end.
+        Whether the process was killed, and the seconds from the start of ``work`` until the process exited.
     """
     reading, writing = os.pipe()
 
@@ -44,7 +44,7 @@ def run_in_child(work: Work, kill_after: float | None = None) -> tuple[bool, flo
 
 
 def fork(work: Work) -> int:
-    """Start the work in a forked process, whose exit status is 0 when it succeeds; returns its number."""
+    """Start ``work`` in a forked process, which exits with status 0 on success, and return the process ID."""
     loaded = sys.modules["pkcs11"]._loaded if "pkcs11" in sys.modules else {}
     assert not loaded, f"a forked process cannot use what this one has loaded; unload it where that is done: {loaded}"
     pid = os.fork()
@@ -62,10 +62,12 @@ def fork(work: Work) -> int:
 
 
 def die_after(number: int, work: Work, effects: Iterable[tuple[object, str]]) -> None:
-    """In a child, which is thrown away: the process kills itself when so many effects have happened.
+    """Run ``work``, and kill the current process once ``number`` calls of the functions in ``effects`` have returned.
+
+    Call this only in a child process, because the functions are never restored.
 
     Args:
-        effects: what has them: a class or module, and the name of its function.
+        effects: The functions to count, each as its class or module and its name.
     """
     countdown = iter(range(number - 1, -1, -1))
 
@@ -85,9 +87,9 @@ def die_after(number: int, work: Work, effects: Iterable[tuple[object, str]]) ->
 
 
 def kill_all_with(mark: str) -> int:
-    """kill -9 every process whose environment holds this mark (``NAME=value``); returns how many there were.
+    """Kill every process whose environment contains ``mark`` (``NAME=value``), and return how many there were.
 
-    Ansible's workers leave their parent's process group and session, so the mark is what holds a run together.
+    Ansible's workers leave their parent's process group and session, so only the variable identifies them.
     """
     killed: set[int] = set()
     while pids := processes_with(mark) - killed:
@@ -99,7 +101,7 @@ def kill_all_with(mark: str) -> int:
 
 
 def processes_with(mark: str) -> set[int]:
-    """The processes whose environment holds the mark, without those that are dead already."""
+    """Return the IDs of the other live processes whose environment contains ``mark`` (``NAME=value``)."""
     pids = set()
     for path in Path("/proc").glob("[0-9]*/environ"):
         with suppress(OSError):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a leaver's mail looks like when it is collected: thousands of mails in twelve forms, some of them unreadable."""
+"""Write the mail archive of a departed employee: thousands of mails in twelve formats, some not decryptable."""
 
 from __future__ import annotations
 
@@ -18,6 +18,13 @@ Write = Callable[[Path, Sequence[Sent]], object]
 
 
 def _write_files(ending: str, pack: Callable[[bytes], bytes] = lambda mail: mail, folder: str = "") -> Write:
+    """Return a function that writes one file per mail.
+
+    Args:
+        ending: The suffix of each file name.
+        pack: Converts a mail to the content of its file.
+        folder: The subdirectory. With ``{}`` in it, the mails are spread over seven subdirectories.
+    """
 
     def write(path: Path, mails: Sequence[Sent]) -> None:
         for number, mail in enumerate(mails):
@@ -42,14 +49,14 @@ def _write_packed_mailbox(path: Path, mails: Sequence[Sent]) -> None:
 
 
 def _write_export(path: Path, mails: Sequence[Sent]) -> None:
-    """As Thunderbird keeps folders and their indexes."""
+    """Write two mail folders and an index file in Thunderbird's layout."""
     middle = len(mails) // 2
     _write_mailbox(path / "Inbox", mails[:middle])
     _write_mailbox(path / "Inbox.sbd/Projects", mails[middle:])
     (path / "Inbox.msf").write_bytes(b'// <!-- <mdb:mork:z v="1.4"/> -->\n')
 
 
-#: Form: how it is written. ``export`` has one more file, an index.
+#: The writer of each storage format. ``export`` also writes an index file, which contains no mail.
 FORMS: dict[str, Write] = {
     "inbox": _write_mailbox,
     "odd-inbox": _write_wild_mailbox,
@@ -67,7 +74,10 @@ FORMS: dict[str, Write] = {
 
 
 def write_archive(folder: Path, post: Post, count: int) -> dict[str, list[Sent]]:
-    """So many mails in all forms; each hundredth cannot be read. The mails of each form."""
+    """Write ``count`` mails, spread over all storage formats, and return the mails by format.
+
+    One mail in a hundred is encrypted to another recipient and cannot be decrypted.
+    """
     readable_kinds = [kind for kind in mail_forms.KINDS if kind != "stranger"]
     mails = []
     for number in range(count):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Plays through the real ansible-playbook, with connection local; a story.Scene's machines are its hosts."""
+"""Run plays with the real ansible-playbook and local connections. The hosts are the machines of a story.Scene."""
 
 from __future__ import annotations
 
@@ -20,31 +20,36 @@ from pathlib import Path
 import story
 
 CHECKOUT = Path(__file__).resolve().parents[2]
-#: Environment of a play whose processes are watched or killed: each starts a Python of its own, as at the users'.
+#: The environment for a play whose processes are observed or killed: each starts its own Python, as in production.
 OWN_PYTHON = {"KEYOPS_PRELOAD": ""}
 
 
 @dataclass
 class Play:
-    """One run of ansible-playbook, in a process group of its own; the environment of its processes carries ``mark``."""
+    """One run of ansible-playbook in its own process group.
+
+    Attributes:
+        output: The file that receives standard output and standard error.
+        mark: An environment variable (``NAME=value``) that identifies all processes of this run.
+    """
 
     process: subprocess.Popen
     output: Path
     mark: str
 
     def text(self) -> str:
-        """What it has printed."""
+        """Return the output so far."""
         return self.output.read_text(errors="replace")
 
     def wait_for_task(self, number: int) -> None:
-        """Wait for a random moment in this task."""
+        """Wait until the task with this number (from 1) has started, and then for a random time of up to 0.4 s."""
         while self.text().count("\nTASK [") < number:
             assert self.process.poll() is None, self.text()
             time.sleep(0.02)
         time.sleep(random.uniform(0, 0.4))
 
     def finish(self) -> str:
-        """Wait for its success; returns what it printed."""
+        """Wait for the run to exit, assert that it succeeded, and return its output."""
         code = self.process.wait(timeout=600)
         assert code == 0, self.text()[-4000:]
         return self.text()
@@ -52,14 +57,19 @@ class Play:
 
 @dataclass
 class Controller:
-    """A folder to start plays from."""
+    """An Ansible controller that starts plays from a directory.
+
+    Attributes:
+        started: The number of runs so far, which makes the names of their files unique.
+        environment: Additional environment variables for every run.
+    """
 
     folder: Path
     started: int = 0
     environment: dict[str, str] = field(default_factory=dict)
 
     def start(self, host: story.Machine, tasks: list[dict], *arguments: str) -> Play:
-        """Start a play of these tasks on one host; the vault and the state folder are module defaults."""
+        """Start a play of these tasks on one host, with the host's vault as a module default."""
         play = {
             "hosts": host.name,
             "gather_facts": False,
@@ -71,11 +81,14 @@ class Controller:
         return self.start_file(host, playbook, *arguments)
 
     def playbook(self, host: story.Machine, names: str, variables: dict) -> str:
-        """Run playbooks of the collection on one host to their success; returns what they printed."""
+        """Run the collection's playbooks ``names`` on one host, assert success, and return the output."""
         return self.start_playbook(host, names, variables).finish()
 
     def start_playbook(self, host: story.Machine, names: str, variables: dict) -> Play:
-        """Start playbooks of the collection on one host, in one run of Ansible, which costs a second to start."""
+        """Start the collection's playbooks ``names`` (separated by spaces) on one host.
+
+        They share one run of Ansible, because each start takes a second.
+        """
         file = self.folder / f"{self.started + 1}-{host.name}.variables"
         extra_vars = {"keyops_host": host.name, "keyops_vault": {"path": str(host.vault_path)}, **variables}
         file.write_text(json.dumps(extra_vars))
@@ -83,7 +96,7 @@ class Controller:
         return self.start_file(host, *playbooks, "-e", f"@{file}")
 
     def playbooks(self, host: story.Machine, *imports: tuple[str, dict]) -> list[str]:
-        """Run playbooks of the collection, each with its own variables, in one run; returns what each play printed."""
+        """Run the collection's playbooks, given as (name, variables), in one run, and return each play's output."""
         file = self.folder / f"{self.started + 1}-{host.name}.playbooks"
         vault = {"keyops_vault": {"path": str(host.vault_path)}}
         plays = []
@@ -97,7 +110,7 @@ class Controller:
         return [" ".join(text.split()) for text in play_outputs]
 
     def start_file(self, host: story.Machine, playbook: Path | str, *arguments: str) -> Play:
-        """Start a playbook as it is, with one host in the inventory."""
+        """Start a playbook, given by path or name, with one host in the inventory."""
         self.started += 1
         name = f"{self.started}-{host.name}"
         output = self.folder / f"{name}.out"
@@ -121,36 +134,41 @@ class Controller:
         return Play(process, output, mark)
 
     def run(self, host: story.Machine, tasks: list[dict], *arguments: str) -> str:
-        """Run a play to its success; returns what it printed."""
+        """Run a play of these tasks on one host, assert success, and return the output."""
         return self.start(host, tasks, *arguments).finish()
 
 
 def changes(output: str, host: story.Machine) -> list[int]:
-    """How many tasks had changed something on the host when each playbook of a run had ended."""
+    """Return the host's count of changed tasks from each play recap in the output."""
     return [int(number) for number in re.findall(rf"^{host.name} +: ok=.* changed=(\d+)", output, re.MULTILINE)]
 
 
 def task(module: str, **options: object) -> dict:
-    """One task."""
+    """Return a task that calls a module of the collection."""
     return {"name": module, f"keyops.lifecycle.{module}": options}
 
 
 def archiving(host: story.Machine, scene: story.Scene, names: list[str]) -> dict:
-    """The task that archives these keys."""
+    """Return the task that archives the host's key files with these names."""
     keys = [{"key": str(host.folder / name)} for name in names]
     options = {"key_owner": host.name, "recovery_groups": scene.groups(), "state_dir": str(host.folder / "state")}
     return task("key_archive", keys=keys, **options)
 
 
 def recovering(host: story.Machine, scene: story.Scene, key_ids: dict[str, str]) -> list[dict]:
-    """The tasks from the request to the recovered keys (file name to key ID), with two approvals between."""
+    """Return the tasks that request, approve and recover keys; ``key_ids`` maps each new file name to a key ID."""
     request_items = [{"key_id": key_id} for key_id in key_ids.values()]
     recovery_items = [{"key_id": key_id, "key": str(host.folder / name)} for name, key_id in key_ids.items()]
     return recovering_to(host, scene, request_items, recovery_items)
 
 
 def recovering_to(host: story.Machine, scene: story.Scene, asked: list[dict], back: list[dict]) -> list[dict]:
-    """The same with the items of recovery_request and of key_recovery."""
+    """Return the tasks for a recovery request, the approvals of the first two agents, and the recovery.
+
+    Args:
+        asked: The option ``keys`` of recovery_request.
+        back: The option ``keys`` of key_recovery.
+    """
     state = {"state_dir": str(host.folder / "state")}
     request = task(
         "recovery_request", keys=asked, key_owner=host.name, reason="a test", **scene.requester(host), **state

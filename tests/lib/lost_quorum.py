@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A company whose agents are lost and replaced, with a clock that the test moves."""
+"""A company whose recovery agents are lost and replaced, with a clock that the test controls."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def enrol(directory: Path) -> dict[str, story.Agent]:
 
 
 class Clock:
-    """The product's clock, which advances only when the test says so."""
+    """A replacement for the collection's clock that changes only through ``advance``."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         # It starts ahead, so that certificates that the test creates later are already valid.
@@ -53,12 +53,16 @@ class Clock:
         monkeypatch.setattr(times, "now", lambda: self.now)
 
     def advance(self, days: int = 0, seconds: int = 0) -> None:
-        """Move it forward."""
+        """Move the clock forward."""
         self.now += datetime.timedelta(days=days, seconds=seconds)
 
 
 class Firm(company.Company):
-    """``successors`` has the lost agents of the group ``office`` who were replaced in the inventory."""
+    """A company whose recovery agents can be reported as lost.
+
+    Attributes:
+        successors: By lost agent of the group ``office``, the agent who replaces them in the inventory.
+    """
 
     def __init__(self, directory: Path, people: dict[str, story.Agent], escrow: bool = False) -> None:
         super().__init__(directory, people, escrow)
@@ -90,7 +94,7 @@ class Firm(company.Company):
         return open_vault({"path": str(self.path)})
 
     def read_all(self) -> dict[str, bytes]:
-        """Return the objects that a run could change."""
+        """Return, by path, the vault objects that a run could change."""
         prefixes = ("records/", "shares/", "destroyed/", "decisions/", "approvals/", "events/", "freezes/", "requests/")
         with self.open() as vault:
             paths = []
@@ -134,7 +138,13 @@ class Firm(company.Company):
 
 
 class Officer(Post):
-    """``options`` are given to each run. Lost and ``silent`` agents never reply; no agent does ``ignored_steps``."""
+    """The officer, who runs the module recovery_agents and exchanges letters with the agents. Lost agents never reply.
+
+    Attributes:
+        options: Module options for every run.
+        silent: Further agents who never reply.
+        ignored_steps: The steps whose letters no agent answers.
+    """
 
     def __init__(self, firm: Firm) -> None:
         super().__init__(firm)
@@ -191,7 +201,7 @@ class Officer(Post):
         raise AssertionError(result["lines"])
 
     def finish(self) -> dict:
-        """Settle, and require that the vault and the inventory agree."""
+        """Exchange letters until no agent can answer, and assert that the vault then matches the inventory."""
         result = self.settle()
         assert result["converged"], result["lines"]
         return result

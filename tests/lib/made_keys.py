@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys and certificates that a test needs and does not judge, made in its own process: openssl costs a start for each.
+"""Generate keys and certificates that tests need as input, in-process where possible, because openssl starts slowly.
 
-Each RSA key is another one, though primes are searched for a few of them only: any two primes of a size make a key.
-That they share primes is no matter, except to a test that looks for weak keys.
+Every RSA key is distinct, but few primes are generated: each pair of primes of one size yields a key. The shared primes
+matter only to tests that search for weak keys.
 """
 
 from __future__ import annotations
@@ -33,11 +33,12 @@ _rsa_keys: dict[int, Iterator[bytes]] = {}
 
 
 def rsa_key(bits: int) -> bytes:
-    """An RSA key in PEM (PKCS#8) that nobody else got from this process."""
+    """Return an RSA key in PEM (PKCS#8) that this process has not returned before."""
     return next(_rsa_keys.setdefault(bits, _make_rsa_keys(bits)))
 
 
 def _make_rsa_keys(bits: int) -> Iterator[bytes]:
+    """Yield distinct RSA keys in PEM without end, by pairing each new prime with every earlier one."""
     primes: list[int] = []
     while True:
         numbers = rsa.generate_private_key(_EXPONENT, bits).private_numbers()
@@ -48,6 +49,7 @@ def _make_rsa_keys(bits: int) -> Iterator[bytes]:
 
 
 def _join(p: int, q: int) -> bytes:
+    """Return the RSA key with these primes in PEM (PKCS#8)."""
     d = pow(_EXPONENT, -1, (p - 1) * (q - 1))
     fields = {
         "version": "two-prime",
@@ -65,7 +67,13 @@ def _join(p: int, q: int) -> bytes:
 
 
 def make_certificate(key: Path, certificate: Path, name: str, algorithm: str, usage: str, days: int = 30) -> None:
-    """A new key (``RSA:2048``, ``EC:P-256``, ``ED25519``) and a self-signed certificate with this keyUsage."""
+    """Write a new private key and a self-signed certificate for it.
+
+    Args:
+        name: The common name.
+        algorithm: For example ``RSA:2048``, ``EC:P-256`` or ``ED25519``.
+        usage: The keyUsage bits in OpenSSL's notation, separated by commas.
+    """
     key.touch(0o600)
     key.chmod(0o600)
     kind, _colon, size = algorithm.partition(":")
@@ -93,6 +101,7 @@ def _openssl(*arguments: object) -> None:
 
 
 def _certify(key: ec.EllipticCurvePrivateKey, name: str, usage: str, days: int) -> bytes:
+    """Return a self-signed end-entity certificate in PEM."""
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
     set_bits = {_BITS[bit] for bit in usage.split(",")}
     all_bits = (*_BITS.values(), "content_commitment", "crl_sign", "encipher_only", "decipher_only")

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Mails and mailboxes in the forms in which people have them: what programs, gateways and exports make of them.
+"""Build mails and mailboxes in the formats that mail programs, gateways and exports produce.
 
-openssl encrypts a few contents; every mail has a Message-ID of its own and one of these, so thousands take no time.
+openssl encrypts only a few bodies. Each mail combines one of them with a unique Message-ID, so thousands build quickly.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ DECRYPTED = "decrypted"
 KEPT = "kept"
 FAILED = "failed"
 _CONTENTS = 12
-#: How often each kind of mail comes up.
+#: The kinds of mail, repeated according to their frequency. ``stranger`` is encrypted to another recipient.
 KINDS = (
     "encrypted",
     "encrypted",
@@ -43,7 +43,14 @@ KINDS = (
 
 @dataclass(frozen=True)
 class Sent:
-    """A mail, with LF; what must come of it; and what must be in the output: a secret, or bytes as they were."""
+    """A test mail and the expected result of decrypting it.
+
+    Attributes:
+        identifier: The Message-ID.
+        content: The mail, with LF line endings.
+        status: The expected status: ``DECRYPTED``, ``KEPT`` or ``FAILED``.
+        text: Bytes that the output must contain: the decrypted secret, or an unchanged part of the mail.
+    """
 
     identifier: str
     content: bytes
@@ -52,7 +59,7 @@ class Sent:
 
 
 class Post:
-    """Writes mails to somebody, and some to a stranger."""
+    """A generator of mails that are encrypted to ``owner``, encrypted to another recipient, or unencrypted."""
 
     def __init__(self, owner: Person, stranger: Person) -> None:
         secrets = [b"secret %d of the owner" % number for number in range(_CONTENTS)]
@@ -61,7 +68,7 @@ class Post:
         self._count = 0
 
     def write(self, kind: str = "") -> Sent:
-        """A mail of this kind, or of any."""
+        """Return a new mail of this kind (see ``KINDS``), by default of a random kind."""
         if not kind:
             kind = random.choice(KINDS)
         self._count += 1
@@ -78,6 +85,7 @@ class Post:
 
 
 def _write_entity(text: bytes) -> bytes:
+    """Return a MIME entity of type text/plain that contains the text."""
     return b"Content-Type: text/plain\r\n\r\nFrom here:\r\n%s\r\n" % text
 
 
@@ -85,23 +93,27 @@ _ENCRYPTED = b"Content-Type: application/pkcs7-mime; name=smime.p7m\nContent-Tra
 
 
 def _attach(message: bytes) -> bytes:
+    """Return a multipart/mixed entity with the CMS message as an attachment."""
     parts = (b"Content-Type: text/plain\n\nFrom Monday on, see there.\n", _ENCRYPTED + base64.encodebytes(message))
     inner = b"".join(b"--b\n" + part for part in parts)
     return b'Content-Type: multipart/mixed; boundary="b"\n\n' + inner + b"--b--\n"
 
 
 def _forward(message: bytes) -> bytes:
+    """Return a multipart/mixed entity with an encrypted mail attached as message/rfc822."""
     mail = b"Subject: the first\n" + _ENCRYPTED + base64.encodebytes(message)
     return _attach(b"").replace(_ENCRYPTED, b"Content-Type: message/rfc822\n\n" + mail)
 
 
 def _sign_around(message: bytes) -> bytes:
+    """Return a multipart/signed entity that wraps the CMS message and has a dummy signature."""
     head = b'Content-Type: multipart/signed; protocol="application/pkcs7-signature"; boundary="s"\n\n--s\n'
     signature = b"\n--s\nContent-Type: application/pkcs7-signature\n\nMII=\n--s--\n"
     return head + _ENCRYPTED + base64.encodebytes(message) + signature
 
 
 def _write_tnef(message: bytes) -> bytes:
+    """Return a TNEF entity (winmail.dat) with the CMS message as its attachment."""
 
     def attribute(level: int, name: int, data: bytes) -> bytes:
         return struct.pack("<BII", level, name, len(data)) + data + struct.pack("<H", sum(data) & 0xFFFF)
@@ -122,7 +134,7 @@ _FORMS: dict[str, Callable[[bytes], bytes]] = {
 }
 FOOTER = b"A gateway's footer: keep it!"
 
-#: How a mail begins in a mailbox, and what is between two.
+#: Variants in mbox files: of a mail's "From " line, of the first bytes of the file, and of the line endings.
 FIRST_LINES = (b"From a@example.com Mon Jan  1 00:00:00 2024\n", b"From - Mon Jan  1 00:00:00 2024\n", b"From \n")
 IN_FRONT = (b"", b"\xef\xbb\xbf", b"\n", b">")
 LINE_ENDS: tuple[Callable[[bytes], bytes], ...] = (
@@ -135,7 +147,7 @@ LINE_ENDS: tuple[Callable[[bytes], bytes], ...] = (
 
 
 def write_mailbox(mails: Sequence[Sent]) -> bytes:
-    """An mbox file, with everything that programs do to it: each mail in another way."""
+    """Return an mbox file in which each mail has random irregularities that real mail programs produce."""
     pieces = [random.choice(IN_FRONT)]
     for mail in mails:
         from_line = random.choice(FIRST_LINES)
@@ -147,12 +159,12 @@ def write_mailbox(mails: Sequence[Sent]) -> bytes:
 
 
 def write_emlx(mail: bytes) -> bytes:
-    """A mail as Apple Mail keeps it."""
+    """Return a mail in Apple Mail's .emlx format."""
     return b'%-10d\n%s<?xml version="1.0"?>\n<plist><dict/></plist>\n' % (len(mail), mail)
 
 
 def compress_zstd(content: bytes) -> bytes:
-    """As Dovecot does it for a Maildir."""
+    """Compress content with Zstandard, as Dovecot does in a Maildir."""
     return subprocess.run(["zstd", "-qc"], input=content, capture_output=True, check=True).stdout
 
 
@@ -164,7 +176,7 @@ COMPRESSIONS: dict[str, Callable[[bytes], bytes]] = {
 
 
 def read_below(folder: Path) -> bytes:
-    """Everything that files below a folder hold, decompressed, and without line ends and quotation of mailboxes."""
+    """Return the decompressed content of a file, or of all files under a directory, with normalized line endings."""
     paths = sorted(folder.rglob("*"))
     if not paths:
         paths = [folder]

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A key file whose private half is another key's."""
+"""Create a key file whose private key does not match its public key."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _PRIVATE = {
 
 
 def with_half_of(path: Path, other: Path) -> None:
-    """Put the private half of another key into the file: its public half stays, and so does its key ID."""
+    """Replace the private numbers in a key file with those of ``other``. Its public key and key ID are unchanged."""
     key = _read_private_key(path)
     other_key = _read_private_key(other)
     numbers = key["private_key"].parsed

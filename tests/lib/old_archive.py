@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A company's old key archive: PKCS#12 files that openssl writes, and their list."""
+"""A company's legacy key archive: PKCS#12 files written by openssl, and a CSV list of their owners and passwords."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from story import Scene, openssl
 ENCRYPTS = ("key_encipherment",)
 SIGNS = ("digital_signature",)
 DUAL_USE = (*ENCRYPTS, *SIGNS)
-#: What programs write, or wrote.
+#: By program, the options of ``openssl pkcs12`` that reproduce its encryption.
 SCHEMES = {
     "OpenSSL 3": (),
     "Windows 10": ("-certpbe", "AES-256-CBC", "-keypbe", "AES-256-CBC", "-macalg", "sha256", "-iter", "2000"),
@@ -47,7 +47,7 @@ _PEM = serialization.Encoding.PEM
 
 @dataclass(frozen=True)
 class Key:
-    """A private key in PEM, and its public key."""
+    """A private key in PEM, and its SubjectPublicKeyInfo in DER."""
 
     pem: bytes = field(repr=False)
     public_key: bytes
@@ -63,7 +63,7 @@ def make_key(bits: int = 2048) -> Key:
 
 
 def certify(key: Key, bits: tuple[str, ...] = ENCRYPTS, *names: x509.GeneralName, subject: str = "CN=Someone") -> bytes:
-    """A certificate in PEM that has expired, as most in an old archive have."""
+    """Return an expired certificate in PEM with these keyUsage bits, like most certificates in a legacy archive."""
     start = datetime.datetime(2015, 1, 1, tzinfo=datetime.timezone.utc)
     public_key = serialization.load_der_public_key(key.public_key)
     issuer = x509.Name.from_rfc4514_string("CN=Old CA")
@@ -79,7 +79,7 @@ def certify(key: Key, bits: tuple[str, ...] = ENCRYPTS, *names: x509.GeneralName
 
 
 def mark(key: Key, bits: str) -> bytes:
-    """The key's DER with a keyUsage attribute as Windows writes it; ``bits`` is one byte in hex."""
+    """Return the key in PKCS#8 DER with a keyUsage attribute as Windows writes it; ``bits`` is one byte in hex."""
     info = keys.PrivateKeyInfo.load(openssl("pkcs8", "-topk8", "-nocrypt", "-outform", "DER", stdin=key.pem))
     attributes = bytes.fromhex(f"a00d300b0603551d0f3104030200{bits}")
     return core.Sequence(contents=info.contents + attributes).dump()
@@ -87,7 +87,7 @@ def mark(key: Key, bits: str) -> bytes:
 
 @dataclass
 class Archive:
-    """A directory of files, and the rows of its list."""
+    """A directory of PKCS#12 files, and the rows (file, owner, password) of its CSV list."""
 
     directory: Path
     rows: list[list[str]] = field(default_factory=list)
@@ -101,7 +101,14 @@ class Archive:
         owner: str = "",
         password: str | None = None,
     ) -> Path:
-        """A new file with its row. Without a key it has the certificate alone."""
+        """Write a PKCS#12 file, add its row to the list, and return its path.
+
+        Args:
+            key: None for a file that contains only the certificate.
+            certificate: Empty for a file that contains only the key.
+            options: Further options of ``openssl pkcs12``.
+            password: By default, a random one.
+        """
         path = self.directory / name
         path.parent.mkdir(parents=True, exist_ok=True)
         if password is None:
@@ -122,7 +129,7 @@ class Archive:
         return path
 
     def write_list(self) -> Path:
-        """The list as Excel saves "CSV UTF-8", outside the directory."""
+        """Write the list next to the directory, in Excel's format "CSV UTF-8", and return its path."""
         path = self.directory.with_name(f"{self.directory.name}.csv")
         path.touch(0o600)
         with path.open("w", newline="", encoding="utf-8-sig") as file:
@@ -132,7 +139,7 @@ class Archive:
 
 @dataclass(frozen=True)
 class Expected:
-    """What the report must say of one file."""
+    """The expected row of the import report for one file."""
 
     state: str
     owner: str
@@ -140,7 +147,10 @@ class Expected:
 
 
 def fill(archive: Archive, owners: int) -> dict[str, Expected]:
-    """Two files for each owner. Of every twenty, two are dual-use and one has a wrong password in the list."""
+    """Add two PKCS#12 files per owner, and return the expected report rows by file name.
+
+    Of every twenty files, two have a dual-use key and one has a wrong password in the list.
+    """
     expected = {}
     schemes = list(SCHEMES.values())
     for number in range(2 * owners):
@@ -166,7 +176,7 @@ def read_report(path: Path) -> list[dict[str, str]]:
 
 
 def check_report(path: Path, expected: dict[str, Expected]) -> None:
-    """Each file has one row, with its state, and unless it failed, with its owner and key."""
+    """Assert that the import report has one row per file, with its state and, unless it failed, owner and key ID."""
     rows = read_report(path)
     assert [row["file"] for row in rows] == list(expected)
     for row in rows:
@@ -177,7 +187,7 @@ def check_report(path: Path, expected: dict[str, Expected]) -> None:
 
 
 def recover_history(scene: Scene, owner: str) -> set[str]:
-    """Recover all keys of an owner; returns the IDs that openssl finds in the recovered files."""
+    """Recover all keys of an owner, and return the key IDs of the recovered files as computed with openssl."""
     host = scene.machine("recovery")
     request_id = host.run("recovery_request", key_owner=owner, reason="a test", **scene.requester(host))["request_id"]
     for agent in scene.agents[:2]:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A vault in a real server, as each duty and each agent reaches it with the credential that the role vault makes."""
+"""Access a vault on a real server as a duty or an agent, with the credentials that the role vault creates."""
 
 from __future__ import annotations
 
@@ -18,7 +18,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 
 class Server:
-    """The vault, as each duty reaches it."""
+    """A vault that the role vault has prepared on a cluster.
+
+    Attributes:
+        ids: The agent IDs by agent name.
+    """
 
     def __init__(self, cluster: Cluster, agents: Iterable[story.Agent]) -> None:
         self.ids = {agent.name: _read_agent_id(agent) for agent in agents}
@@ -39,17 +43,17 @@ class Server:
         }
 
     def log_in(self, who: str) -> dict:
-        """The option ``vault`` of a duty or an agent."""
+        """Log in as the duty or agent with this name, and return the module option ``vault`` with the new token."""
         approle = f"keyops-agent-{self.ids[who]}" if who in self.ids else f"keyops-{who}"
         return {**self._common, "token": log_in(self._cluster, approle)}
 
     def list_open(self) -> dict[str, str] | None:
-        """The keys that the audit calls open to quantum computers."""
+        """Return, by key ID, a recovery group that can decrypt the archived key without a post-quantum key."""
         with open_vault(self.log_in("auditor"), True) as vault:
             return vault_facts.read_vault(vault, ()).unlayered
 
     def list_plain(self) -> frozenset[str]:
-        """The shares that are there without a post-quantum layer, and the statements that have such."""
+        """Return the paths of the shares without a post-quantum layer, and of the statements that contain any."""
         with open_vault(self.log_in("auditor"), True) as vault:
             return vault.exists(vault.list("shares/")) | handed_messages.read(vault, with_layer=False).keys()
 
@@ -60,7 +64,7 @@ def _read_agent_id(agent: story.Agent) -> str:
 
 
 def log_in(cluster: Cluster, approle: str) -> str:
-    """A new token of this AppRole, with a new secret ID that root makes."""
+    """Log in to an AppRole with a new secret ID, created with the root token, and return the client token."""
     role = f"auth/approle/role/{approle}"
     secret_id = cluster.root("POST", f"{role}/secret-id", {})["data"]["secret_id"]
     role_id = cluster.root("GET", f"{role}/role-id")["data"]["role_id"]

@@ -2,9 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An OpenBao cluster that things happen to: what its nodes say to one another, and what clients say to them through the
-load balancer's address, goes through proxies (cutting_proxy.py); each node stores on a small disk of its own (needs
-root), and writes an audit log."""
+"""An OpenBao cluster with fault injection.
+
+Traffic between the nodes, and from clients to the load balancer's address, goes through proxies (cutting_proxy.py).
+The nodes write an audit log. When run as root, each node has a small file system of its own.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +23,16 @@ import prerequisites
 from cutting_proxy import Proxy
 from openbao_cluster import Cluster, Node, free_ports, wait
 
-#: MiB of each node's disk.
+#: The size of each node's file system in MiB.
 DISK = 192
 
 
 class FaultyCluster(Cluster):
-    """Three nodes; ``url`` is the load balancer's address."""
+    """A cluster of three nodes with a load balancer. Each context manager injects one fault for its duration.
+
+    Attributes:
+        cuts: The number of responses that ``lost_answers`` has dropped so far.
+    """
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder, 3, audit=folder.resolve() / "audit")
@@ -39,23 +45,26 @@ class FaultyCluster(Cluster):
 
     @property
     def url(self) -> str:
-        """Whatever node takes the connection."""
+        """The URL of the load balancer, which forwards each connection to any node."""
         return f"https://127.0.0.1:{self._balancer}"
 
     @property
     def network(self) -> Proxy:
-        """The proxies."""
+        """The running proxies."""
         assert self.proxy
         return self.proxy
 
     def up(self, count: int = 3) -> None:
-        """A server that has just joined has no vote, and without the others' votes nobody takes over from a leader."""
+        """Start the cluster and wait until every node is a voter.
+
+        A node that has just joined has no vote, and a failed leader cannot be replaced without the other nodes' votes.
+        """
         super().up(count)
         self.root("POST", "sys/storage/raft/autopilot/configuration", {"server_stabilization_time": "1s"})
         wait(lambda: self._votes() == count, "not every node has a vote")
 
     def wait_ready(self) -> None:
-        """Also until the leader takes what it is given: after a fault it may answer reads alone, until a restart."""
+        """Wait until the leader also accepts writes. After a fault, it may serve only reads until it is restarted."""
         super().wait_ready()
         try:
             wait(self._takes, "", patience=20)
@@ -65,11 +74,13 @@ class FaultyCluster(Cluster):
             wait(self._takes, "the leader takes nothing")
 
     def _takes(self) -> bool:
+        """Return whether the leader accepts a write."""
         policy = {"policy": 'path "nothing" { capabilities = ["deny"] }'}
         status, _answer = self.ask(self.active(), "PUT", "sys/policies/acl/ready", policy, self.root_token)
         return 200 <= status < 300
 
     def _votes(self) -> int:
+        """Return the number of Raft voters, or 0 if the leader does not respond."""
         answer = self.root("GET", "sys/storage/raft/configuration")
         if not answer:
             return 0
@@ -85,12 +96,14 @@ class FaultyCluster(Cluster):
         super().down()
 
     def _make(self, count: int) -> None:
+        """Create the cluster's files, and start the proxies for the nodes and the load balancer."""
         super()._make(count)
         links = {self._relays[node.name]: [node.cluster_port] for node in self.nodes}
         links[self._balancer] = [node.port for node in self.nodes]
         self.proxy = Proxy(links)
 
     def _configure(self, node: dict, nodes: list[dict]) -> None:
+        """Configure a node to advertise a proxy as its cluster address, and mount its file system."""
         super()._configure(node, nodes)
         directory = self.folder / node["name"]
         if self._has_small_disks:
@@ -105,14 +118,14 @@ class FaultyCluster(Cluster):
 
     @contextlib.contextmanager
     def lost_answers(self, every: int) -> Iterator[None]:
-        """Every so many-th request of the clients is sent and its answer is lost."""
+        """Deliver all client requests, but drop the response to one in ``every``."""
         self.network.cut(self._balancer, every)
         yield
         self.cuts += self.network.cut(self._balancer, 0)
 
     @contextlib.contextmanager
     def cut_between_nodes(self) -> Iterator[None]:
-        """The connections of the other nodes to the leader end, with the requests of clients that they carry."""
+        """Close the other nodes' connections to the leader once, which aborts the client requests that they forward."""
         node = self.active()
         self.network.drop(node.cluster_port)
         self.network.free()
@@ -120,7 +133,7 @@ class FaultyCluster(Cluster):
 
     @contextlib.contextmanager
     def killed_leader(self) -> Iterator[None]:
-        """kill -9; it comes back, and is unsealed."""
+        """Kill the leader with SIGKILL; on exit, restart and unseal it."""
         node = self.active()
         self.kill(node)
         yield
@@ -129,7 +142,7 @@ class FaultyCluster(Cluster):
 
     @contextlib.contextmanager
     def all_killed(self) -> Iterator[None]:
-        """kill -9 of all nodes; they come back, and are unsealed."""
+        """Kill all nodes with SIGKILL; on exit, restart and unseal them."""
         for node in self.nodes:
             self.kill(node)
         yield
@@ -140,7 +153,7 @@ class FaultyCluster(Cluster):
 
     @contextlib.contextmanager
     def sealed_leader(self) -> Iterator[None]:
-        """Sealed by order; it is unsealed."""
+        """Seal the leader; on exit, unseal it."""
         node = self.active()
         self.seal(node)
         yield
@@ -148,7 +161,7 @@ class FaultyCluster(Cluster):
 
     @contextlib.contextmanager
     def paused_leader(self) -> Iterator[None]:
-        """Stopped (SIGSTOP), which the load balancer notices after half a second; it goes on, and is restarted."""
+        """Stop the leader with SIGSTOP, which the load balancer notices after 0.5 s; on exit, resume and restart it."""
         node = self.active()
         assert node.pid
         os.kill(node.pid, signal.SIGSTOP)
@@ -163,7 +176,7 @@ class FaultyCluster(Cluster):
 
     @contextlib.contextmanager
     def isolated_leader(self) -> Iterator[None]:
-        """Nothing passes between it and the other nodes, but clients reach all three; then it is restarted."""
+        """Block traffic between the leader and the other nodes, but not from clients; on exit, restart the leader."""
         node = self.active()
         assert node.pid
         self.network.isolate(node.cluster_port, node.pid)
@@ -172,7 +185,7 @@ class FaultyCluster(Cluster):
         self._restart(node)
 
     def _restart(self, node: Node) -> None:
-        """As production.md says: OpenBao 2.7.2 may go on as a second leader, or as one that takes nothing."""
+        """Restart a former leader (see production.md): OpenBao 2.7.2 may remain a second leader or refuse writes."""
         time.sleep(0.5)  # expose the clients to the node's behaviour before the restart
         self.kill(node)
         self.start(node)
@@ -180,7 +193,7 @@ class FaultyCluster(Cluster):
 
     @contextlib.contextmanager
     def full_disks(self) -> Iterator[None]:
-        """No node has a block left; then there is space again, and those that have died of it come back."""
+        """Shrink each node's file system until it is full; on exit, restore the size and restart the crashed nodes."""
         for node in self.nodes:
             wait(lambda node=node: _resize(node, _used(node)), f"the disk of {node.name} is never full")  # type: ignore[misc]
         try:
@@ -193,7 +206,7 @@ class FaultyCluster(Cluster):
                 self.unseal(node)
 
     def logins(self) -> int:
-        """How many logins the nodes have answered, by their audit logs."""
+        """Return the number of login responses in the audit log."""
         count = 0
         for line in (self.folder / "audit").read_text().splitlines():
             entry = json.loads(line)
@@ -210,12 +223,12 @@ def _disk(node: Node) -> Path:
 
 
 def _used(node: Node) -> int:
-    """Bytes of the blocks that are taken on its disk."""
+    """Return the number of bytes in use on a node's file system."""
     disk = os.statvfs(_disk(node))
     return (disk.f_blocks - disk.f_bfree) * disk.f_bsize
 
 
 def _resize(node: Node, size: int) -> bool:
-    """Whether the disk could get this size: never a smaller one than is taken."""
+    """Resize a node's file system to ``size`` bytes, and return whether that worked. It fails if more is in use."""
     command = ["mount", "-o", f"remount,size={size}", _disk(node)]
     return subprocess.run(command, check=False, capture_output=True).returncode == 0

@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Backup of an OpenBao cluster as its users do it: a Raft snapshot, restored into a new cluster (production.md).
+"""Back up an OpenBao cluster as production.md describes: save a Raft snapshot, and restore it into a new cluster.
 
-    tests/lib/openbao_snapshot.py save FOLDER FILE                               from the cluster in FOLDER
-    tests/lib/openbao_snapshot.py restore FOLDER FILE OLD-FOLDER [AUDIT-FILE]    into a new cluster in FOLDER
+    tests/lib/openbao_snapshot.py save DIRECTORY FILE                                  from the cluster in DIRECTORY
+    tests/lib/openbao_snapshot.py restore DIRECTORY FILE OLD-DIRECTORY [AUDIT-FILE]    into a new cluster in DIRECTORY
 
-A restored cluster has the keys and the tokens of the old one: OLD-FOLDER's unseal key and root token go with it. It is
-restored while it is one node; a second one that has not caught up with its new cluster then could not be unsealed.
+A restored cluster has the keys and tokens of the old one, so the unseal key and root token are copied from
+OLD-DIRECTORY. The snapshot is restored while only one node runs: a second node that had not yet caught up with the new
+cluster could not be unsealed afterwards.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from openbao_cluster import Cluster, wait
 
 
 def bao(cluster: Cluster, *arguments: str) -> None:
-    """The server's own command line, as root, on the leader."""
+    """Run the ``bao`` command against the leader, with the root token."""
     leader = cluster.leader()
     assert leader, "there is no leader"
     environment = {"BAO_ADDR": leader.url, "BAO_CACERT": str(cluster.ca_cert), "BAO_TOKEN": cluster.root_token}
@@ -30,12 +31,12 @@ def bao(cluster: Cluster, *arguments: str) -> None:
 
 
 def restore(cluster: Cluster, snapshot: Path, old: Path) -> None:
-    """Make a new cluster the one that the snapshot was taken from."""
+    """Start a new cluster and restore a snapshot into it; ``old`` is the directory of the original cluster."""
     cluster.up(3, running=1)
     bao(cluster, "operator", "raft", "snapshot", "restore", "-force", str(snapshot))
     for name in ("unseal-key", "root-token"):
         (cluster.folder / name).write_text((old / name).read_text())
-    # Its own keys open the new cluster no more, so it seals itself.
+    # The node's own keys cannot decrypt the restored storage, so it seals itself.
     wait(lambda: cluster.leader() is None, "the cluster does not take the snapshot's keys")
     cluster.unseal(cluster.nodes[0])
     cluster.wait_ready()
@@ -43,7 +44,7 @@ def restore(cluster: Cluster, snapshot: Path, old: Path) -> None:
 
 
 def main() -> None:
-    """The command line."""
+    """Save or restore a snapshot, as given on the command line."""
     if len(sys.argv) < 4 or sys.argv[1] not in ("save", "restore"):
         sys.exit(__doc__)
     audit = Path(sys.argv[5]).resolve() if len(sys.argv) > 5 else None

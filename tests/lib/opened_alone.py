@@ -2,11 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Opens every archived key of an owner with the commands of docs/break-glass.md alone, and prints their key IDs.
+"""Recover every archived key of an owner with only the commands of docs/break-glass.md, and print the key IDs.
 
-    opened_alone.py VAULT OWNER AGENT_FOLDER...
+    opened_alone.py VAULT OWNER AGENT_DIRECTORY...
 
-An agent's folder has the agent's name, its keys, and the file ``passphrase``. OpenSSL is one that knows ML-KEM.
+Each agent's directory is named after the agent, and contains the agent's keys and the file ``passphrase``. The commands
+run with a version of OpenSSL that supports ML-KEM.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from break_glass import PROGRAMS, Terminal
 
 
 def main(vault: str, owner: str, *agents: str) -> None:
-    """See the module's docstring."""
+    """Recover the owner's archived keys with the keys in the directories ``agents``, and print each key ID."""
     openssl = str(other_openssl.find("3.6"))
     other_programs = [name for name in PROGRAMS if name != "openssl"]
     programs = [openssl, *other_programs]
@@ -48,7 +49,7 @@ def main(vault: str, owner: str, *agents: str) -> None:
 
 
 def _unlock(openssl: str, agent: Path, directory: Path) -> None:
-    """The agent's keys without their passphrase, which nobody types here."""
+    """Write unencrypted copies of an agent's keys into a new directory, so that no command prompts for a passphrase."""
     directory.mkdir()
     for key in agent.glob("*.key"):
         copy = directory / key.name
@@ -57,7 +58,7 @@ def _unlock(openssl: str, agent: Path, directory: Path) -> None:
 
 
 def _list_newest(listed: str, owner: str) -> dict[str, tuple[int, dict[str, str]]]:
-    """By key ID, the newest revision, and the places of the agents in its first group."""
+    """Parse the vault listing; return, by key ID, the newest revision and its first group's share indexes by agent."""
     newest: dict[str, tuple[int, dict[str, str]]] = {}
     for entry in listed.split("\n\n"):
         row = dict(re.findall(r"^ *(\w+) = (.*)$", entry, re.MULTILINE))

@@ -21,10 +21,10 @@ def _is_about_unreadable_ssh_file(report: str) -> bool:
 
 
 def drop_unreadable_ssh_files(reports: list[str]) -> list[str]:
-    """Filter warnings, or the return value ``not_looked_at``."""
+    """Return the warnings, or the entries of ``not_looked_at``, that are not about unreadable SSH files."""
     return [report for report in reports if not _is_about_unreadable_ssh_file(report)]
 
 
 def drop_unreadable_ssh_findings(findings: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Filter the findings of an audit."""
+    """Return the audit findings that are not about unreadable SSH files."""
     return [row for row in findings if not _is_about_unreadable_ssh_file(f"{row['place']}: {row['detail']}")]

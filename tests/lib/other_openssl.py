@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""OpenSSL in other versions than the machine's own, each in a folder below .build/."""
+"""Provide OpenSSL versions other than the system's, each in its own directory under .build/."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ BUILD = Path(__file__).resolve().parents[2] / ".build"
 
 
 def find(version: str) -> Path:
-    """The program ``openssl`` of a version (``3.5``), installed from conda-forge when it is not there yet."""
+    """Return the path of ``openssl`` in a version such as ``3.5``, and install it from conda-forge if necessary."""
     directory = BUILD / f"openssl-{version}"
     program = directory / "bin/openssl"
     if not program.exists():

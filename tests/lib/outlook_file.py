@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Outlook's data file (.pst) with mails in it, written as [MS-PST] says: enough of it for who reads mails.
+"""Write Outlook data files (.pst) according to [MS-PST], with only the structures that are needed to read mails.
 
-A folder or mail is a node of properties on a heap; an attachment is a node below its mail, and found by a table. Left
-out are the tables of folders, without which Debian's ``readpst`` reads a file as well. S/MIME is as Outlook has it
-([MS-OXOSMIME]): the whole message is an attachment.
+A folder or mail is a node with properties on a heap. An attachment is a subnode of its mail, and is listed in a table.
+The folders' tables are omitted; Debian's ``readpst`` also reads a file without them. S/MIME mails are stored as Outlook
+stores them ([MS-OXOSMIME]): the whole message is an attachment.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _NODES = 0x81
 
 @dataclass(frozen=True)
 class Mail:
-    """A mail: its header, text, and attachments (name, type, content)."""
+    """A mail to store. Each attachment is a tuple of file name, MIME type and content."""
 
     subject: str
     text: str = ""
@@ -44,16 +44,22 @@ class Mail:
 
 
 def encrypted(subject: str, message: bytes) -> Mail:
-    """A mail that is this CMS message."""
+    """Return an S/MIME mail that consists of this CMS message."""
     attached = (("smime.p7m", "application/pkcs7-mime", message),)
     return Mail(subject, attachments=attached, message_class="IPM.Note.SMIME")
 
 
 class _Form(NamedTuple):
-    """How a version is written.
+    """The binary layout of one version of the file format.
 
-    ``word`` is a block's number, ``page`` the size of a page, ``room`` that for its rows, ``counts`` what says how many
-    these are; ``block`` and ``node`` are rows; ``places`` those of the trees and of the table's mark in the header.
+    Attributes:
+        word: The struct code of a block ID or file offset.
+        page: The size of a B-tree page.
+        room: The number of bytes for entries in a page.
+        counts: The struct format of a page's entry count, capacity, entry size and level.
+        block: The struct format of an entry in the block B-tree.
+        node: The struct format of an entry in the node B-tree.
+        places: The offsets in the header of the ROOT structure and of bSentinel, which bCryptMethod follows.
     """
 
     word: str
@@ -80,7 +86,14 @@ _FORMS = {
 
 @dataclass
 class _File:
-    """What the file is made of; ``table`` is what every byte of a mail becomes (bCryptMethod 1), if anything."""
+    """A data file under construction.
+
+    Attributes:
+        table: The byte substitution that is applied to data blocks (bCryptMethod 1), or None.
+        blocks: The entries of the block B-tree.
+        nodes: The entries of the node B-tree.
+        next_block: The next unused block ID.
+    """
 
     version: int
     table: bytes | None
@@ -94,7 +107,7 @@ class _File:
         return _FORMS[self.version]
 
     def add_data(self, data: bytes) -> int:
-        """The number of a block, or of several in their order."""
+        """Store data, and return the ID of its only block or of the internal block that lists its blocks."""
         block_ids = []
         for start in range(0, max(len(data), 1), _LARGEST_BLOCK):  # empty data also gets a block
             piece = data[start : start + _LARGEST_BLOCK]
@@ -108,7 +121,7 @@ class _File:
         return self._add(header + _pack(self.form.word, block_ids), 2)
 
     def add_nodes(self, nodes: list[tuple[int, int, int]]) -> int:
-        """The number of the block that names the nodes below another; 0 when there are none."""
+        """Store a block that lists these subnodes, and return its ID, or 0 if there are no subnodes."""
         if not nodes:
             return 0
         header = struct.pack("<BBH", 2, 0, len(nodes))
@@ -118,6 +131,7 @@ class _File:
         return self._add(header + rows, 2)
 
     def _add(self, data: bytes, is_internal: int) -> int:
+        """Append a block and return its ID; ``is_internal`` is the ID's flag bit, 2 or 0."""
         block_id = self.next_block | is_internal
         offset = len(self.content)
         self.next_block += 4
@@ -135,7 +149,7 @@ class _File:
         return block_id
 
     def add_tree(self, kind: int, rows: list[tuple[int, bytes]]) -> tuple[int, int]:
-        """Number and place of the page that a tree begins with."""
+        """Store a B-tree of sorted (key, entry) rows, and return the ID and offset of its root page."""
         level = 0
         while True:
             row_size = len(rows[0][1])
@@ -153,6 +167,7 @@ class _File:
             level += 1
 
     def _add_page(self, kind: int, rows: bytes, count: int, size: int, level: int) -> tuple[int, int]:
+        """Append a B-tree page with ``count`` entries of ``size`` bytes, and return its ID and offset."""
         self.content += bytes(-len(self.content) % self.form.page)
         page_id = self.next_block
         offset = len(self.content)
@@ -165,6 +180,7 @@ class _File:
         return page_id, offset
 
     def _end(self, block_id: int, data: bytes) -> bytes:
+        """Return the last two fields of a block or page trailer: the checksum and the ID, in the version's order."""
         checksum = _checksum(data)
         if self.form.word == "Q":
             return struct.pack("<IQ", checksum, block_id)
@@ -178,14 +194,13 @@ def write(
     version: int = USUAL,
     lost: Sequence[Mail] = (),
 ) -> None:
-    """Write a data file with these mails in these folders.
+    """Write an Outlook data file.
 
     Args:
-        path: of the file.
-        folders: the mails of each.
-        is_permuted: as Outlook's own are.
-        version: of its form.
-        lost: mails that are in no folder.
+        folders: The mails by folder name.
+        is_permuted: Whether to encode the data with the byte permutation, as Outlook does.
+        version: ``OLD``, ``USUAL`` or ``COMPRESSED``.
+        lost: Mails that belong to no folder.
     """
     permutation = None
     if is_permuted:
@@ -215,6 +230,7 @@ def write(
 
 
 def _make_header(file: _File, trees: tuple[int, ...]) -> bytes:
+    """Return the file header; ``trees`` has the ID and offset of the node B-tree's root, then of the block B-tree's."""
     root_offset, sentinel_offset = file.form.places
     header = bytearray(564)
     struct.pack_into("<4sIHHHBB", header, 0, b"!BDN", 0, 0x4D53, file.version, 19, 1, 1)
@@ -261,7 +277,7 @@ def _add_node(file: _File, number: int, parent: int, properties: dict) -> None:
 
 
 def _make_node(file: _File, properties: dict, subnodes: list[tuple[int, int, int]]) -> tuple[int, int]:
-    """The blocks of a node with these properties, and of what is below it."""
+    """Store a node's properties and its list of subnodes, and return the IDs of these two blocks."""
     values = []
     rows = b""
     subnodes = list(subnodes)
@@ -286,7 +302,7 @@ def _make_node(file: _File, properties: dict, subnodes: list[tuple[int, int, int
 
 
 def _make_table(node_ids: list[int]) -> bytes:
-    """A table whose rows name the nodes of the attachments."""
+    """Return an attachment table with one row for each of these nodes."""
     columns = b""
     for tag, offset in ((0x67F20003, 0), (0x67F30003, 4)):
         columns += struct.pack("<IHBB", tag, offset, 4, offset // 4)
@@ -297,7 +313,7 @@ def _make_table(node_ids: list[int]) -> bytes:
 
 
 def _make_heap(kind: int, values: list[bytes]) -> bytes:
-    """Values one behind the other, with a list of where each begins; the first is what the heap is about."""
+    """Return a heap-on-node: a header, the values, and their offsets. The first value is the heap's root."""
     offsets = [12]
     for value in values:
         offsets.append(offsets[-1] + len(value))
@@ -308,14 +324,16 @@ def _make_heap(kind: int, values: list[bytes]) -> bytes:
 
 
 def _pack(kind: str, numbers: Sequence[int]) -> bytes:
+    """Encode integers in little-endian order, each with the struct code ``kind``."""
     return struct.pack(f"<{len(numbers)}{kind}", *numbers)
 
 
 def _sign(offset: int, block_id: int) -> int:
+    """Return the 16-bit signature of a block or page ([MS-PST] section 5.5)."""
     mixed = (offset ^ block_id) & 0xFFFFFFFF
     return (mixed >> 16 ^ mixed) & 0xFFFF
 
 
 def _checksum(data: bytes) -> int:
-    """CRC-32 without its first and last step, as [MS-PST] section 5.3 has it."""
+    """Return the CRC-32 without the initial and final inversion ([MS-PST] section 5.3)."""
     return zlib.crc32(data, 0xFFFFFFFF) ^ 0xFFFFFFFF

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a host and a vault look like from outside, after a crash or a crowd: read by openssl, SQLite and SHA-256.
+"""Inspect a host and a vault after a crash or concurrent runs, with only openssl, SQLite and SHA-256.
 
-Nothing of the product is used here, so that what it wrote is not judged by the code that wrote it.
+No code of the collection is used here, so that its output is not validated by the code that wrote it.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ _HIDDEN = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
 
 
 def digest(content: bytes) -> str:
-    """SHA-256 in hex."""
+    """Return the SHA-256 digest in hexadecimal."""
     return hashlib.sha256(content).hexdigest()
 
 
 def key_id(path: Path) -> str:
-    """The key ID of a key file, which openssl must be able to read."""
+    """Return the key ID of a key file, and assert that openssl can read the file."""
     done = subprocess.run(
         ["openssl", "pkey", "-in", str(path), "-pubout", "-outform", "DER"], capture_output=True, check=False
     )
@@ -41,12 +41,12 @@ def key_id(path: Path) -> str:
 
 @dataclass
 class HostFolder:
-    """A host's folder as it was found.
+    """The observed content of a host's directory.
 
     Attributes:
-        keys: file name to key ID.
-        receipts: key ID to the receipt's members.
-        requests: IDs of the open requests.
+        keys: The key IDs by file name.
+        receipts: The parsed receipts by key ID.
+        requests: The IDs of the pending recovery requests.
     """
 
     keys: dict[str, str] = field(default_factory=dict)
@@ -55,7 +55,11 @@ class HostFolder:
 
 
 def look_at_host(folder: Path) -> HostFolder:
-    """Read everything below a host's folder; every file is whole, has its mode, and nothing else lies around."""
+    """Read a host's keys, receipts and recovery requests.
+
+    Assert that each file is complete, that key and state files have mode 0600, and that the only hidden files are
+    the collection's temporary files.
+    """
     host = HostFolder()
     key_files = []
     for path in sorted(folder.glob("*.key")):
@@ -83,24 +87,24 @@ def look_at_host(folder: Path) -> HostFolder:
 
 @dataclass
 class VaultFile:
-    """A vault's objects as SQLite gives them: path to content."""
+    """The raw objects of a vault, by path."""
 
     objects: dict[str, bytes] = field(default_factory=dict)
 
     def below(self, folder: str) -> dict[str, bytes]:
-        """The objects of one folder."""
+        """Return the objects under a prefix, which is given without the trailing slash."""
         return {path: content for path, content in self.objects.items() if path.startswith(folder + "/")}
 
     def records(self) -> list[dict]:
-        """All records, parsed."""
+        """Return all archive records, parsed."""
         return [json.loads(content) for content in self.below("records").values()]
 
     def events(self) -> list[dict]:
-        """The event log in its order, parsed."""
+        """Return the parsed events in the order of the log."""
         return [json.loads(content) for _path, content in sorted(self.below("events").items())]
 
     def orphans(self) -> list[str]:
-        """Sealed keys and shares that no record names."""
+        """Return the paths of the sealed keys and shares that no record refers to."""
         referenced = set()
         for record in self.records():
             referenced.add(f"sealed/{record['sealed_key']}")
@@ -110,7 +114,10 @@ class VaultFile:
 
 
 def look_at_vault(path: Path) -> VaultFile:
-    """Read a vault that may never have been made: it is sound, its records are complete, its event log is a chain."""
+    """Read an SQLite vault, and assert that the database, the records and the event log are intact.
+
+    A missing or empty file counts as an empty vault.
+    """
     if not path.exists() or not path.stat().st_size:
         return VaultFile()
     with closing(sqlite3.connect(path)) as connection:
@@ -123,7 +130,7 @@ def look_at_vault(path: Path) -> VaultFile:
 
 
 def check_vault(vault: VaultFile) -> VaultFile:
-    """Its records are complete, and its event log is a chain."""
+    """Assert that the records are complete and have no gaps and that the event log is intact; return ``vault``."""
     numbers: dict[str, list[int]] = {}
     for item in vault.records():
         _check_record(vault, item)
@@ -135,6 +142,7 @@ def check_vault(vault: VaultFile) -> VaultFile:
 
 
 def _shares(record: dict) -> set[str]:
+    """Return the vault paths of the shares that a record refers to."""
     paths = set()
     for group in record["groups"]:
         for agent in group["agents"]:
@@ -143,7 +151,7 @@ def _shares(record: dict) -> set[str]:
 
 
 def _check_record(vault: VaultFile, item: dict) -> None:
-    """What a record names is there: a record without its sealed key or shares would be a lost key."""
+    """Assert that a record's sealed key and shares exist and match their digests; otherwise the key would be lost."""
     names = _shares(item) | {f"sealed/{item['sealed_key']}"}
     for name in names:
         assert name in vault.objects, f"record {item['key_id'][:16]}.../{item['number']} names {name}, which is lost"
@@ -151,7 +159,7 @@ def _check_record(vault: VaultFile, item: dict) -> None:
 
 
 def _check_chain(vault: VaultFile) -> None:
-    """Numbers from 1 without a gap, each event with the digest of the one before."""
+    """Assert that the events are numbered from 1 without gaps, and that each contains its predecessor's digest."""
     previous = "0" * 64
     for number, (path, content) in enumerate(sorted(vault.below("events").items()), start=1):
         event = json.loads(content)
@@ -161,7 +169,7 @@ def _check_chain(vault: VaultFile) -> None:
 
 
 def check_nothing_lost(host: HostFolder, vault: VaultFile) -> None:
-    """Every receipt has its record, and the event that it remembers as the log's head."""
+    """Assert that the vault has the record of every receipt, and the event that the receipt names as event log head."""
     recorded = {(item["key_id"], item["sealed_key"]) for item in vault.records()}
     for key, receipt in host.receipts.items():
         assert (key, receipt["sealed_key"]) in recorded, f"the receipt of {key[:16]}... has no record"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a vault server holds, asked for by plain HTTP as root: nothing of the product is used (see outside.py)."""
+"""Inspect a vault server over HTTPS with the root token, without any code of the collection (see outside.py)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _THREADS = 4
 
 
 class OutsideServer:
-    """One key-value engine. Objects never change, so each is read once; ``forget`` has all of them read again."""
+    """An independent reader of one key-value engine. Objects never change, so each is read once and then cached."""
 
     def __init__(self, cluster: Cluster, mount: str) -> None:
         self._cluster = cluster
@@ -29,13 +29,13 @@ class OutsideServer:
         self._known: dict[str, bytes] = {}
 
     def forget(self) -> dict[str, bytes]:
-        """What was read so far, which is read again at the next look."""
+        """Clear the cache, so that the next inspection reads every object again, and return the cached objects."""
         known = self._known
         self._known = {}
         return known
 
     def look(self) -> VaultFile:
-        """Everything that is there; it fits together, and nothing that was there is gone."""
+        """Return all objects, and assert that they are consistent and that no cached object has disappeared."""
         self._cluster.wait_ready()
         leader = self._cluster.leader()
         assert leader, "there is no leader"
@@ -58,7 +58,7 @@ class OutsideServer:
 
 
 class _Reader:
-    """Connections of the threads that read."""
+    """An HTTPS client for a key-value engine, with one connection per thread."""
 
     def __init__(self, url: str, cluster: Cluster, mount: str) -> None:
         self._netloc = urlsplit(url).netloc
@@ -68,19 +68,20 @@ class _Reader:
         self._own = threading.local()
 
     def names(self, prefix: str) -> list[str]:
-        """Full paths directly below a folder."""
+        """Return the full paths of the objects and prefixes directly under a prefix."""
         answer = self._get("LIST", f"metadata/{prefix}")
         if not answer:
             return []
         return [prefix + name for name in answer["data"]["keys"]]
 
     def content(self, path: str) -> bytes:
-        """Of one object, which has exactly one version."""
+        """Return the content of an object, and assert that it has exactly one version."""
         data = self._get("GET", f"data/{path}")["data"]
         assert data["metadata"]["version"] == 1, f"{path} was written twice"
         return base64.b64decode(data["data"]["content"], validate=True)
 
     def _get(self, method: str, path: str) -> dict:
+        """Send an HTTP request and return the JSON response, or an empty dict for 404. Retry on 500 and 503."""
         if not hasattr(self._own, "connection"):
             self._own.connection = http.client.HTTPSConnection(self._netloc, timeout=20, context=self._context)
         answers: list[tuple[int, dict]] = []
@@ -92,7 +93,7 @@ class _Reader:
             assert response.status in (200, 404, 500, 503), answers[-1]
             return response.status in (200, 404)
 
-        # On a busy machine the servers may elect another leader, and have none for a moment.
+        # On a busy machine the servers may elect another leader, and briefly have none.
         wait(ask, f"the server does not answer for {path}")
         status, answer = answers[-1]
         return answer if status == 200 else {}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Runs the commands of a page in one shell, and answers its prompts as the reader would."""
+"""Run the commands of a documentation page in one shell, and answer their prompts as a reader would."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _PATIENCE = 600
 
 
 class Shell:
-    """A bash with a terminal of its own. ``transcript`` is everything that it has printed."""
+    """A bash process with its own pseudo-terminal. ``transcript`` is all of its output so far."""
 
     def __init__(self, directory: Path, environment: dict[str, str]) -> None:
         self.transcript = ""
@@ -42,7 +42,7 @@ class Shell:
         )
         os.close(inner)
         os.close(commands)
-        # The loop of a block must not hide a command that fails in it.
+        # Count failures, so that a loop in a code block cannot hide a failed command.
         self.run("trap 'failed=$((failed + 1))' ERR")
 
     def close(self) -> None:
@@ -51,7 +51,7 @@ class Shell:
         self._process.wait(timeout=_PATIENCE)
 
     def follow(self, text: str) -> str:
-        """Run every block of commands in this part of a page; returns their output."""
+        """Run every shell code block in this Markdown text, and return their output."""
         blocks = _BLOCK.findall(text)
         assert blocks, text
         output = ""
@@ -60,6 +60,11 @@ class Shell:
         return output
 
     def run(self, commands: str, fails: bool = False) -> str:
+        """Run shell commands, answer their prompts, and return the output.
+
+        ``REQUEST_ID`` is replaced with the ID of the latest recovery request. Every command must succeed, except that
+        with ``fails`` the last one must fail.
+        """
         if "REQUEST_ID" in commands:
             commands = commands.replace("REQUEST_ID", _REQUEST_ID.findall(self.transcript)[-1])
         os.write(self._commands, f'failed=0\n{commands}\necho "@status $failed$(($? != 0))@"\n'.encode())
@@ -81,6 +86,6 @@ class Shell:
         return output
 
     def _find_code(self) -> str:
-        """The code that the latest recovery request showed."""
+        """Return the 48-digit authentication code that was printed for the latest recovery request."""
         start = self.transcript.rindex("Request ID:")
         return _CODE.findall(self.transcript[start:])[0]

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The tables in docs/ and in the roles' READMEs that come from the code.
+"""Generate the tables in docs/ and in the roles' READMEs from the code.
 
     tests/tools/with-env python tests/lib/page_tables.py    # writes them
 
-Each is between two marks with its name. In the list of modules, the rows are written by hand and the column "Purpose"
-is generated. ``tests/unit/test_pages.py`` fails when a page is out of date.
+Each table is between two HTML comments that contain its name. In the list of modules, the rows are written by hand and
+the column "Purpose" is generated. ``tests/unit/test_pages.py`` fails when a page is out of date.
 """
 
 from __future__ import annotations
@@ -48,20 +48,20 @@ _LISTED = re.compile(r"^(\| \[?`(\w+)`[^|]*\|)[^|]*", re.MULTILINE)
 
 
 def refusals() -> str:
-    """What refuses to archive a key, in the order in which it is judged."""
+    """Return the table of the reasons to refuse archiving a key, in the order in which they are checked."""
     steps = _STEP.findall(eligibility.__doc__ or "")
     rows = [[number, f"`{name}`", _markdown(text)] for number, name, text in steps]
     return _table(["step", "class", "when"], rows)
 
 
 def findings() -> str:
-    """Every kind of finding of the fleet audit."""
+    """Return the table of the kinds of audit finding."""
     rows = ([kind.id, f"`{kind.slug}`", kind.severity, kind.title, kind.remedy] for kind in finding_kinds.KINDS)
     return _table(["ID", "slug", "severity", "what", "remedy"], rows)
 
 
 def errors() -> str:
-    """Every class of error, in the order of the tree."""
+    """Return the table of error classes, in the order of their definition."""
     rows = []
     for cls in vars(_errors).values():
         is_error = isinstance(cls, type) and issubclass(cls, _errors.KeyopsError)
@@ -71,7 +71,7 @@ def errors() -> str:
 
 
 def _kind(cls: type) -> str:
-    """The class below the root that a class belongs to."""
+    """Return the name of the direct subclass of KeyopsError that an error class is or derives from."""
     root_index = cls.__mro__.index(_errors.KeyopsError)
     return cls.__mro__[root_index - 1].__name__
 
@@ -99,11 +99,12 @@ def _describe_keyops_keys() -> str:
 
 
 def entry_points(role: str) -> dict[str, Any]:
+    """Return a role's argument specs by entry point."""
     return yaml.safe_load((CHECKOUT / "roles" / role / "meta" / "argument_specs.yml").read_text())["argument_specs"]
 
 
 def purpose(role: str) -> str:
-    """What a role does, and what its other entry points do."""
+    """Return the Markdown description of a role and of its other entry points."""
     paragraphs = []
     for name, entry in entry_points(role).items():
         lead = "" if name == "main" else f"With `tasks_from: {name}.yml`: "
@@ -112,7 +113,7 @@ def purpose(role: str) -> str:
 
 
 def variables(role: str) -> str:
-    """The variables of all entry points of a role."""
+    """Return the table of the variables of all entry points of a role."""
     options = {}
     for entry in entry_points(role).values():
         options.update(entry["options"])
@@ -125,6 +126,7 @@ def variables(role: str) -> str:
 
 
 def _default(option: dict[str, Any]) -> str:
+    """Return the table cell that shows an option's default."""
     if option.get("required"):
         return "required"
     if "default" not in option:
@@ -133,12 +135,14 @@ def _default(option: dict[str, Any]) -> str:
 
 
 def _from_markup(description: str | list[str], separator: str) -> str:
+    """Convert a description from Ansible markup to Markdown, and join its paragraphs with ``separator``."""
     paragraphs = [description] if isinstance(description, str) else description
     text = separator.join(" ".join(paragraph.split()) for paragraph in paragraphs)
     return _MARKUP.sub(lambda match: "`" + re.sub(r"\\(.)", r"\1", match[1]) + "`", text)
 
 
 def _summary(kind: str, name: str) -> str:
+    """Return the short description of a role or plugin."""
     if kind == "Role":
         return entry_points(name)["main"]["short_description"]
     directory = "modules" if kind == "Module" else kind.lower()
@@ -148,6 +152,7 @@ def _summary(kind: str, name: str) -> str:
 
 
 def _with_summaries(table: re.Match[str]) -> str:
+    """Return a table of plugins or roles with their short descriptions in the column "Purpose"."""
     return _LISTED.sub(lambda row: f"{row[1]} {_summary(table[1], row[2])} ", table[0])
 
 
@@ -162,7 +167,7 @@ def _list_role_tables(roles: list[str]) -> dict[tuple[str, str], Callable[[], st
 
 
 ROLES = sorted(path.parents[1].name for path in CHECKOUT.glob("roles/*/meta/argument_specs.yml"))
-#: Page and name of each table, with what generates it.
+#: The generator of each table, by page and table name.
 TABLES: dict[tuple[str, str], Callable[[], str]] = {
     ("docs/reference/usage.md", "refusals"): refusals,
     ("docs/reference/audit.md", "findings"): findings,
@@ -177,10 +182,10 @@ PAGES = ARGUMENT_SPECS + sorted({page for page, _name in TABLES} | {MODULES_PAGE
 
 
 def updated(page: str, text: str) -> str:
-    """The text of a page with its tables as the code has them.
+    """Return the text of a page with its generated parts brought up to date.
 
     Raises:
-        ValueError: the marks of a table are not in the page.
+        ValueError: The comments that delimit a table are missing from the page.
     """
     if page in ARGUMENT_SPECS:
         return _KEYS_DESCRIPTION.sub(_describe_keyops_keys(), text)
@@ -202,7 +207,7 @@ def updated(page: str, text: str) -> str:
 
 
 def _markdown(text: str) -> str:
-    """In one line; a single sentence stands in its cell without a full stop."""
+    """Convert docstring text to a one-line Markdown table cell. A single sentence loses its full stop."""
     line = " ".join(text.split()).replace("``", "`")
     return line if ". " in line else line.removesuffix(".")
 

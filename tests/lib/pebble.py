@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Debian's pebble, an ACME server, on loopback. It really validates, and resolves only the names that a test adds."""
+"""Run Debian's ACME server pebble on loopback. It validates challenges, and resolves only names that a test adds."""
 
 from __future__ import annotations
 
@@ -28,11 +28,12 @@ EC_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
 
 @dataclass(frozen=True)
 class Pebble:
-    """A running server.
+    """A running ACME server.
 
     Attributes:
-        settings: for ``issuer: {acme: ...}``, without ``webroot`` and ``dns_tasks``.
-        dns_url: the management interface of its DNS server, with ``/set-txt`` and ``/clear-txt``.
+        folder: The directory with its configuration, certificates and logs.
+        settings: The value for ``issuer: {acme: ...}``, without ``webroot`` and ``dns_tasks``.
+        dns_url: The management interface of its DNS server, which offers ``/set-txt`` and ``/clear-txt``.
     """
 
     folder: Path
@@ -42,7 +43,7 @@ class Pebble:
 
     @property
     def root(self) -> Path:
-        """The certificate of its root CA."""
+        """The path of the root CA certificate."""
         return self.folder / "root.pem"
 
     @property
@@ -53,13 +54,15 @@ class Pebble:
         return self.log.count("Added order")
 
     def add_name(self, name: str, address: str) -> None:
+        """Add an A record to the DNS server."""
         self.change_dns("add-a", host=f"{name}.", addresses=[address])
 
     def change_dns(self, command: str, **values: object) -> None:
+        """Send a command to the DNS server's management interface."""
         _send("POST", f"{self.dns_url}/{command}", json=values)
 
     def read_revocation(self, certificate: str) -> int | None:
-        """The reason code of a certificate in PEM; None if it is valid."""
+        """Return the revocation reason code of a PEM certificate, or None if it is not revoked."""
         serial = x509.load_pem_x509_certificate(certificate.encode()).serial_number
         url = f"{self.management_url}/cert-status-by-serial/{serial:x}"
         status = _send("GET", url, verify=self.settings["ca_cert"]).json()
@@ -67,6 +70,7 @@ class Pebble:
 
 
 def _send(method: str, url: str, **options: object) -> requests.Response:
+    """Send an HTTP request, ignoring proxy settings in the environment, and raise on an error status."""
     with requests.Session() as session:
         session.trust_env = False
         response = session.request(method, url, timeout=60, **options)
@@ -80,7 +84,7 @@ def _listens(port: int) -> bool:
 
 
 def generate_tls(folder: Path) -> ssl.SSLContext:
-    """Write ``tls.key`` and the self-signed ``tls.pem`` for 127.0.0.1."""
+    """Write ``tls.key`` and a self-signed ``tls.pem`` for 127.0.0.1, and return a server context that uses them."""
     files = ("-keyout", folder / "tls.key", "-out", folder / "tls.pem")
     story.openssl("req", "-x509", *EC_KEY, *files, "-subj", "/CN=ACME", "-addext", "subjectAltName=IP:127.0.0.1")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -90,6 +94,7 @@ def generate_tls(folder: Path) -> ssl.SSLContext:
 
 @contextlib.contextmanager
 def _running(command: list[str], log: Path, port: int, **environment: str) -> Iterator[None]:
+    """Start a server process and wait until it listens on the port; kill it on exit."""
     with (
         log.open("wb") as stream,
         subprocess.Popen(command, stdout=stream, stderr=stream, env={**os.environ, **environment}) as process,
@@ -104,7 +109,7 @@ def _running(command: list[str], log: Path, port: int, **environment: str) -> It
 
 @contextlib.contextmanager
 def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[Pebble]:
-    """A server that requires an external account binding and rejects 30% of all nonces, and an account key."""
+    """Generate an account key and run an ACME server. It requires an account binding and rejects 30% of nonces."""
     prerequisites.require("pebble")
     folder.mkdir(parents=True)
     generate_tls(folder)

@@ -2,11 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A fleet of three SSH hosts with one of each finding planted, and a vault to go with it.
+"""Set up three SSH hosts and a vault with deliberate defects that cause each kind of audit finding.
 
-Keys and certificates are made by cryptography and laid on the hosts as a tar archive. One key is archived by the
-product itself; the records that nobody can make by using it (agents that have expired, parts that are missing) are
-written here.
+Keys and certificates are generated with cryptography and copied to the hosts in a tar archive. The collection itself
+archives one key. Records that it would never write (with expired agents or missing objects) are written directly.
 """
 
 from __future__ import annotations
@@ -57,7 +56,7 @@ POLICY = {
 
 
 def command(*arguments: object, **options: object) -> subprocess.CompletedProcess:
-    """Run a tool of the checkout to its success, or to the given code."""
+    """Run a command in the environment of the audit's test fleet, and return the result without checking it."""
     prerequisites.require(*prerequisites.FLEET)
     extra_environment = options.pop("env", {})
     environment = {**os.environ, "KEYOPS_FLEET": "audit", **extra_environment}
@@ -66,7 +65,7 @@ def command(*arguments: object, **options: object) -> subprocess.CompletedProces
 
 
 def on_host(host: str, text: str, stdin: bytes = b"") -> str:
-    """Run a shell command as root on a host; what it prints."""
+    """Run a shell command as root on a host, assert success, and return its standard output."""
     done = command("ssh", "-F", FLEET / "ssh_config", host, f"sudo sh -c '{text}'", input=stdin)
     assert done.returncode == 0, done.stderr.decode()
     return done.stdout.decode()
@@ -74,7 +73,7 @@ def on_host(host: str, text: str, stdin: bytes = b"") -> str:
 
 @dataclass
 class HostFiles:
-    """Files for one host, as a tar archive in the making."""
+    """A tar archive that collects the files for one host."""
 
     content: io.BytesIO = field(default_factory=io.BytesIO)
 
@@ -91,17 +90,19 @@ class HostFiles:
         self._tar.addfile(entry, io.BytesIO(content))
 
     def key(self, path: str, key: object, mode: int = 0o600, uid: int = 0, passphrase: bytes | None = None) -> None:
+        """Add a private key file in PEM (PKCS#8)."""
         form = serialization.BestAvailableEncryption(passphrase) if passphrase else serialization.NoEncryption()
         pem = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, form)
         self.add(path, pem, mode, uid)
 
     def certificate(self, path: str, key: object, usage: tuple[str, ...] | None = _SIGNS, **more: object) -> None:
+        """Add a PEM certificate for a key; ``more`` is passed to the function that issues it."""
         more.setdefault("start", _NOW - 5 * _DAY)
         certificate = made.certificate(key, subject=Path(path).stem, usage=usage, **more)
         self.add(path, certificate.public_bytes(serialization.Encoding.PEM), 0o644)
 
     def pair(self, name: str, key: object, usage: tuple[str, ...] | None = _SIGNS, **more: object) -> None:
-        """A key in /srv and a certificate for it."""
+        """Add the private key /srv/NAME.key and its certificate /srv/NAME.pem; ``more`` has the options of both."""
         certificate_options = {}
         for option in ("start", "days", "issuer", "ca"):
             if option in more:
@@ -110,18 +111,20 @@ class HostFiles:
         self.certificate(f"/srv/{name}.pem", key, usage, **certificate_options)
 
     def send(self, host: str) -> None:
+        """Close the archive and extract it on a host."""
         self._tar.close()
         on_host(host, "tar -x -C / -f - --no-same-permissions -p", self.content.getvalue())
 
 
 @dataclass
 class Planted:
-    """The planted world.
+    """The prepared fleet and the findings that its audit must report.
 
     Attributes:
-        folder: inventory, vault, audits.
-        expected: kind, host and place of every finding.
-        ids, keys: key IDs and keys by name.
+        folder: The directory with the inventory, the vault and the audit results.
+        expected: The ``id``, ``host`` and ``place`` of every expected finding.
+        ids: The key IDs of selected keys, by name.
+        keys: Selected private keys, by name.
     """
 
     folder: Path
@@ -135,6 +138,7 @@ class Planted:
 
     @property
     def outcome(self) -> dict:
+        """The parsed result of the latest audit."""
         return json.loads((self.folder / "audits" / "audit.json").read_text())
 
     def list_findings(self) -> list[tuple[str, str, str]]:
@@ -150,7 +154,7 @@ class Planted:
 
 
 def plant(folder: Path) -> Planted:
-    """Start the fleet and plant everything."""
+    """Start the fleet, and create the defects on its hosts and in the vault."""
     up = command(CHECKOUT / "tests/fleet/up", 3)
     assert up.returncode == 0, up.stderr.decode()
     world = Planted(folder)
@@ -172,10 +176,12 @@ def plant(folder: Path) -> Planted:
 
 
 def _expect(world: Planted, kind: str, host: str, location: str) -> None:
+    """Add a finding that the audit must report."""
     world.expected.append((kind, host, location))
 
 
 def _plant_files(world: Planted, hosts: dict[str, HostFiles], anchor: object) -> None:
+    """Add key and certificate files that cause findings; ``anchor`` is the private key of the trusted CA."""
     first, second, third = hosts.values()
     new = made.new_key
     shared = new()
@@ -220,7 +226,7 @@ def _plant_files(world: Planted, hosts: dict[str, HostFiles], anchor: object) ->
 
 
 def _plant_signing(world: Planted, files: HostFiles, anchor: object) -> None:
-    """An archived key for which an authority has issued a certificate that signs."""
+    """Add a key with a CA-issued signing certificate. ``_plant_vault`` later adds an archive record for it."""
     key = made.new_key()
     world.ids["signs"] = made.key_id_of(key)
     world.keys["signs"] = key
@@ -230,7 +236,7 @@ def _plant_signing(world: Planted, files: HostFiles, anchor: object) -> None:
 
 
 def _write_blocklist(directory: Path, number: int) -> None:
-    """A blocklist of publicly known keys with one key, in badkeys' format."""
+    """Write a badkeys blocklist that lists one compromised key, identified by the x coordinate of its public key."""
     directory.mkdir(parents=True)
     data = number.to_bytes((number.bit_length() + 7) // 8, "big")
     (directory / "blocklist.dat").write_bytes(hashlib.sha256(data).digest()[:15] + b"\x01")
@@ -238,6 +244,7 @@ def _write_blocklist(directory: Path, number: int) -> None:
 
 
 def _write_inventory(world: Planted, agent: story.Agent, anchor: object) -> None:
+    """Write an inventory of the fleet and one unreachable host; ``anchor`` is the trusted CA certificate."""
     listing = command(CHECKOUT / "tests/tools/with-env", "ansible-inventory", "-i", FLEET / "inventory.yml", "--list")
     inventory = json.loads(listing.stdout)
     hosts = dict(inventory["_meta"]["hostvars"])
@@ -250,7 +257,7 @@ def _write_inventory(world: Planted, agent: story.Agent, anchor: object) -> None
         {"key": "/srv/bare.key", "usage": "signature", "request": {"path": "/x", "subject": "CN=x"}},
         {"key": "/srv/old.key", "usage": "authentication", "request": {"path": "/x", "subject": "CN=x"}},
     ]
-    # The first of all, so that what runs once on the controller runs for a host that cannot be reached.
+    # The unreachable host comes first, so that the tasks that run once on the controller run for it.
     lost = {"ansible_host": "127.0.0.1", "ansible_port": 1, "ansible_python_interpreter": "/usr/bin/python3"}
     group = {"name": "office", "threshold": 1, "agents": [agent.option()]}
     variables = {
@@ -270,7 +277,7 @@ def _write_inventory(world: Planted, agent: story.Agent, anchor: object) -> None
 
 
 def _archive_really(world: Planted) -> None:
-    """The product makes and archives one key; later somebody freezes it."""
+    """Generate and archive one key with the collection's modules. ``_plant_vault`` later freezes it."""
     world.vault_path.parent.mkdir(mode=0o700)
     tasks = [
         {"keyops.lifecycle.private_key": {"keys": "{{ keyops_keys[2:] }}", "vault": "{{ keyops_vault }}"}},
@@ -298,7 +305,7 @@ def _archive_really(world: Planted) -> None:
 
 
 def _agent(name: str, days: int) -> RecordedAgent:
-    """An agent whose certificates ended (or end) so many days from now."""
+    """Return a recovery agent whose certificates expire in ``days`` days, or have expired if that is negative."""
     key = made.new_key()
     certificate = made.certificate(key, f"{name} agent", _AGREES, start=_NOW - 400 * _DAY, days=400 + days)
     der = made.der(certificate)
@@ -306,6 +313,7 @@ def _agent(name: str, days: int) -> RecordedAgent:
 
 
 def _record(key: object, location: str, agents: tuple[RecordedAgent, ...]) -> Record:
+    """Return the first archive record of a key at ``HOST:PATH``, with the recovery group ``founders``."""
     host, path = location.split(":")
     return Record(
         key_id=made.key_id_of(key),
@@ -323,7 +331,7 @@ def _record(key: object, location: str, agents: tuple[RecordedAgent, ...]) -> Re
 
 
 def _add_group(world: Planted, host: str, agents: tuple[RecordedAgent, ...]) -> None:
-    """The founders are still the agents of one host."""
+    """Configure these agents in the inventory as the recovery group ``founders`` of one host."""
     path = world.folder / "inventory.json"
     listed = []
     for agent in agents:
@@ -336,6 +344,7 @@ def _add_group(world: Planted, host: str, agents: tuple[RecordedAgent, ...]) -> 
 
 
 def _plant_vault(world: Planted, vault: object, hosts: dict[str, HostFiles]) -> None:
+    """Create the defects that involve the vault: expired agents, an incomplete record, a freeze and a stray receipt."""
     agents = (_agent("old-ann", -30), _agent("old-ben", 10), _agent("cleo", 300))
     _add_group(world, "host3", agents)
     signing_key = world.keys["signs"]
@@ -378,7 +387,7 @@ def _plant_vault(world: Planted, vault: object, hosts: dict[str, HostFiles]) -> 
 
 
 def _plant_objects(world: Planted, vault: object, key_id: str) -> None:
-    """What no record names, what no reader reaches, what is no record, and what is no event."""
+    """Store an orphaned sealed key, a revision after a gap, an invalid record and an invalid event."""
     orphan = paths.sealed_key("0" * 64)
     junk = "events/somebody"
     vault.create({orphan: b"orphan", paths.record(key_id, 7): b"beyond", paths.record(key_id, 2): b"junk", junk: b"x"})

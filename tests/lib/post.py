@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The officer's rounds and the agents' answers for a company.Company: the real module and the real command."""
+"""Exchange letters between the officer and the agents of a company.Company, with the real module and agent command."""
 
 from __future__ import annotations
 
@@ -18,12 +18,19 @@ from keyops_agent import cli, dialogue, directory
 
 
 def code_of(agent) -> str:
-    """What an agent says when a colleague calls."""
+    """Return the authentication code that an agent reads out to a colleague on the telephone."""
     return spoken_code.write(spoken_code.hash_agent(*directory.read(agent.folder).ids))
 
 
 class Post:
-    """``extra`` has further members of the group ``office``; ``codes`` what the officer and the requester say."""
+    """The exchange of letters between the officer and the recovery agents.
+
+    Attributes:
+        extra: Further options of the recovery group ``office``.
+        codes: The authentication codes that the officer and the requester read out, by the name in the prompt.
+        said: The output of each run of the agent command.
+        desk: The directory in which the agents write their replies.
+    """
 
     def __init__(self, firm: company.Company) -> None:
         self.firm = firm
@@ -37,7 +44,7 @@ class Post:
         self.desk.mkdir(exist_ok=True)
 
     def run(self, **options) -> dict:
-        """One run of the officer."""
+        """Run the module recovery_agents once, remember the officer's authentication code, and return the result."""
         groups = []
         for group in self.firm.groups():
             extra = self.extra if group["name"] == "office" else {}
@@ -51,7 +58,7 @@ class Post:
         return result
 
     def call(self, caller: str) -> str:
-        """The code from somebody of today's inventory, or else from a former agent of that name."""
+        """Return a person's authentication code: from ``codes``, or else of the current or former agent so named."""
         people = [self.firm.people[name] for name in (*self.firm.list_present(), *self.firm.people)]
         code = self.codes.get(caller)
         if code:
@@ -60,7 +67,7 @@ class Post:
         return code_of(agent)
 
     def answer(self, files, *arguments, as_agent=None):
-        """The addressee answers; returns click's result, with the files of the reply in ``replies``."""
+        """Answer a letter as its addressee or ``as_agent``; return click's result, with the files in ``replies``."""
         own = [self.firm.people[as_agent]] if as_agent else self.firm.people.values()
         output = self.desk / str(len(self.said))
         output.mkdir()
@@ -78,17 +85,23 @@ class Post:
         return result
 
     def deliver(self, replies: list[Path]) -> None:
+        """Copy reply files into the officer's inbox."""
         for path in replies:
             shutil.copy(path, self.inbox / f"{path.parent.name}-{path.name}")
 
     def answer_all(self, result: dict) -> None:
+        """Answer every letter in a result of ``run``, and deliver the replies."""
         for row in result["results"]:
             answered = self.answer(row["files"])
             assert answered.exit_code == 0, answered.output
             self.deliver(answered.replies)
 
     def converge(self, until: str | None = None) -> list[str]:
-        """Rounds until nobody is awaited, or until a step is asked for; returns who was asked what in each."""
+        """Exchange letters until the vault matches the inventory, or until a letter requests the step ``until``.
+
+        Returns:
+            For each round, its letters as ``agent:step``, separated by spaces.
+        """
         rounds = []
         while True:
             result = self.run()
@@ -99,5 +112,6 @@ class Post:
             self.answer_all(result)
 
     def letter_for(self, name: str) -> list[str]:
+        """Run the module once, and return the files of the only letter to an agent."""
         (row,) = (row for row in self.run()["results"] if row["agent"] == name)
         return row["files"]
