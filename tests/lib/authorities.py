@@ -38,38 +38,52 @@ class Made:
 def authority(folder: Path, above: Made | None = None, days: int = 30, **extensions: str) -> Made:
     """A new authority, below ``above`` or a root; ``nameConstraints="..."`` and the like as openssl reads them."""
     folder.mkdir()
-    made = Made(folder)
-    openssl("genpkey", *EC, "-out", made.key)
-    wanted = {"basicConstraints": "critical,CA:TRUE", "keyUsage": "critical,keyCertSign,cRLSign", **extensions}
-    added = [word for name, value in wanted.items() for word in ("-addext", f"{name}={value}")]
-    by = ["-CA", above.certificate, "-CAkey", above.key] if above else []
-    pem = openssl("req", "-x509", "-new", "-key", made.key, "-subj", f"/CN={folder.name}", *added, *by, "-days", days)
-    made.certificate.write_bytes(pem + (above.certificate.read_bytes() if above else b""))
-    return made
+    ca = Made(folder)
+    openssl("genpkey", *EC, "-out", ca.key)
+
+    all_extensions = {"basicConstraints": "critical,CA:TRUE", "keyUsage": "critical,keyCertSign,cRLSign", **extensions}
+    command = ["req", "-x509", "-new", "-key", ca.key, "-subj", f"/CN={folder.name}"]
+    for name, value in all_extensions.items():
+        command += ["-addext", f"{name}={value}"]
+    if above:
+        command += ["-CA", above.certificate, "-CAkey", above.key]
+
+    chain = openssl(*command, "-days", days)
+    if above:
+        chain += above.certificate.read_bytes()
+    ca.certificate.write_bytes(chain)
+    return ca
 
 
 def request(folder: Path, name: str, *extensions: str, subject: str = "", kind: list[str] | None = None) -> str:
     """A request by openssl, in PEM; its key is ``name.key``."""
-    openssl("genpkey", *(kind or EC), "-out", folder / f"{name}.key")
-    added = [word for extension in extensions for word in ("-addext", extension)]
-    subject = subject or f"/CN={name}"
-    return openssl("req", "-new", "-key", folder / f"{name}.key", "-subj", subject, *added).decode()
+    key = folder / f"{name}.key"
+    key_options = kind or EC
+    openssl("genpkey", *key_options, "-out", key)
+
+    command = ["req", "-new", "-key", key, "-subj", subject or f"/CN={name}"]
+    for extension in extensions:
+        command += ["-addext", extension]
+    return openssl(*command).decode()
 
 
-def signed_by_openssl(made: Made, asked: str, *options: str) -> str:
+def signed_by_openssl(ca: Made, csr: str, *options: str) -> str:
     """The certificate that openssl makes for a request, whatever the authority's limits are."""
-    command = ["x509", "-req", "-CA", made.certificate, "-CAkey", made.key, "-copy_extensions", "copy", "-days", 7]
-    return openssl(*command, *options, stdin=asked.encode()).decode()
+    command = ["x509", "-req", "-CA", ca.certificate, "-CAkey", ca.key, "-copy_extensions", "copy", "-days", 7]
+    return openssl(*command, *options, stdin=csr.encode()).decode()
 
 
 def verify(root: Path, issued: str, *options: str) -> str:
     """What ``openssl verify`` prints; the certificates behind the first are those in between."""
-    first, *above = [f"-----BEGIN{part}" for part in issued.split("-----BEGIN")[1:]]
-    between = root.parent / "between.pem"
-    between.write_text("".join(above))
-    untrusted = ["-untrusted", between] if above else []
-    command = ["openssl", "verify", "-x509_strict", "-CAfile", root, *untrusted, *options]
-    done = subprocess.run(list(map(str, command)), input=first, capture_output=True, text=True, check=False)
+    leaf, *intermediates = [f"-----BEGIN{part}" for part in issued.split("-----BEGIN")[1:]]
+    intermediates_file = root.parent / "between.pem"
+    intermediates_file.write_text("".join(intermediates))
+
+    command = ["openssl", "verify", "-x509_strict", "-CAfile", root]
+    if intermediates:
+        command += ["-untrusted", intermediates_file]
+    command += options
+    done = subprocess.run(list(map(str, command)), input=leaf, capture_output=True, text=True, check=False)
     return done.stdout + done.stderr
 
 

@@ -18,32 +18,37 @@ import prerequisites
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 PAGES = [DOCS / name for name in ("break-glass.md", "break-glass-special.md")]
-STEPS = {
-    name: commands
-    for page in PAGES
-    for name, commands in re.findall(r"<!-- step: ([a-z ]+) -->\n```sh\n(.*?)```\n", page.read_text(), re.DOTALL)
-}
 #: What the pages use beside the shell itself.
 PROGRAMS = (
-    *(
-        "openssl",
-        "sqlite3",
-        "ssss-combine",
-        "base64",
-        "cat",
-        "cp",
-        "grep",
-        "head",
-        "ls",
-        "mktemp",
-        "mv",
-        "od",
-        "rm",
-        "sed",
-    ),
-    *("tail", "tr"),
+    "openssl",
+    "sqlite3",
+    "ssss-combine",
+    "base64",
+    "cat",
+    "cp",
+    "grep",
+    "head",
+    "ls",
+    "mktemp",
+    "mv",
+    "od",
+    "rm",
+    "sed",
+    "tail",
+    "tr",
 )
 _END = "the step has ended"
+
+
+def _read_steps() -> dict[str, str]:
+    """Return the shell commands of each step of the break-glass pages, by the step's name."""
+    steps = {}
+    for page in PAGES:
+        steps.update(re.findall(r"<!-- step: ([a-z ]+) -->\n```sh\n(.*?)```\n", page.read_text(), re.DOTALL))
+    return steps
+
+
+STEPS = _read_steps()
 
 
 class StepFailed(Exception):
@@ -70,14 +75,14 @@ class Terminal:
         self.folder = folder
         self._errors = folder / "errors"
         self._made: set[Path] = set()
-        known = {"PATH": links, "LC_ALL": "C.UTF-8", "TMPDIR": folder, **variables}
+        environment = {"PATH": links, "LC_ALL": "C.UTF-8", "TMPDIR": folder, **variables}
         with self._errors.open("w") as errors:
             self._shell = subprocess.Popen(
                 [f"/bin/{shell}", "-i"],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=errors,
-                env={name: str(value) for name, value in known.items()},
+                env={name: str(value) for name, value in environment.items()},
                 cwd=folder,
                 text=True,
                 start_new_session=True,  # an interactive shell would take over the terminal that the tests run in
@@ -86,19 +91,26 @@ class Terminal:
     def run(self, step: str, **variables: object) -> str:
         """Paste the step, and return what it said: that it is done. Or it says STOP and ends with an error."""
         assert self._shell.stdin and self._shell.stdout
-        before = len(self._errors.read_text())
-        wanted = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
-        self._shell.stdin.write(f'{wanted}{STEPS[step]}echo "{_END}: $? $PWD"\n')
+        errors_offset = len(self._errors.read_text())
+        assignments = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
+        self._shell.stdin.write(f'{assignments}{STEPS[step]}echo "{_END}: $? $PWD"\n')
         self._shell.stdin.flush()
+
         lines = []
-        while not (line := self._shell.stdout.readline()).startswith(_END):
+        while True:
+            line = self._shell.stdout.readline()
+            if line.startswith(_END):
+                break
             assert line, f"the shell has ended in the step {step!r}"
             lines.append(line)
-        status, folder = line.removeprefix(f"{_END}: ").rstrip("\n").split(" ", 1)
-        self.folder = Path(folder)
-        self._made |= {self.folder} if self.folder.parent == Path("/dev/shm") else set()
+
+        status, directory = line.removeprefix(f"{_END}: ").rstrip("\n").split(" ", 1)
+        self.folder = Path(directory)
+        if self.folder.parent == Path("/dev/shm"):
+            self._made.add(self.folder)
+
         output = "".join(lines)
-        errors = self._errors.read_text()[before:]
+        errors = self._errors.read_text()[errors_offset:]
         stopped = re.search('(?<!")STOP: ', errors) is not None  # in quotes it is the shell's echo of the step
         assert (status != "0") == stopped and (stopped or output.strip()), (step, status, output, errors)
         if stopped:
@@ -108,5 +120,5 @@ class Terminal:
     def close(self) -> None:
         """End the shell, and remove the folders that the page had made in memory."""
         self._shell.communicate()
-        for folder in self._made:
-            shutil.rmtree(folder)
+        for directory in self._made:
+            shutil.rmtree(directory)

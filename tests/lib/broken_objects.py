@@ -52,51 +52,59 @@ def broken(content: bytes, folder: Path) -> Iterator[tuple[str, bytes]]:
     if not content.startswith(b"{"):
         yield "altered", content[:-1] + bytes([content[-1] ^ 1])
         return
+
     value = json.loads(content)
     yield "not canonical", json.dumps(value).encode()
-    for what, changed in _changed(value, folder):
-        yield what, dumped(changed)
+    for defect, changed in _changed(value, folder):
+        yield defect, dumped(changed)
+
     if "payload" in value:
-        for what, changed in _changed(json.loads(base64.b64decode(value["payload"])), folder):
-            yield f"payload: {what}", dumped({**value, "payload": base64.b64encode(dumped(changed)).decode()})
+        payload = json.loads(base64.b64decode(value["payload"]))
+        for defect, changed in _changed(payload, folder):
+            encoded = base64.b64encode(dumped(changed)).decode()
+            yield f"payload: {defect}", dumped({**value, "payload": encoded})
 
 
-def _changed(value: Any, folder: Path, place: str = "") -> Iterator[tuple[str, Any]]:
+def _changed(value: Any, directory: Path, json_path: str = "") -> Iterator[tuple[str, Any]]:
     """The value with one thing changed, for every thing in it."""
     if isinstance(value, dict):
-        yield f"{place} with another member", {**value, "another": ""}
+        yield f"{json_path} with another member", {**value, "another": ""}
         for name, item in value.items():
-            yield f"{place}.{name} missing", {other: kept for other, kept in value.items() if other != name}
-            for what, changed in _changed(item, folder, f"{place}.{name}"):
-                yield what, {**value, name: changed}
+            yield f"{json_path}.{name} missing", {other: kept for other, kept in value.items() if other != name}
+            for defect, changed in _changed(item, directory, f"{json_path}.{name}"):
+                yield defect, {**value, name: changed}
     elif isinstance(value, list) and value:
-        for what, changed in _changed(value[0], folder, f"{place}[0]"):
-            yield what, [changed, *value[1:]]
-        yield f"{place} doubled", [*value, *value]
-    yield from ((f"{place} is {other!r}", other) for other in _TYPES if type(other) is not type(value))
-    if place.endswith("_certificate"):
-        for what, certificate in certificates(folder).items():
-            yield f"{place} {what}", base64.b64encode(certificate).decode()
+        for defect, changed in _changed(value[0], directory, f"{json_path}[0]"):
+            yield defect, [changed, *value[1:]]
+        yield f"{json_path} doubled", [*value, *value]
+
+    for replacement in _TYPES:
+        if type(replacement) is not type(value):
+            yield f"{json_path} is {replacement!r}", replacement
+
+    if json_path.endswith("_certificate"):
+        for defect, certificate in certificates(directory).items():
+            yield f"{json_path} {defect}", base64.b64encode(certificate).decode()
 
 
 @lru_cache(maxsize=4)
 def certificates(folder: Path) -> dict[str, bytes]:
     """Certificates that no library, or not every one, can load."""
-    sound = _certificate(folder, "prime256v1", "named_curve")
+    valid = _certificate(folder, "prime256v1", "named_curve")
     return {
         "empty": b"",
         "of another kind": b"no certificate",
-        "unreadable": sound.replace(b"\x17\x0d", b"\x17\x01", 1),
-        "of version 7": sound.replace(b"\xa0\x03\x02\x01\x02", b"\xa0\x03\x02\x01\x06", 1),
+        "unreadable": valid.replace(b"\x17\x0d", b"\x17\x01", 1),
+        "of version 7": valid.replace(b"\xa0\x03\x02\x01\x02", b"\xa0\x03\x02\x01\x06", 1),
         "with the parameters of an unknown curve": _certificate(folder, "secp112r1", "explicit"),
         "on an unknown curve": _certificate(folder, "secp112r1", "named_curve"),
         "on a curve that no agent has": _certificate(folder, "secp256k1", "named_curve"),
     }
 
 
-def _certificate(folder: Path, curve: str, encoding: str) -> bytes:
-    key = folder / f"{curve}-{encoding}.key"
+def _certificate(directory: Path, curve: str, encoding: str) -> bytes:
+    key = directory / f"{curve}-{encoding}.key"
     options = ["-pkeyopt", f"ec_paramgen_curve:{curve}", "-pkeyopt", f"ec_param_enc:{encoding}"]
     subprocess.run(["openssl", "genpkey", "-algorithm", "EC", *options, "-out", key], check=True, capture_output=True)
-    made = ["openssl", "req", "-x509", "-new", "-key", key, "-subj", "/CN=forged", "-sha256", "-outform", "DER"]
-    return subprocess.run(made, check=True, capture_output=True).stdout
+    command = ["openssl", "req", "-x509", "-new", "-key", key, "-subj", "/CN=forged", "-sha256", "-outform", "DER"]
+    return subprocess.run(command, check=True, capture_output=True).stdout

@@ -23,10 +23,10 @@ _PATIENCE = 300.0
 
 def _pipe() -> tuple[int, int]:
     """A pipe whose ends are not 3 and 4."""
-    ends = os.pipe()
-    moved = [fcntl.fcntl(end, fcntl.F_DUPFD_CLOEXEC, 10) for end in ends]
-    for end in ends:
-        os.close(end)
+    descriptors = os.pipe()
+    moved = [fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, 10) for descriptor in descriptors]
+    for descriptor in descriptors:
+        os.close(descriptor)
     return moved[0], moved[1]
 
 
@@ -45,9 +45,9 @@ class Browser:
         flags = ["--headless", "--disable-gpu", "--no-first-run", "--disable-background-networking"]
         if os.geteuid() == 0:
             flags.append("--no-sandbox")  # Chromium does not start as root with its sandbox
-        words = ["chromium", *flags, f"--user-data-dir={folder}", "--remote-debugging-pipe", "about:blank"]
+        command = ["chromium", *flags, f"--user-data-dir={folder}", "--remote-debugging-pipe", "about:blank"]
         # The browser reads from 3 and writes to 4.
-        shell = ["bash", "-c", f'exec "$@" 3<&{to_read} 4>&{from_write} {to_read}<&- {from_write}>&-', "-", *words]
+        shell = ["bash", "-c", f'exec "$@" 3<&{to_read} 4>&{from_write} {to_read}<&- {from_write}>&-', "-", *command]
         self._process = subprocess.Popen(
             shell, pass_fds=(to_read, from_write), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
         )
@@ -61,7 +61,9 @@ class Browser:
         self._loaded = False
         self.errors: list[str] = []
         self.requests: list[str] = []
-        page = next(target for target in self.ask("Target.getTargets")["targetInfos"] if target["type"] == "page")
+
+        targets = self.ask("Target.getTargets")["targetInfos"]
+        page = next(target for target in targets if target["type"] == "page")
         self._session = self.ask("Target.attachToTarget", targetId=page["targetId"], flatten=True)["sessionId"]
         for domain in ("Page", "Runtime", "Log", "Network"):
             self.ask(f"{domain}.enable")
@@ -69,7 +71,7 @@ class Browser:
     def __enter__(self) -> Browser:
         return self
 
-    def __exit__(self, *dummy: object) -> None:
+    def __exit__(self, *_exception: object) -> None:
         self._process.terminate()
         self._process.wait(timeout=_PATIENCE)
         os.close(self._to)
@@ -108,7 +110,8 @@ class Browser:
 
     def picture(self, path: Path) -> None:
         """A screenshot of the window."""
-        path.write_bytes(base64.b64decode(self.ask("Page.captureScreenshot", format="png")["data"]))
+        screenshot = self.ask("Page.captureScreenshot", format="png")
+        path.write_bytes(base64.b64decode(screenshot["data"]))
 
     def _next(self) -> dict:
         message = json.loads(self._line())
@@ -125,12 +128,12 @@ class Browser:
         return message
 
     def _line(self) -> bytes:
-        end = time.monotonic() + _PATIENCE
+        deadline = time.monotonic() + _PATIENCE
         while b"\0" not in self._rest:
-            ready = select.select([self._from], [], [], max(end - time.monotonic(), 0))[0]
+            ready = select.select([self._from], [], [], max(deadline - time.monotonic(), 0))[0]
             assert ready, "the browser did not answer"
             data = os.read(self._from, 1 << 16)
             assert data, "the browser has ended"
             self._rest += data
-        line, dummy, self._rest = self._rest.partition(b"\0")
+        line, _separator, self._rest = self._rest.partition(b"\0")
         return line

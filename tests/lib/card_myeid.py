@@ -72,44 +72,59 @@ class MyEid(Card):
         self._current = self._find(p1, body)
         if p2 == 0x0C:
             return b""
+
         file = self._file()
         state = b"\x07" if self.content["active"] else b"\x01"
-        facts = write_tlv(0x81, struct.pack(">H", file["size"])) + write_tlv(0x82, bytes([file["type"]]))
-        facts += write_tlv(0x83, struct.pack(">H", self._current[-1])) + write_tlv(0x86, file["access"])
-        return write_tlv(0x6F, facts + write_tlv(0x85, file["more"]) + write_tlv(0x8A, state))
+        information = write_tlv(0x81, struct.pack(">H", file["size"]))
+        information += write_tlv(0x82, bytes([file["type"]]))
+        information += write_tlv(0x83, struct.pack(">H", self._current[-1]))
+        information += write_tlv(0x86, file["access"])
+        information += write_tlv(0x85, file["more"])
+        information += write_tlv(0x8A, state)
+        return write_tlv(0x6F, information)
 
     def _find(self, p1: int, body: bytes) -> tuple[int, ...]:
         if p1 == 4:
             if body != AID:
                 raise Refused("6a82")
             return APPLICATION
-        ids = struct.unpack(f">{len(body) // 2}H", body)
-        folder = self._folder()
-        paths = {3: [folder[:-1] or MASTER], 8: [MASTER + ids], 9: [folder + ids]}.get(
-            p1, [MASTER] if ids in (MASTER, ()) else [folder + ids, folder[:-1] + ids]
-        )
-        path = next((path for path in paths if path in self.content["files"]), None)
-        if path is None:
-            raise Refused("6a82")
-        return path
+
+        file_ids = struct.unpack(f">{len(body) // 2}H", body)
+        directory = self._folder()
+        if p1 == 3:  # the parent directory
+            candidates = [directory[:-1] or MASTER]
+        elif p1 == 8:  # a path from the master file
+            candidates = [MASTER + file_ids]
+        elif p1 == 9:  # a path from the current directory
+            candidates = [directory + file_ids]
+        elif file_ids in (MASTER, ()):
+            candidates = [MASTER]
+        else:
+            candidates = [directory + file_ids, directory[:-1] + file_ids]
+
+        for path in candidates:
+            if path in self.content["files"]:
+                return path
+        raise Refused("6a82")
 
     def do_e0(self, p1: int, p2: int, body: bytes) -> None:
         """CREATE FILE."""
-        asked = read_tlvs(body[2:])
-        folder = self._folder()
-        self._allow(self.content["files"][folder]["access"][0] >> 4)
-        path = folder + struct.unpack(">H", asked[0x83])
+        parameters = read_tlvs(body[2:])
+        directory = self._folder()
+        self._allow(self.content["files"][directory]["access"][0] >> 4)
+        path = directory + struct.unpack(">H", parameters[0x83])
         if path in self.content["files"]:
             raise Refused("6a89")
         if len(self.content["files"]) >= int(os.environ.get("FULL", "1000")):
             raise Refused("6a84")
-        size = int.from_bytes(asked.get(0x80, asked.get(0x81, b"")), "big")
-        kind = asked[0x82][0]
+
+        size = int.from_bytes(parameters.get(0x80, parameters.get(0x81, b"")), "big")
+        kind = parameters[0x82][0]
         self.content["files"][path] = {
             "type": kind,
             "size": size,
-            "access": asked[0x86],
-            "more": asked[0x85],
+            "access": parameters[0x86],
+            "more": parameters[0x85],
             "data": bytes(size) if kind == DATA else b"",
             "key": None,
         }
@@ -118,10 +133,10 @@ class MyEid(Card):
     def do_e4(self, p1: int, p2: int, body: bytes) -> None:
         """DELETE FILE."""
         self._allow(self._file()["access"][1] >> 4)
-        gone = self._current
+        deleted = self._current
         self._current = self._current[:-1]
         files = self.content["files"]
-        self.content["files"] = {path: file for path, file in files.items() if path[: len(gone)] != gone}
+        self.content["files"] = {path: file for path, file in files.items() if path[: len(deleted)] != deleted}
 
     def do_b0(self, p1: int, p2: int, body: bytes) -> bytes:
         """READ BINARY."""
@@ -187,7 +202,8 @@ class MyEid(Card):
         """RESET RETRY COUNTER."""
         self._check_pin(p2 & 15, body[:8], 1)
         record = self.content["pins"][p2 & 15]
-        record["pins"][0], record["tries"][0] = body[8:16], record["most"][0]
+        record["pins"][0] = body[8:16]
+        record["tries"][0] = record["most"][0]
 
     def do_2e(self, p1: int, p2: int, body: bytes) -> None:
         """Log out."""
@@ -213,13 +229,17 @@ class MyEid(Card):
         self._allow(file["access"][1] & 15)
         if file["type"] != RSA_KEY:
             raise Refused("6981")
-        file.setdefault("parts", {})[part] = int.from_bytes(body, "big")
-        if {0x81, 0x83, 0x84} <= set(file["parts"]):
-            public, first, second = (file["parts"][number] for number in (0x81, 0x83, 0x84))
-            private = pow(public, -1, (first - 1) * (second - 1))
-            remainders = (private % (first - 1), private % (second - 1), pow(second, -1, first))
-            numbers = rsa.RSAPublicNumbers(public, first * second)
-            file["key"] = store_key(rsa.RSAPrivateNumbers(first, second, private, *remainders, numbers).private_key())
+
+        parts = file.setdefault("parts", {})
+        parts[part] = int.from_bytes(body, "big")
+        if {0x81, 0x83, 0x84} <= set(parts):
+            e = parts[0x81]
+            p = parts[0x83]
+            q = parts[0x84]
+            d = pow(e, -1, (p - 1) * (q - 1))
+            crt_values = (d % (p - 1), d % (q - 1), pow(q, -1, p))
+            public_numbers = rsa.RSAPublicNumbers(e, p * q)
+            file["key"] = store_key(rsa.RSAPrivateNumbers(p, q, d, *crt_values, public_numbers).private_key())
 
     def do_ca(self, p1: int, p2: int, body: bytes) -> bytes:
         """GET DATA: version, capabilities, a public key's parts."""
@@ -275,7 +295,9 @@ class MyEid(Card):
 
     def do_86(self, p1: int, p2: int, body: bytes) -> bytes:
         """GENERAL AUTHENTICATE: ECDH."""
-        return card_reader.agree(self._use_key()[0], read_tlvs(read_tlvs(body)[0x7C])[0x85])
+        key, _algorithm = self._use_key()
+        template = read_tlvs(read_tlvs(body)[0x7C])
+        return card_reader.agree(key, template[0x85])
 
 
 if __name__ == "__main__":

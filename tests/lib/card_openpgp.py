@@ -27,6 +27,7 @@ ALGORITHMS = {SIGN: 0xC1, DECRYPT: 0xC2, AUTHENTICATE: 0xC3}
 RSA = {bits: b"\x01" + bits.to_bytes(2, "big") + b"\0\x20\0" for bits in (2048, 3072, 4096)}
 #: P-256, and what each role may have: ECDSA is 13, ECDH 12.
 CURVE = bytes.fromhex("2a8648ce3d030107")
+#: By tag, the supported algorithm attributes. 0x13 is ECDSA, and 0x12 is ECDH.
 KNOWN = {
     0xC1: [*RSA.values(), b"\x13" + CURVE],
     0xC2: [*RSA.values(), b"\x12" + CURVE],
@@ -36,6 +37,15 @@ USER = "user"
 ADMIN = "admin"
 
 
+def _encode_supported_algorithms() -> bytes:
+    """Return the data object "algorithm information", which lists the algorithms of each role."""
+    encoded = b""
+    for tag, supported in KNOWN.items():
+        for attributes in supported:
+            encoded += write_tlv(tag, attributes)
+    return encoded
+
+
 class OpenPgp(Card):
     """``content``: the data objects by their tags, the keys by their roles, the PINs and their tries."""
 
@@ -43,9 +53,12 @@ class OpenPgp(Card):
 
     def make_new(self) -> dict:
         data = {0x5B: b"", 0x5F2D: b"", 0x5F35: b"9", 0x5E: b"", 0x5F50: b"", 0xC4: bytes.fromhex("007f7f7f030003")}
-        data.update(dict.fromkeys(ALGORITHMS.values(), RSA[2048]))
-        data.update({tag: bytes(20) for tag in range(0xC7, 0xCD)})
-        data.update({tag: bytes(4) for tag in range(0xCE, 0xD1)})
+        for tag in ALGORITHMS.values():
+            data[tag] = RSA[2048]
+        for tag in range(0xC7, 0xCD):  # fingerprints
+            data[tag] = bytes(20)
+        for tag in range(0xCE, 0xD1):  # generation times
+            data[tag] = bytes(4)
         return {"data": data, "keys": {}, "pins": {USER: b"123456", ADMIN: b"12345678"}, "tries": {USER: 3, ADMIN: 3}}
 
     def reset(self) -> None:
@@ -68,16 +81,17 @@ class OpenPgp(Card):
         data = self.content["data"]
         if tag == 0x7F21:
             return bytes(data.get((tag, self._certificate), b""))
-        whole = {
+
+        builders = {
             0x4F: lambda: AID,
             0x5F52: lambda: HISTORY,
             0x65: lambda: b"".join(write_tlv(part, data[part]) for part in (0x5B, 0x5F2D, 0x5F35)),
             0x6E: self._describe,
             0x7A: lambda: write_tlv(0x93, bytes(3)),
-            0xFA: lambda: b"".join(write_tlv(part, known) for part, all_known in KNOWN.items() for known in all_known),
+            0xFA: _encode_supported_algorithms,
         }
-        if tag in whole:
-            return whole[tag]()
+        if tag in builders:
+            return builders[tag]()
         if tag not in data:
             raise Refused("6a88")
         return bytes(data[tag])
@@ -102,7 +116,10 @@ class OpenPgp(Card):
         roles = {algorithm: role for role, algorithm in ALGORITHMS.items()}
         if tag in roles and body != self.content["data"][tag]:
             self.content["keys"].pop(roles[tag], None)
-        self.content["data"][(tag, self._certificate) if tag == 0x7F21 else tag] = body
+        if tag == 0x7F21:
+            self.content["data"][tag, self._certificate] = body
+        else:
+            self.content["data"][tag] = body
 
     def do_20(self, p1: int, p2: int, body: bytes) -> None:
         """VERIFY: 81 to sign, 82 for all else of the user, 83 the admin; FF logs out."""
@@ -133,19 +150,18 @@ class OpenPgp(Card):
         if p1 == 0x80:
             self._require(0x83)
             algorithm = self.content["data"][ALGORITHMS[role]]
-            key: Any = (
-                rsa.generate_private_key(65537, int.from_bytes(algorithm[1:3], "big"))
-                if algorithm[0] == 1
-                else ec.generate_private_key(ec.SECP256R1())
-            )
+            if algorithm[0] == 1:
+                key: Any = rsa.generate_private_key(65537, int.from_bytes(algorithm[1:3], "big"))
+            else:
+                key = ec.generate_private_key(ec.SECP256R1())
             self.content["keys"][role] = store_key(key)
         elif role not in self.content["keys"]:
             raise Refused("6a88")
+
         public = load_key(self.content["keys"][role]).public_key()
         if isinstance(public, ec.EllipticCurvePublicKey):
-            return write_tlv(
-                0x7F49, write_tlv(0x86, public.public_bytes(Encoding.X962, PublicFormat.UncompressedPoint))
-            )
+            point = public.public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
+            return write_tlv(0x7F49, write_tlv(0x86, point))
         modulus = public.public_numbers().n.to_bytes(public.key_size // 8, "big")
         return write_tlv(0x7F49, write_tlv(0x81, modulus) + write_tlv(0x82, b"\x01\0\x01"))
 
@@ -160,7 +176,9 @@ class OpenPgp(Card):
         key = load_key(self.content["keys"].get(DECRYPT))
         if isinstance(key, rsa.RSAPrivateKey):
             return card_reader.decrypt_padded(key, body[1:])
-        return card_reader.agree(key, read_tlvs(read_tlvs(read_tlvs(body)[0xA6])[0x7F49])[0x86])
+        cipher_object = read_tlvs(read_tlvs(body)[0xA6])
+        peer_key = read_tlvs(cipher_object[0x7F49])
+        return card_reader.agree(key, peer_key[0x86])
 
     def do_88(self, p1: int, p2: int, body: bytes) -> bytes:
         """INTERNAL AUTHENTICATE."""
@@ -172,8 +190,8 @@ class OpenPgp(Card):
         if isinstance(key, rsa.RSAPrivateKey):
             return card_reader.sign_padded(key, data)
         signature = card_reader.sign_hash(key, data)
-        first, second = decode_dss_signature(signature)
-        return bytes(first.to_bytes(32, "big") + second.to_bytes(32, "big"))
+        r, s = decode_dss_signature(signature)
+        return bytes(r.to_bytes(32, "big") + s.to_bytes(32, "big"))
 
 
 if __name__ == "__main__":

@@ -22,24 +22,34 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 AID = bytes.fromhex("a000000308000010000100")
 PIN = b"123456\xff\xff"
-#: Key reference to the tag of its certificate, and what that says.
-AUTHENTICATION, SIGNATURE, MANAGEMENT = 0x9A, 0x9C, 0x9D
+# Key references.
+AUTHENTICATION = 0x9A
+SIGNATURE = 0x9C
+MANAGEMENT = 0x9D
+#: By key reference, the tag of the key's certificate.
 CERTIFICATES = {AUTHENTICATION: 0x5FC105, SIGNATURE: 0x5FC10A, MANAGEMENT: 0x5FC10B}
 DISCOVERY = bytes.fromhex("7e124f0ba0000003080000100001005f2f024000")
 
 
 def make_certificate(name: str, key: Any, signs: bool) -> bytes:
     """A certificate that the key signs itself, for one usage."""
-    named = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
+    subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
     now = datetime.datetime.now(datetime.timezone.utc)
-    bits = dict.fromkeys(
-        ("content_commitment", "data_encipherment", "key_agreement", "key_cert_sign", "crl_sign"), False
+    usage = x509.KeyUsage(
+        digital_signature=signs,
+        key_encipherment=not signs,
+        content_commitment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=False,
+        crl_sign=False,
+        encipher_only=False,
+        decipher_only=False,
     )
-    more = dict.fromkeys(("encipher_only", "decipher_only"), False)
-    usage = x509.KeyUsage(digital_signature=signs, key_encipherment=not signs, **bits, **more)
-    builder = x509.CertificateBuilder(named, named, key.public_key(), x509.random_serial_number())
+    builder = x509.CertificateBuilder(subject, subject, key.public_key(), x509.random_serial_number())
     builder = builder.not_valid_before(now).not_valid_after(now + datetime.timedelta(days=30))
-    return builder.add_extension(usage, critical=True).sign(key, hashes.SHA256()).public_bytes(Encoding.DER)
+    builder = builder.add_extension(usage, critical=True)
+    return builder.sign(key, hashes.SHA256()).public_bytes(Encoding.DER)
 
 
 class Piv(Card):
@@ -60,7 +70,8 @@ class Piv(Card):
         return {"data": data, "keys": {reference: store_key(key) for reference, key in keys.items()}, "tries": 3}
 
     def reset(self) -> None:
-        self._verified = self._fresh = False
+        self._verified = False
+        self._fresh = False  # whether no key has been used since the PIN was verified
 
     def do_a4(self, p1: int, p2: int, body: bytes) -> bytes:
         """SELECT."""
@@ -81,17 +92,22 @@ class Piv(Card):
         """VERIFY; FF forgets the PIN."""
         if p2 != 0x80:
             raise Refused("6a88")
-        if p1 == 0xFF or not body:
-            self._verified = self._verified and p1 != 0xFF
-            if p1 == 0xFF or self._verified:
+        if p1 == 0xFF:
+            self._verified = False
+            return
+        if not body:
+            if self._verified:
                 return
             raise Refused(f"63c{self.content['tries']}")
+
         if not self.content["tries"]:
             raise Refused("6983")
         if body != PIN:
             self.content["tries"] -= 1
             raise Refused(f"63c{self.content['tries']}")
-        self.content["tries"], self._verified, self._fresh = 3, True, True
+        self.content["tries"] = 3
+        self._verified = True
+        self._fresh = True
 
     def do_fd(self, p1: int, p2: int, body: bytes) -> bytes:
         """A YubiKey's version, which Yubico's own library asks for."""
@@ -103,13 +119,13 @@ class Piv(Card):
         if not self._verified or (p2 == SIGNATURE and not self._fresh):
             raise Refused("6982")
         self._fresh = False
-        asked = read_tlvs(read_tlvs(body)[0x7C])
+        template = read_tlvs(read_tlvs(body)[0x7C])
         if isinstance(key, rsa.RSAPrivateKey):
-            result = card_reader.compute_rsa(key, asked[0x81])
-        elif 0x85 in asked:
-            result = card_reader.agree(key, asked[0x85])
+            result = card_reader.compute_rsa(key, template[0x81])
+        elif 0x85 in template:
+            result = card_reader.agree(key, template[0x85])
         else:
-            result = card_reader.sign_hash(key, asked[0x81])
+            result = card_reader.sign_hash(key, template[0x81])
         return write_tlv(0x7C, write_tlv(0x82, result))
 
 

@@ -25,6 +25,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.asymmetric.utils import Prehashed
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, load_der_private_key
 
+#: The instructions that never change a card's content.
 READS = (0xA4, 0xA5, 0xB0, 0xC0, 0xCA, 0xCB, 0x84)
 _HASHES: dict[int, Any] = {20: hashes.SHA1, 28: hashes.SHA224, 32: hashes.SHA256, 48: hashes.SHA384, 64: hashes.SHA512}
 
@@ -36,25 +37,36 @@ class Refused(Exception):
 def write_tlv(tag: int, value: bytes) -> bytes:
     """BER: a tag of one or two bytes, a length, the value."""
     size = len(value)
-    length = bytes([size]) if size < 128 else bytes([0x81, size]) if size < 256 else b"\x82" + struct.pack(">H", size)
-    return tag.to_bytes(2 if tag > 255 else 1, "big") + length + value
+    if size < 128:
+        length = bytes([size])
+    elif size < 256:
+        length = bytes([0x81, size])
+    else:
+        length = b"\x82" + struct.pack(">H", size)
+    tag_size = 2 if tag > 255 else 1
+    return tag.to_bytes(tag_size, "big") + length + value
 
 
 def read_tlvs(data: bytes) -> dict[int, bytes]:
     """The values by their tags, of one level."""
     values = {}
-    at = 0
-    while at + 1 < len(data) and data[at]:
-        tag = data[at]
-        at = at + 1
+    offset = 0
+    while offset + 1 < len(data) and data[offset]:
+        tag = data[offset]
+        offset += 1
         if tag & 0x1F == 0x1F:
-            tag = tag << 8 | data[at]
-            at = at + 1
-        size = data[at]
-        at = at + 1
+            tag = tag << 8 | data[offset]
+            offset += 1
+
+        size = data[offset]
+        offset += 1
         if size > 0x80:
-            size, at = int.from_bytes(data[at : at + size - 0x80], "big"), at + size - 0x80
-        values[tag], at = data[at : at + size], at + size
+            length_size = size - 0x80
+            size = int.from_bytes(data[offset : offset + length_size], "big")
+            offset += length_size
+
+        values[tag] = data[offset : offset + size]
+        offset += size
     return values
 
 
@@ -82,7 +94,8 @@ def compute_rsa(key: rsa.RSAPrivateKey, data: bytes) -> bytes:
 
 def sign_padded(key: rsa.RSAPrivateKey, data: bytes) -> bytes:
     """PKCS#1 v1.5 around a finished DigestInfo."""
-    return compute_rsa(key, b"\0\x01" + b"\xff" * (key.key_size // 8 - 3 - len(data)) + b"\0" + data)
+    padding = b"\xff" * (key.key_size // 8 - 3 - len(data))
+    return compute_rsa(key, b"\0\x01" + padding + b"\0" + data)
 
 
 def decrypt_padded(key: rsa.RSAPrivateKey, data: bytes) -> bytes:
@@ -119,7 +132,8 @@ class Card(abc.ABC):
     def __init__(self, path: Path) -> None:
         self._path = path
         self._saved = b""
-        self._chained = self._left = b""
+        self._chained = b""  # the data of an unfinished command chain
+        self._left = b""  # the response data that GET RESPONSE has yet to fetch
         self.content: Any = pickle.loads(path.read_bytes()) if path.exists() else self.make_new()
         self.reset()
 
@@ -134,15 +148,16 @@ class Card(abc.ABC):
     def _save(self) -> None:
         """Write what has changed, and count it for whoever pulls the card out (cards.pull_out)."""
         content = pickle.dumps(self.content)
-        pull = self._path.with_suffix(".pull")
+        countdown = self._path.with_suffix(".pull")
         if content == self._saved:
             return
+
         self._saved = content
-        new = self._path.with_suffix(".new")
-        new.write_bytes(content)
-        os.replace(new, self._path)
-        if pull.exists():
-            pull.write_text(str(int(pull.read_text()) - 1))
+        temporary = self._path.with_suffix(".new")
+        temporary.write_bytes(content)
+        os.replace(temporary, self._path)
+        if countdown.exists():
+            countdown.write_text(str(int(countdown.read_text()) - 1))
 
     @property
     def pulled(self) -> bool:
@@ -153,25 +168,29 @@ class Card(abc.ABC):
     def answer(self, command: bytes) -> bytes:
         """What the card says to one command."""
         body = _read_body(command)
-        if command[0] & 0x10:
+        if command[0] & 0x10:  # command chaining: more data follows
             self._chained += body
             return b"\x90\0"
         body = self._chained + body
         self._chained = b""
+
         try:
-            work = getattr(self, f"do_{command[1]:02x}", None)
-            if work is None:
+            handler = getattr(self, f"do_{command[1]:02x}", None)
+            if handler is None:
                 raise Refused("6d00")
-            result = work(command[2], command[3], body) or b""
+            result = handler(command[2], command[3], body) or b""
             status = "9000"
         except Refused as refused:
             result = b""
             status = str(refused)
         if command[1] not in READS:
             self._save()
+
         if len(result) > 256 and not _is_long(command):
-            result, self._left = result[:256], result[256:]
-            status = f"61{len(self._left) if len(self._left) < 256 else 0:02x}"
+            self._left = result[256:]
+            result = result[:256]
+            available = len(self._left) if len(self._left) < 256 else 0
+            status = f"61{available:02x}"
         return bytes(result) + bytes.fromhex(status)
 
     def do_c0(self, p1: int, p2: int, body: bytes) -> bytes:
@@ -221,7 +240,8 @@ def serve(kind: type[Card]) -> None:
     card = kind(Path(sys.argv[1]))
     connection = _connect(int(sys.argv[2]))
     while True:
-        message = _receive(connection, struct.unpack(">H", _receive(connection, 2))[0])
+        size = struct.unpack(">H", _receive(connection, 2))[0]
+        message = _receive(connection, size)
         if message == b"\x04":
             answer = card.ATR
         elif len(message) == 1:  # 0 off, 1 on, 2 reset

@@ -38,18 +38,20 @@ CHANNELID    0x8C7B
 
 
 @contextmanager
-def _inserted(folder: Path, kind: str, environment: dict[str, str] | None = None) -> Iterator[tokens.Store]:
+def _inserted(directory: Path, kind: str, environment: dict[str, str] | None = None) -> Iterator[tokens.Store]:
     """A card of this kind in a reader of its own; its content is in the folder, and stays there."""
     prerequisites.require("root", "iproute2", "pcscd", "vsmartcard-vpcd", "opensc", "opensc-pkcs11")
-    (folder / "run").mkdir(parents=True, exist_ok=True)
-    (folder / "reader.conf").write_text(_READER)
+    (directory / "run").mkdir(parents=True, exist_ok=True)
+    (directory / "reader.conf").write_text(_READER)
+
     program = Path(__file__).with_name(f"card_{kind}.py")
     command = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "sh", "-c", _START, "sh"]
-    log = folder / "reader.log"
-    with tokens.running([*command, str(folder), sys.executable, str(program), _PORT], log, environment) as process:
+    command += [str(directory), sys.executable, str(program), _PORT]
+    log = directory / "reader.log"
+    with tokens.running(command, log, environment) as process:
         tokens.wait_for(lambda: "Card ATR" in log.read_text(errors="replace"), process, log)
-        socket = {"PCSCLITE_CSOCK_NAME": str(folder / "run" / "pcscd.comm")}
-        yield tokens.Store(folder, OPENSC, socket)
+        client_environment = {"PCSCLITE_CSOCK_NAME": str(directory / "run" / "pcscd.comm")}
+        yield tokens.Store(directory, OPENSC, client_environment)
 
 
 @contextmanager

@@ -19,7 +19,8 @@ class Office:
 
     def __init__(self, folder):
         self.scene = story.make_scene(folder)
-        self.host, self.controller = self.scene.machine("mail1"), self.scene.machine("controller")
+        self.host = self.scene.machine("mail1")
+        self.controller = self.scene.machine("controller")
         self.key_ids = [self.scene.generate(self.host, name) for name in ("a.key", "b.key")]
         for name in ("a.key", "b.key"):
             self.scene.archive(self.host, name)
@@ -29,13 +30,13 @@ class Office:
     def open(self, check_mode=False):
         return open_vault({"backend": "sqlite", "path": str(self.scene.vault_path)}, check_mode)
 
-    def replace(self, place, name, layered=True):
+    def replace(self, share_index, name, layered=True):
         """An agent leaves; its successor has an ML-KEM key, or gets one later."""
-        leaving = self.scene.agents[place]
+        leaving = self.scene.agents[share_index]
         successor = self.enrol(name, layered)
         leaving.hand_over(self.scene.vault_path, successor)
         successor.take_over(self.scene.vault_path, leaving)
-        self.complete(place, successor)
+        self.complete(share_index, successor)
 
     def enrol(self, name, layered=True):
         successor = story.make_agent(self.scene.folder / "new", name, "EC:P-256")
@@ -43,20 +44,20 @@ class Office:
             successor.make_post_quantum_key()
         return successor
 
-    def complete(self, place, successor):
-        leaving, self.scene.agents[place] = self.scene.agents[place], successor
+    def complete(self, share_index, successor):
+        leaving = self.scene.agents[share_index]
+        self.scene.agents[share_index] = successor
         groups = self.scene.groups()
         self.controller.run("handover_completion", agent=leaving.name, recovery_groups=groups)
 
     def ask(self, **options):
-        folder = self.scene.folder
+        directory = self.scene.folder
         signing = {
-            "signing_key": str(folder / "office.key"),
-            "signing_certificate": (folder / "office.pem").read_text(),
+            "signing_key": str(directory / "office.key"),
+            "signing_certificate": (directory / "office.pem").read_text(),
         }
-        return self.controller.run("decision_request", purpose="protect", reason="a test", **signing, **options)[
-            "decision_id"
-        ]
+        result = self.controller.run("decision_request", purpose="protect", reason="a test", **signing, **options)
+        return result["decision_id"]
 
     def approve(self, decision_id, *agents):
         return [agent.decide(self.scene.vault_path, decision_id) for agent in agents]
@@ -66,9 +67,10 @@ class Office:
 
     def list_plain(self, *agents):
         """Which of the agents' shares are there without the layer."""
-        ids = {read_agent_id(agent) for agent in agents}
+        agent_ids = {read_agent_id(agent) for agent in agents}
         with self.open(True) as vault:
-            return [path for path in vault.exists(vault.list("shares/")) if path.split("/")[1] in ids]
+            existing = vault.exists(vault.list("shares/"))
+            return [path for path in existing if path.split("/")[1] in agent_ids]
 
     def count_handed(self):
         """Statements with shares without the layer."""
@@ -78,8 +80,8 @@ class Office:
     def audit(self):
         """What is wrong with the vault, and the keys that are open to quantum computers."""
         with self.open(True) as vault:
-            seen = vault_facts.read_vault(vault, ())
-        return [finding.kind.id for finding in seen.findings], set(seen.unlayered)
+            facts = vault_facts.read_vault(vault, ())
+        return [finding.kind.id for finding in facts.findings], set(facts.unlayered)
 
 
 def read_agent_id(agent):

@@ -27,7 +27,9 @@ _AGENTS = ("anna", "ben", "carl", "dora", "emil", "again/carl", "nina", "otto", 
 
 def enrol(directory: Path) -> dict[str, story.Agent]:
     """Agents, some with post-quantum keys, and the key of an officer."""
-    agents = {path: story.make_agent((directory / path).parent, Path(path).name, "EC:P-256") for path in _AGENTS}
+    agents = {}
+    for path in _AGENTS:
+        agents[path] = story.make_agent((directory / path).parent, Path(path).name, "EC:P-256")
     for name in ("dora", "pia"):
         agents[name].make_post_quantum_key()
     story.make_certificate(
@@ -43,8 +45,11 @@ class Company:
         self.directory = directory
         self.people = people
         self.scene = story.Scene(directory)
-        self.path, self.controller = self.scene.vault_path, self.scene.machine("controller")
-        self.members = {"office": ["anna", "ben", "carl"], **({"notary": ["nina", "otto"]} if escrow else {})}
+        self.path = self.scene.vault_path
+        self.controller = self.scene.machine("controller")
+        self.members = {"office": ["anna", "ben", "carl"]}
+        if escrow:
+            self.members["notary"] = ["nina", "otto"]
         self.thresholds = dict.fromkeys(self.members, 2)
         self.lost: set[str] = set()
         self.key_ids: dict[str, str] = {}
@@ -53,8 +58,9 @@ class Company:
 
     def group(self, name: str) -> dict:
         """One item of ``recovery_groups``."""
-        agents = [self.people[member].option() for member in self.members[name]]
-        lost = [self.people[member].name for member in self.members[name] if member in self.lost]
+        members = self.members[name]
+        agents = [self.people[member].option() for member in members]
+        lost = [self.people[member].name for member in members if member in self.lost]
         return {"name": name, "threshold": self.thresholds[name], "agents": agents, "lost": lost}
 
     def groups(self) -> list[dict]:
@@ -63,7 +69,10 @@ class Company:
 
     def list_present(self, *groups: str) -> list[str]:
         """The agents of the inventory who are not lost."""
-        return [member for name in groups or self.members for member in self.members[name] if member not in self.lost]
+        present = []
+        for name in groups or self.members:
+            present += [member for member in self.members[name] if member not in self.lost]
+        return present
 
     def archive(self, name: str) -> str:
         """Archive the key of a host, which is generated the first time."""
@@ -114,15 +123,15 @@ class Company:
             "signing_key": f"{self._officer}.key",
             "signing_certificate": Path(f"{self._officer}.pem").read_text(),
         }
-        return self.controller.run("decision_request", purpose=purpose, keys=[key_id], reason="a test", **signing)[
-            "decision_id"
-        ]
+        result = self.controller.run("decision_request", purpose=purpose, keys=[key_id], reason="a test", **signing)
+        return result["decision_id"]
 
     def read_status(self, **options: object) -> dict:
         """The result of archive_status, and in ``keys`` the rows of its file by key ID."""
         file = self.directory / "status.json"
         result = self.controller.run("archive_status", recovery_groups=self.groups(), dest=str(file), **options)
-        return {**result, "keys": {row["key_id"]: row for row in json.loads(file.read_text())["keys"]}}
+        rows = json.loads(file.read_text())["keys"]
+        return {**result, "keys": {row["key_id"]: row for row in rows}}
 
     def recover(self, vault: Path, name: str, agents: list[str]) -> bool:
         """Whether these agents bring a host's key back, byte for byte, on a new host from a copy of a vault."""
@@ -131,12 +140,13 @@ class Company:
         scene.vault_path.parent.mkdir(mode=0o700)
         shutil.copy(vault, scene.vault_path)
         host = scene.machine("new")
-        for end in ("key", "pem"):
-            shutil.copy(f"{self._officer}.{end}", host.folder / f"requester.{end}")
+        for suffix in ("key", "pem"):
+            shutil.copy(f"{self._officer}.{suffix}", host.folder / f"requester.{suffix}")
+
         try:
             request_id = scene.ask(host, [key_id], owner="owner")
             for member in agents:
-                with contextlib.suppress(RecoveryError):  # they have no share
+                with contextlib.suppress(RecoveryError):  # the agent has no share
                     self.people[member].approve(scene.vault_path, request_id, "owner")
             scene.recover(host, request_id, key_id)
         except (RecoveryError, Refusal, ObjectNotFound, FormatError):

@@ -38,18 +38,25 @@ def type_into(command: list, reply: Callable[[str], str], prompt: re.Pattern = _
     pid, terminal = pty.fork()
     if not pid:
         os.execvp(str(command[0]), list(map(str, command)))
-    shown = b""
-    answered = 0
+
+    output = b""
+    answered_offset = 0
     with contextlib.suppress(OSError):  # Linux reports the end of the output as an error
-        while select.select([terminal], [], [], 900)[0] and (data := os.read(terminal, 65536)):
-            shown += data
-            if asked := prompt.search(shown, answered):
-                answered = len(shown)
-                os.write(terminal, f"{reply(asked[1].decode())}\n".encode())
-    status, usage = os.wait4(pid, 0)[1:]
+        while select.select([terminal], [], [], 900)[0]:
+            data = os.read(terminal, 65536)
+            if not data:
+                break
+            output += data
+            question = prompt.search(output, answered_offset)
+            if question:
+                answered_offset = len(output)
+                answer = reply(question[1].decode())
+                os.write(terminal, f"{answer}\n".encode())
+
+    _pid, status, usage = os.wait4(pid, 0)
     os.close(terminal)
-    assert status == 0, shown.decode()
-    return Session(shown.decode().replace("\r\n", "\n"), usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024)
+    assert status == 0, output.decode()
+    return Session(output.decode().replace("\r\n", "\n"), usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024)
 
 
 @dataclass
@@ -62,24 +69,23 @@ class Office:
     runs: list[str] = field(default_factory=list)
     answers: list[Session] = field(default_factory=list)
 
-    def play(self, playbook: str, *words: str) -> subprocess.CompletedProcess[str]:
-        command = [
-            "ansible-playbook",
-            *(f"--inventory={path}" for path in self.inventory),
-            f"keyops.lifecycle.{playbook}",
-        ]
+    def play(self, playbook: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+        inventories = [f"--inventory={path}" for path in self.inventory]
+        command = ["ansible-playbook", *inventories, f"keyops.lifecycle.{playbook}", *arguments]
         environment = {**os.environ, "ANSIBLE_CALLBACK_RESULT_FORMAT": "json", "ANSIBLE_FORCE_COLOR": "0"}
-        done = subprocess.run([*command, *words], capture_output=True, text=True, check=False, env=environment)
+        done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
         self.runs.append(done.stdout + done.stderr)
         return done
 
-    def act(self, name: str, *words: object) -> Session:
+    def act(self, name: str, *arguments: object) -> Session:
+
         def reply(question: str) -> str:
             if question.startswith("Code from "):
                 return self.call(question.removeprefix("Code from "))
-            return (self.people / name / ("pin" if "PIN" in question else "passphrase")).read_text().strip()
+            secret_file = "pin" if "PIN" in question else "passphrase"
+            return (self.people / name / secret_file).read_text().strip()
 
-        return type_into([COMMAND, *words, "--dir", self.people / name], reply)
+        return type_into([COMMAND, *arguments, "--dir", self.people / name], reply)
 
     def call(self, name: str) -> str:
         if name not in self.codes:
@@ -92,18 +98,24 @@ class Office:
             done = self.play("agents")
             if done.returncode == 0:
                 return
-            shown = re.search(r'"msg": (\[\n.*?\n +\])', done.stdout, re.DOTALL)
-            lines = "\n".join(json.loads(shown[1])) if shown else ""
-            asked = re.findall(r"^(\w+) is asked to .*(?:\n  sen[dt]: (.*))?", lines, re.MULTILINE)
-            assert asked, self.runs[-1]
+
+            message = re.search(r'"msg": (\[\n.*?\n +\])', done.stdout, re.DOTALL)
+            lines = "\n".join(json.loads(message[1])) if message else ""
+            pending = re.findall(r"^(\w+) is asked to .*(?:\n  sen[dt]: (.*))?", lines, re.MULTILINE)
+            assert pending, self.runs[-1]
             self.codes["the officer"] = "".join(re.findall(CODE, lines)[:1])
-            for name, path in asked:
+            for name, path in pending:
                 self.answer(name, path)
         raise AssertionError(self.runs[-1])
 
     def answer(self, name: str, path: str) -> None:
-        letter = shutil.copy(path, self.people / name / "saved.eml") if path else self.act(name, "answer").text[:12]
+        if path:
+            letter = shutil.copy(path, self.people / name / "saved.eml")
+        else:
+            listing = self.act(name, "answer").text
+            letter = listing[:12]
         self.answers.append(self.act(name, "answer", letter))
+
         text = self.answers[-1].text
         assert text.count("\n") <= 20 and (self.people / name / "passphrase").read_text().strip() not in text, text
         for reply in re.findall(r"Send to the officer: (.*)", text):

@@ -13,11 +13,16 @@ from collections.abc import Callable
 
 def calls_of(work: Callable[[], object]) -> int:
     """How many functions it calls."""
-    counted = itertools.count()
-    before = sys.getprofile()
-    sys.setprofile(lambda _frame, event, _argument: next(counted) if event == "call" else None)
+    counter = itertools.count()
+
+    def count_call(_frame: object, event: str, _argument: object) -> None:
+        if event == "call":
+            next(counter)
+
+    previous_profiler = sys.getprofile()
+    sys.setprofile(count_call)
     try:
         work()
     finally:
-        sys.setprofile(before)
-    return next(counted)
+        sys.setprofile(previous_profiler)
+    return next(counter)

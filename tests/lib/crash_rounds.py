@@ -42,9 +42,10 @@ class Round:
 
     def generate(self, signing: bool = True) -> dict:
         """Five keys that encrypt and five that sign."""
-        wishes = [("key_agreement", name) for name in KEYS]
-        wishes += [("signature", f"sign-{name}") for name in KEYS if signing]
-        keys = [{"key": str(self.host.folder / name), "usage": usage, "algorithm": "ec-p256"} for usage, name in wishes]
+        specs = [("key_agreement", name) for name in KEYS]
+        if signing:
+            specs += [("signature", f"sign-{name}") for name in KEYS]
+        keys = [{"key": str(self.host.folder / name), "usage": usage, "algorithm": "ec-p256"} for usage, name in specs]
         return self.host.run("private_key", keys=keys)
 
     def archive(self) -> dict:
@@ -66,11 +67,13 @@ class Round:
         with open_vault({"path": str(self.scene.vault_path)}, True) as vault:
             params = {"keys": [{"key_id": key_id} for key_id in self.key_ids]}
             params.update(key_owner=None, limit=None, after=None, request_id=None)
-            return key_archive_info.run(ControllerTask(params, vault, False, "localhost", "tester", None))["results"]
+            task = ControllerTask(params, vault, False, "localhost", "tester", None)
+            return key_archive_info.run(task)["results"]
 
     def have_keys(self) -> None:
         """The host before it archives."""
-        self.key_ids = [row["key_id"] for row in self.generate(signing=False)["results"]]
+        rows = self.generate(signing=False)["results"]
+        self.key_ids = [row["key_id"] for row in rows]
         self.content = {path.name: path.read_bytes() for path in self.paths()}
 
     def lose_keys(self) -> None:
@@ -97,9 +100,11 @@ class Rounds:
     def next(self, prepare: Callable[[Round], None] | None) -> Round:
         """The next host, ready for the work."""
         self.number += 1
-        folder = self.folder / (f"new-{self.number}" if self.number % 5 == 0 else "shared")
-        folder.mkdir(exist_ok=True)
-        scene = story.Scene(folder, self.agents)
+        name = f"new-{self.number}" if self.number % 5 == 0 else "shared"
+        directory = self.folder / name
+        directory.mkdir(exist_ok=True)
+
+        scene = story.Scene(directory, self.agents)
         attempt = Round(scene, scene.machine(f"host{self.number}"))
         if prepare:
             prepare(attempt)

@@ -36,8 +36,9 @@ class Proxy:
 
     def __init__(self, links: Mapping[int, Sequence[int]]) -> None:
         """From the port to listen on to the ports to carry to, all on 127.0.0.1."""
+        configuration = {str(port): list(targets) for port, targets in links.items()}
         self._process = subprocess.Popen(
-            [sys.executable, __file__, json.dumps({str(port): list(targets) for port, targets in links.items()})],
+            [sys.executable, __file__, json.dumps(configuration)],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
@@ -71,9 +72,9 @@ class Proxy:
         """End all dropping, holding and isolation."""
         self._tell("free")
 
-    def _tell(self, *words: object) -> int:
+    def _tell(self, *command: object) -> int:
         assert self._process.stdin
-        self._process.stdin.write(" ".join(map(str, words)) + "\n")
+        self._process.stdin.write(" ".join(map(str, command)) + "\n")
         self._process.stdin.flush()
         return self._wait()
 
@@ -86,33 +87,39 @@ class Network:
     """What is wrong with the network now."""
 
     def __init__(self) -> None:
-        self.link = self.every = self.requests = self.cuts = 0
+        self.link = 0
+        self.every = 0
+        self.requests = 0
+        self.cuts = 0
         self.dropped: set[int] = set()
         self.held: set[int] = set()
         self.isolated: set[int] = set()
         self.connections: set[Connection] = set()
         self.changed = asyncio.Condition()
 
-    async def obey(self, word: str, *numbers: int) -> int:
+    async def obey(self, command: str, *numbers: int) -> int:
         """Carry out one command of ``Proxy``; returns a number for it."""
         answer = 0
-        if word == "cut":
+        if command == "cut":
             answer = self.cuts
             self.cuts = 0
             self.link, self.every = numbers
-        elif word == "drop":
-            self.dropped.add(numbers[0])
-            for connection in [every for every in self.connections if every.target == numbers[0]]:
-                connection.end()
-        elif word == "free":
+        elif command == "drop":
+            target = numbers[0]
+            self.dropped.add(target)
+            for connection in list(self.connections):
+                if connection.target == target:
+                    connection.end()
+        elif command == "free":
             self.dropped = set()
             self.held = set()
             self.isolated = set()
-        else:
+        else:  # hold or isolate
             self.held.add(numbers[0])
             self.isolated |= set(numbers[1:])
             for connection in self.connections:
                 connection.owner = None
+
         async with self.changed:
             self.changed.notify_all()
         return answer
@@ -138,7 +145,7 @@ class Connection:
         self._port = port
         self._writers: list[asyncio.StreamWriter] = []
         self._doomed = False
-        self.owner: set[int] | None = None  #: isolated processes that have the near end; None before that is looked up
+        self.owner: set[int] | None = None
 
     async def carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Carry both directions until one side ends."""
@@ -146,9 +153,9 @@ class Connection:
         self._network.connections.add(self)
         try:
             await self._passable()
-            there_reader, there_writer = await asyncio.open_connection("127.0.0.1", self.target)
-            self._writers.append(there_writer)
-            await asyncio.gather(self._requests(reader, there_writer), self._answers(there_reader, writer))
+            target_reader, target_writer = await asyncio.open_connection("127.0.0.1", self.target)
+            self._writers.append(target_writer)
+            await asyncio.gather(self._requests(reader, target_writer), self._answers(target_reader, writer))
         except OSError:
             return
         finally:
@@ -233,8 +240,9 @@ async def _serve(links: Mapping[str, Sequence[int]]) -> None:
     commands = asyncio.StreamReader()
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(commands), sys.stdin)
     while line := await commands.readline():
-        word, *numbers = line.decode().split()
-        print(await network.obey(word, *map(int, numbers)), flush=True)
+        command, *numbers = line.decode().split()
+        answer = await network.obey(command, *map(int, numbers))
+        print(answer, flush=True)
 
 
 def _listens(port: int) -> bool:

@@ -43,8 +43,7 @@ class Case:
         """The same in another folder, so that a test can go on from here without changing it for others."""
         shutil.copytree(self.scene.folder, folder)
         scene = story.Scene(folder, self.scene.agents)
-        known = (dict(self.key_ids), dict(self.contents), dict(self.private))
-        return Case(scene, scene.machine("worker"), *known)
+        return Case(scene, scene.machine("worker"), dict(self.key_ids), dict(self.contents), dict(self.private))
 
     @property
     def certificates(self) -> Path:
@@ -57,10 +56,9 @@ class Case:
 
     def options(self) -> dict:
         """Of data_recovery."""
-        sources = [
-            {"src": str(self.worker.folder / f"{name}.p7m"), "dest": str(self.folder / "files" / name)}
-            for name in self.contents
-        ]
+        sources = []
+        for name in self.contents:
+            sources.append({"src": str(self.worker.folder / f"{name}.p7m"), "dest": str(self.folder / "files" / name)})
         requester = self.scene.requester(self.worker)
         return {"sources": sources, "seal": {"folder": str(self.folder), **requester}, "on_failure": "report"}
 
@@ -72,13 +70,15 @@ class Case:
             agent.approve(self.scene.vault_path, request_id, "alice")
 
     def recover(self, request_id: str, **options: object) -> dict:
-        return self.worker.run("data_recovery", request_id=request_id, **{**self.options(), **options})
+        merged = {**self.options(), **options}
+        return self.worker.run("data_recovery", request_id=request_id, **merged)
 
     def events(self) -> list[tuple[str, str]]:
         """Actions and outcomes in the log."""
         with sqlite3.connect(f"file:{self.scene.vault_path}?mode=ro", uri=True) as vault:
             rows = vault.execute("SELECT content FROM object WHERE path LIKE 'events/%' ORDER BY path").fetchall()
-        return [(event["action"], event["outcome"]) for event in (json.loads(content) for (content,) in rows)]
+        events = [json.loads(content) for (content,) in rows]
+        return [(event["action"], event["outcome"]) for event in events]
 
     def requests(self) -> list[str]:
         """One-time keys of the worker's host."""
@@ -97,16 +97,17 @@ def work(folder: Path, agents: list[story.Agent]) -> Case:
         case.key_ids[name] = scene.generate(owner, f"{name}.key", usage, algorithm)
         key = owner.folder / f"{name}.key"
         certificate = case.certificates / f"{name}.pem"
-        _certify(key, certificate, "keyEncipherment" if usage == "key_transport" else "keyAgreement", owner.folder)
+        key_usage = "keyEncipherment" if usage == "key_transport" else "keyAgreement"
+        _certify(key, certificate, key_usage, owner.folder)
         scene.archive(owner, key.name, key_owner="alice", item={"certificates": [str(certificate)]})
         case.private[name] = story.openssl("pkey", "-in", key, "-outform", "DER")
         key.unlink()
     return case
 
 
-def _certify(key: Path, certificate: Path, usage: str, work_folder: Path) -> None:
+def _certify(key: Path, certificate: Path, usage: str, work_directory: Path) -> None:
     """A certificate by a CA, as openssl makes it for any public key."""
-    ca = work_folder / "ca"
+    ca = work_directory / "ca"
     if not ca.exists():
         ca.mkdir()
         story.make_certificate(ca / "ca.key", ca / "ca.pem", "CA", "EC:P-256", "keyCertSign")

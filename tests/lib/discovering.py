@@ -28,14 +28,14 @@ _DEFAULTS = {
 _BLOCK = re.compile(rb"  [0-9]+: (Pkey|Certificate)\n(-----BEGIN .*?-----END [A-Z ]+-----)", re.S)
 
 
-def look(*folders: object, state: object = "/nonexistent", keys: Sequence[dict] = (), **options: object) -> dict:
+def look(*directories: object, state: object = "/nonexistent", keys: Sequence[dict] = (), **options: object) -> dict:
     """What the module returns for a search; its passphrases are texts here."""
     options["passphrases"] = [{"passphrase": text} for text in options.get("passphrases", ())]
-    search = {**_DEFAULTS, **options, "paths": [str(folder) for folder in folders]}
+    search = {**_DEFAULTS, **options, "paths": [str(directory) for directory in directories]}
     params = {"keys": list(keys), "search": search, "state_dir": str(state), "authorized_keys": [], "tokens": []}
     result = private_key_info.run(HostTask(params))
-    not_looked_at = drop_unreadable_ssh_files(result.extra["not_looked_at"])
-    return {"results": result.results, **result.extra, "not_looked_at": not_looked_at}
+    skipped = drop_unreadable_ssh_files(result.extra["not_looked_at"])
+    return {"results": result.results, **result.extra, "not_looked_at": skipped}
 
 
 @dataclass
@@ -59,7 +59,8 @@ def openssl_reads(folder: Path, passphrase: str) -> dict[str, Opened]:
             if kind == b"Pkey":
                 file.keys.append(_key_id(block + b"\n"))
             else:
-                file.certificates.append(hashlib.sha256(pem.unarmor(block)[2]).hexdigest())
+                der = pem.unarmor(block)[2]
+                file.certificates.append(hashlib.sha256(der).hexdigest())
     return files
 
 

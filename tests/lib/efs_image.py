@@ -71,47 +71,49 @@ def make_image(
 ) -> None:
     """Make the image with these files."""
     prerequisites.require("root", "ntfs-3g", "fuse3")
-    with image.open("wb") as to:
-        to.truncate(size)
+    with image.open("wb") as stream:
+        stream.truncate(size)
     layout = ["-s", str(sector), "-c", str(cluster), "-p", "0", "-H", "0", "-S", "0"]
     _run("mkntfs", "-F", "-f", "-q", *layout, str(image))
-    with _mounted(image) as folder:
+    with _mounted(image) as mount_point:
         for file in files:
-            _add(folder, file)
+            _add(mount_point, file)
 
 
-def _add(folder: Path, file: EfsFile) -> None:
-    path = folder / file.path
+def _add(mount_point: Path, file: EfsFile) -> None:
+    path = mount_point / file.path
     path.parent.mkdir(parents=True, exist_ok=True)
     if file.users or file.agents:
-        key = os.urandom(_ALL[file.cipher][1])
+        _algorithm_id, key_size, _strength = _ALL[file.cipher]
+        key = os.urandom(key_size)
         path.write_bytes(_raw(file.cipher, key, file.content))
         for name, content in file.streams.items():
             path.with_name(f"{path.name}:{name}").write_bytes(_raw(file.cipher, key, content))
         os.setxattr(path, "system.ntfs_efsinfo", _metadata(file, key))
     else:
         path.write_bytes(file.content)
+
     for link in file.links:
-        os.link(path, folder / link)
+        os.link(path, mount_point / link)
 
 
 @contextlib.contextmanager
 def _mounted(image: Path) -> Iterator[Path]:
     """The volume, mounted; when this ends, everything is in the image."""
-    folder = image.with_name(f"{image.name}.mounted")
-    folder.mkdir()
-    # In the foreground: its end is the moment at which everything is written.
-    command = ["ntfs-3g", "-o", "efs_raw,no_detach,streams_interface=windows", str(image), str(folder)]
+    mount_point = image.with_name(f"{image.name}.mounted")
+    mount_point.mkdir()
+    # ntfs-3g runs in the foreground, because only its exit shows that everything has been written.
+    command = ["ntfs-3g", "-o", "efs_raw,no_detach,streams_interface=windows", str(image), str(mount_point)]
     process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
     try:
         deadline = time.monotonic() + 600
-        while not os.path.ismount(folder):
+        while not os.path.ismount(mount_point):
             assert process.poll() is None and time.monotonic() < deadline, "ntfs-3g does not mount the image (FUSE?)"
             time.sleep(0.01)
-        yield folder
+        yield mount_point
     finally:
-        if os.path.ismount(folder):
-            _unmount(folder)
+        if os.path.ismount(mount_point):
+            _unmount(mount_point)
             # A fleet host that started meanwhile has a copy of the mount, which keeps ntfs-3g running.
             # On SIGTERM it closes the volume as it does after the last unmount.
             try:
@@ -121,13 +123,16 @@ def _mounted(image: Path) -> Iterator[Path]:
             process.wait(timeout=600)
         process.kill()
         process.communicate()
-        folder.rmdir()
+        mount_point.rmdir()
 
 
-def _unmount(folder: Path) -> None:
+def _unmount(mount_point: Path) -> None:
     """Whoever looks through the machine's folders just now keeps it busy for a moment."""
     deadline = time.monotonic() + 600
-    while (done := subprocess.run(["umount", folder], capture_output=True, text=True, check=False)).returncode:
+    while True:
+        done = subprocess.run(["umount", mount_point], capture_output=True, text=True, check=False)
+        if done.returncode == 0:
+            return
         assert time.monotonic() < deadline, done.stderr
         time.sleep(0.05)
 
@@ -142,34 +147,43 @@ def _run(*command: str) -> None:
 
 def _raw(cipher: str, key: bytes, content: bytes) -> bytes:
     """What ntfs-3g wants to be written: encrypted sectors, then the number of bytes that fill the last one."""
-    fill = -len(content) % _SECTOR
-    whole = content + os.urandom(fill)
-    sectors = [_sector(cipher, key, whole[at : at + _SECTOR], at) for at in range(0, len(whole), _SECTOR)]
-    return b"".join(sectors) + struct.pack("<H", fill) if content else b""
+    if not content:
+        return b""
+
+    padding_size = -len(content) % _SECTOR
+    padded = content + os.urandom(padding_size)
+    sectors = []
+    for offset in range(0, len(padded), _SECTOR):
+        sectors.append(_sector(cipher, key, padded[offset : offset + _SECTOR], offset))
+    return b"".join(sectors) + struct.pack("<H", padding_size)
 
 
-def _sector(cipher: str, key: bytes, plain: bytes, place: int) -> bytes:
+def _sector(cipher: str, key: bytes, plain: bytes, offset: int) -> bytes:
     if cipher.startswith("AES"):
-        starts = (0x5816657BE9161312 + place, 0x1989ADBE44918961 + place)
-        mode = modes.CBC(b"".join(struct.pack("<Q", start % _WORD) for start in starts))
-        return Cipher(algorithms.AES(key), mode).encryptor().update(plain)
-    start = struct.pack("<Q", (0x169119629891AD13 + place) % _WORD)
+        iv = struct.pack("<Q", (0x5816657BE9161312 + offset) % _WORD)
+        iv += struct.pack("<Q", (0x1989ADBE44918961 + offset) % _WORD)
+        return Cipher(algorithms.AES(key), modes.CBC(iv)).encryptor().update(plain)
+
+    iv = struct.pack("<Q", (0x169119629891AD13 + offset) % _WORD)
     if cipher == "3DES":
-        return Cipher(TripleDES(key), modes.CBC(start)).encryptor().update(plain)
-    return _desx(key, plain, start)
+        return Cipher(TripleDES(key), modes.CBC(iv)).encryptor().update(plain)
+    return _desx(key, plain, iv)
 
 
-def _desx(key: bytes, plain: bytes, before: bytes) -> bytes:
+def _desx(key: bytes, plain: bytes, iv: bytes) -> bytes:
     """DESX, chained: DES is run in the direction that everybody else calls decryption."""
-    words = struct.unpack("<4I", hashlib.md5(key + b"Dan Simon  \0").digest())
-    two = hashlib.md5(key + b"Scott Field\0").digest()
-    des = Cipher(TripleDES(struct.pack("<2I", words[0] ^ words[1], words[2] ^ words[3]) * 3), modes.ECB()).decryptor()
-    made = b""
-    for at in range(0, len(plain), 8):
-        block = _xor(_xor(plain[at : at + 8], two[8:]), before)
-        before = _xor(des.update(block), two[:8])
-        made += before
-    return made
+    key_parts = struct.unpack("<4I", hashlib.md5(key + b"Dan Simon  \0").digest())
+    whitening = hashlib.md5(key + b"Scott Field\0").digest()
+    des_key = struct.pack("<2I", key_parts[0] ^ key_parts[1], key_parts[2] ^ key_parts[3])
+    des = Cipher(TripleDES(des_key * 3), modes.ECB()).decryptor()
+
+    ciphertext = b""
+    previous = iv
+    for offset in range(0, len(plain), 8):
+        block = _xor(_xor(plain[offset : offset + 8], whitening[8:]), previous)
+        previous = _xor(des.update(block), whitening[:8])
+        ciphertext += previous
+    return ciphertext
 
 
 def _xor(left: bytes, right: bytes) -> bytes:
@@ -181,34 +195,50 @@ def _xor(left: bytes, right: bytes) -> bytes:
 
 def _metadata(file: EfsFile, key: bytes) -> bytes:
     """Header, the users' list, the agents' list."""
-    number, dummy, strength = _ALL[file.cipher]
-    blob = struct.pack("<4I", len(key), strength, number, 0) + key
-    users, agents = ([_entry(pem, blob) for pem in certificates] for certificates in (file.users, file.agents))
-    lists = [struct.pack("<I", len(entries)) + b"".join(entries) if entries else b"" for entries in (users, agents)]
-    places = [84 if lists[0] else 0, 84 + len(lists[0]) if lists[1] else 0]
-    size = 84 + sum(map(len, lists))
-    header = struct.pack("<4I16s32x2I12x", size, 0, file.version, 0, uuid.uuid4().bytes_le, *places)
-    return header + lists[0] + lists[1]
+    algorithm_id, _key_size, strength = _ALL[file.cipher]
+    key_blob = struct.pack("<4I", len(key), strength, algorithm_id, 0) + key
+    users = _build_key_list(file.users, key_blob)
+    agents = _build_key_list(file.agents, key_blob)
+
+    header_size = 84
+    users_offset = header_size if users else 0
+    agents_offset = header_size + len(users) if agents else 0
+    size = header_size + len(users) + len(agents)
+    efs_id = uuid.uuid4().bytes_le
+    header = struct.pack("<4I16s32x2I12x", size, 0, file.version, 0, efs_id, users_offset, agents_offset)
+    return header + users + agents
 
 
-def _entry(pem: str, blob: bytes) -> bytes:
+def _build_key_list(certificates: Sequence[str], key_blob: bytes) -> bytes:
+    """Build an EFS key list with one entry per PEM certificate, or return no bytes if there are no certificates."""
+    entries = [_entry(pem, key_blob) for pem in certificates]
+    if not entries:
+        return b""
+    return struct.pack("<I", len(entries)) + b"".join(entries)
+
+
+def _entry(pem: str, key_blob: bytes) -> bytes:
     """Somebody who can open the file: who, by which certificate, and the file's key for them."""
     certificate = x509.load_pem_x509_certificate(pem.encode())
     thumbprint = hashlib.sha1(certificate.public_bytes(serialization.Encoding.DER)).digest()
     names = [str(uuid.uuid4()), "Microsoft Enhanced Cryptographic Provider v1.0", certificate.subject.rfc4514_string()]
-    facts = thumbprint
-    places = []
+    certificate_data = thumbprint
+    name_offsets = []
     for name in names:
-        places.append(20 + len(facts))
-        raw = (name + "\0").encode("utf-16-le")
-        facts += raw + bytes(-len(raw) % 4)
-    facts = struct.pack("<5I", 20, len(thumbprint), *places) + facts
+        name_offsets.append(20 + len(certificate_data))
+        encoded = (name + "\0").encode("utf-16-le")
+        certificate_data += encoded + bytes(-len(encoded) % 4)
+    certificate_data = struct.pack("<5I", 20, len(thumbprint), *name_offsets) + certificate_data
+
     sid = struct.pack("<BB6s5I", 1, 5, (5).to_bytes(6, "big"), 21, 111, 222, 333, 1001)
-    at = 28 + len(sid)
-    credential = struct.pack("<6I4x", _padded(at + len(facts)), 28, 3, len(facts), at, 0) + sid + facts
+    data_offset = 28 + len(sid)
+    credential_size = _padded(data_offset + len(certificate_data))
+    credential = struct.pack("<6I4x", credential_size, 28, 3, len(certificate_data), data_offset, 0)
+    credential += sid + certificate_data
     credential += bytes(_padded(len(credential)) - len(credential))
+
     public_key = certificate.public_key()
-    encrypted = public_key.encrypt(blob, padding.PKCS1v15())[::-1]  # CryptoAPI's order of bytes
+    encrypted = public_key.encrypt(key_blob, padding.PKCS1v15())[::-1]  # CryptoAPI's byte order
     size = 20 + len(credential) + len(encrypted)
     return struct.pack("<4I4x", size, 20, len(encrypted), 20 + len(credential)) + credential + encrypted
 

@@ -92,8 +92,9 @@ def person(folder: Path, name: str, kind: str = "rsa") -> Person:
 def altered(mail: bytes) -> bytes:
     """The mail with other content in its last whole line of base64."""
     lines = mail.splitlines(keepends=True)
-    place = max(number for number, line in enumerate(lines) if len(line.rstrip()) == 64)
-    lines[place] = (b"B" if lines[place][:1] != b"B" else b"C") + lines[place][1:]
+    index = max(number for number, line in enumerate(lines) if len(line.rstrip()) == 64)
+    replacement = b"C" if lines[index].startswith(b"B") else b"B"
+    lines[index] = replacement + lines[index][1:]
     return b"".join(lines)
 
 

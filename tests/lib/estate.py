@@ -34,6 +34,7 @@ def keytool(*arguments: object) -> str:
 
 @dataclass
 class Estate:
+
     scene: story.Scene
     host: story.Machine
     authority: Made
@@ -52,8 +53,8 @@ class Estate:
 
     def item(self, name: str, **more: object) -> dict:
         path = self.host.folder / name
-        asked = {"path": f"{self.host.folder}/{path.name}.csr", "subject": "CN=www"}
-        return {"key": f"{path}.key", "certificate": f"{path}.pem", "usage": "authentication", "request": asked, **more}
+        csr = {"path": f"{self.host.folder}/{path.name}.csr", "subject": "CN=www"}
+        return {"key": f"{path}.key", "certificate": f"{path}.pem", "usage": "authentication", "request": csr, **more}
 
     def provision(self, *items: dict) -> dict:
         """Returns the result of key_certificate."""
@@ -63,15 +64,17 @@ class Estate:
         return self.certify(items)
 
     def archive(self, items: tuple | list) -> None:
-        if keys := key_options(items, "key_archive"):
+        keys = key_options(items, "key_archive")
+        if keys:
             self.host.run("key_archive", keys=keys, key_owner=self.host.name, recovery_groups=self.scene.groups())
 
     def certify(self, items: tuple | list) -> dict:
-        wanted = by_issuer(items, self.issuer, True)[0]["certificates"]
-        rows = self.host.run("key_certificate", check_mode=True, keys=wanted)["results"]
+        requested = by_issuer(items, self.issuer, True)[0]["certificates"]
+        rows = self.host.run("key_certificate", check_mode=True, keys=requested)["results"]
         chain = openssl("x509", "-in", self.authority.certificate).decode()
-        issued = [{"issued": signed_by_openssl(self.authority, row["request"]) + chain} for row in rows]
-        return self.host.run("key_certificate", keys=[{**one, **other} for one, other in zip(wanted, issued)])
+        issued = [signed_by_openssl(self.authority, row["request"]) + chain for row in rows]
+        keys = [{**options, "issued": certificate} for options, certificate in zip(requested, issued)]
+        return self.host.run("key_certificate", keys=keys)
 
     def plan(self, *items: dict, **order: object) -> list[dict]:
         keys = key_options(items, "key_rotation", self.issuer)
@@ -80,7 +83,8 @@ class Estate:
     def prepare(self, *items: dict, **order: object) -> None:
         """The successors of the keys that are due, archived and certified."""
         keys = key_options(items, "key_rotation", self.issuer)
-        if successors := successor_keys(items, self.plan(*items, **order), keys):
+        successors = successor_keys(items, self.plan(*items, **order), keys)
+        if successors:
             self.provision(*successors)
 
     def switch(self, *items: dict) -> list[str]:
@@ -90,11 +94,13 @@ class Estate:
         return self.host.run("key_rotation", keys=keys, state="announced")["warnings"]
 
     def rotate(self, *items: dict) -> list[str]:
-        self.prepare(*items, key_ids=[row["key_id"] for row in self.plan(*items)])
+        key_ids = [row["key_id"] for row in self.plan(*items)]
+        self.prepare(*items, key_ids=key_ids)
         return self.switch(*items)
 
     def retire(self, *items: dict) -> None:
-        self.host.run("private_key", keys=retired_keys(self.plan(*items, keep="0d"), items))
+        rows = self.plan(*items, keep="0d")
+        self.host.run("private_key", keys=retired_keys(rows, items))
 
     def serve(self, *items: dict, check_mode: bool = False, **options: object) -> FlowResult:
         """key_services."""

@@ -42,12 +42,17 @@ def issue(
     stem.parent.mkdir(parents=True, exist_ok=True)
     pair = Pair(key or Path(f"{stem}.key"), Path(f"{stem}.crt"))
     constraints = f"basicConstraints=CA:{'TRUE' if extensions == CA else 'FALSE'}"
-    run(
-        *("openssl", "req", "-x509", "-utf8", "-subj", subject, "-days", days, "-out", pair.certificate),
-        *(("-key", key) if key else ("-newkey", *algorithm, "-nodes", "-keyout", pair.key)),
-        *(("-CA", issuer.certificate, "-CAkey", issuer.key) if issuer else ()),
-        *(word for extension in (constraints, *extensions) for word in ("-addext", extension)),
-    )
+
+    command = ["openssl", "req", "-x509", "-utf8", "-subj", subject, "-days", days, "-out", pair.certificate]
+    if key:
+        command += ["-key", key]
+    else:
+        command += ["-newkey", *algorithm, "-nodes", "-keyout", pair.key]
+    if issuer:
+        command += ["-CA", issuer.certificate, "-CAkey", issuer.key]
+    for extension in (constraints, *extensions):
+        command += ["-addext", extension]
+    run(*command)
     return pair
 
 
@@ -61,10 +66,10 @@ def join(path: Path, *parts: Path) -> Path:
 
 def add_to_keystore(path: Path, alias: str = "tomcat", password: str = "changeit", kind: str = "PKCS12") -> Path:
     """Let keytool generate a TLS key with a self-signed certificate."""
-    run(
-        *("keytool", "-genkeypair", "-keystore", path, "-storetype", kind, "-alias", alias, "-keyalg", "EC"),
-        *("-storepass", password, "-keypass", password, "-groupname", "secp256r1", "-dname", "CN=app.example.com"),
-        *("-ext", "EKU=serverAuth", "-ext", "SAN=DNS:app.example.com", "-validity", 200),
-    )
+    command = ["keytool", "-genkeypair", "-keystore", path, "-storetype", kind, "-alias", alias, "-keyalg", "EC"]
+    command += ["-storepass", password, "-keypass", password]
+    command += ["-groupname", "secp256r1", "-dname", "CN=app.example.com"]
+    command += ["-ext", "EKU=serverAuth", "-ext", "SAN=DNS:app.example.com", "-validity", 200]
+    run(*command)
     path.chmod(0o600)
     return path

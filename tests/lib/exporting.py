@@ -20,11 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.modules.key_export import ARGU
 PASSWORD = "a password of tests"
 
 
-def openssl(*words: object, stdin: bytes | None = None) -> bytes:
+def openssl(*arguments: object, stdin: bytes | None = None) -> bytes:
     """What openssl prints; fails the test when it fails."""
-    made = subprocess.run(["openssl", *map(str, words)], input=stdin, capture_output=True, check=False)
-    assert made.returncode == 0, made.stderr
-    return made.stdout
+    done = subprocess.run(["openssl", *map(str, arguments)], input=stdin, capture_output=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
 
 
 class Host:
@@ -42,29 +42,21 @@ class Host:
         """A key and its certificate, self-signed or by the pair ``ca``."""
         key = self.folder / f"{name}.key"
         certificate = self.folder / f"{name}.pem"
-        kind = ["-pkeyopt", "ec_paramgen_curve:P-256"] if algorithm == "ec" else []
-        issuer = ["-CA", self.folder / f"{ca}.pem", "-CAkey", self.folder / f"{ca}.key"] if ca else []
-        command = [
-            "req",
-            "-new",
-            "-newkey",
-            algorithm,
-            *kind,
-            "-nodes",
-            "-keyout",
-            key,
-            "-subj",
-            f"/CN={subject or name}",
-        ]
-        more = ["-addext", f"keyUsage=critical,{usage}"]
-        request = self.folder / f"{name}.csr"
+        command = ["req", "-new", "-newkey", algorithm]
+        if algorithm == "ec":
+            command += ["-pkeyopt", "ec_paramgen_curve:P-256"]
+        command += ["-nodes", "-keyout", key, "-subj", f"/CN={subject or name}"]
+        command += ["-addext", f"keyUsage=critical,{usage}"]
+
         if ca:
-            openssl(*command, *more, "-out", request)
-            copy = ["-copy_extensions", "copy", "-days", "9", "-out", certificate]
-            openssl("x509", "-req", "-in", request, *issuer, "-CAcreateserial", *copy)
-            request.unlink()
+            csr = self.folder / f"{name}.csr"
+            openssl(*command, "-out", csr)
+            issuer = ["-CA", self.folder / f"{ca}.pem", "-CAkey", self.folder / f"{ca}.key"]
+            options = ["-copy_extensions", "copy", "-days", "9", "-out", certificate]
+            openssl("x509", "-req", "-in", csr, *issuer, "-CAcreateserial", *options)
+            csr.unlink()
         else:
-            openssl(*command, *more, "-x509", "-days", "9", "-out", certificate)
+            openssl(*command, "-x509", "-days", "9", "-out", certificate)
         key.chmod(0o600)
         return key
 
@@ -79,10 +71,10 @@ class Host:
 
     def item(self, *names: str, dest: str = "a.p12", **options: object) -> dict:
         """One item of ``exports`` with these pairs."""
-        keys = [
-            {"key": f"{self.folder}/{n}.key", "certificate": f"{self.folder}/{n}.pem", "usage": "key_transport"}
-            for n in names
-        ]
+        keys = []
+        for name in names:
+            stem = f"{self.folder}/{name}"
+            keys.append({"key": f"{stem}.key", "certificate": f"{stem}.pem", "usage": "key_transport"})
         return {"dest": str(self.out / dest), "password": PASSWORD, "keys": keys, **options}
 
     def run(self, *items: dict, check: bool = False, step: str | None = "export", relay: object = None) -> FlowResult:
@@ -110,11 +102,15 @@ def keys_in(path: Path, password: str, *options: str) -> tuple[set[str], int]:
     """What openssl finds in a PKCS#12 file: the key IDs, and how many certificates."""
     command = ("pkcs12", "-in", path, "-passin", "stdin", "-nodes", *options)
     text = openssl(*command, stdin=password.encode()).decode()
-    end = "-----END PRIVATE KEY-----"
+
     begin = "-----BEGIN PRIVATE KEY-----"
-    keys = [f"{begin}{part.split(end)[0]}{end}\n".encode() for part in text.split(begin)[1:]]
-    spkis = [openssl("pkey", "-pubout", "-outform", "DER", stdin=key) for key in keys]
-    return {hashlib.sha256(spki).hexdigest() for spki in spkis}, text.count("-----BEGIN CERTIFICATE-----")
+    end = "-----END PRIVATE KEY-----"
+    key_ids = set()
+    for part in text.split(begin)[1:]:
+        key = f"{begin}{part.split(end)[0]}{end}\n".encode()
+        spki = openssl("pkey", "-pubout", "-outform", "DER", stdin=key)
+        key_ids.add(hashlib.sha256(spki).hexdigest())
+    return key_ids, text.count("-----BEGIN CERTIFICATE-----")
 
 
 def password_in(path: Path, key: Path) -> str:

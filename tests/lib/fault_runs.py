@@ -18,6 +18,7 @@ from collections import Counter
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
+from functools import partial
 
 import story
 from killing import fork
@@ -78,12 +79,12 @@ class Runs:
     def run(self, fault: Fault, lasts: tuple[float, float]) -> list[Batch]:
         """One run: the fault comes at a random moment and lasts so long; then all is looked at, and finished."""
 
-        def happen() -> None:
+        def inject_fault() -> None:
             time.sleep(random.uniform(0, self.usual * 0.8))
             with fault():
                 time.sleep(random.uniform(*lasts))
 
-        batches, hosts = self._archive(happen)
+        batches, hosts = self._archive(inject_fault)
         self.check(batches, hosts)
         return batches
 
@@ -94,30 +95,40 @@ class Runs:
         self._check_told(before)
         for host in hosts:
             check_nothing_lost(look_at_host(host.folder), before)
-        failed = {batch.host for batch in batches if batch.error}
-        children = [
-            Child(lambda host=host: self._archive_again(host, 2 if host.name in failed else 1)) for host in hosts
-        ]
-        for again in [child.result() for child in children]:
+
+        failed_hosts = {batch.host for batch in batches if batch.error}
+        children = []
+        for host in hosts:
+            times = 2 if host.name in failed_hosts else 1
+            children.append(Child(partial(self._archive_again, host, times)))
+        retries = [child.result() for child in children]
+        for again in retries:
             assert not any(row["error"] for row in again), again
             assert not again[-1]["changed"], "what was archived is archived again"
+
         after = self.server.look()
         self._check_told(after)
         for host in hosts:
-            folder = look_at_host(host.folder)
-            check_nothing_lost(folder, after)
-            assert set(folder.receipts) == set(folder.keys.values())
+            inspection = look_at_host(host.folder)
+            check_nothing_lost(inspection, after)
+            assert set(inspection.receipts) == set(inspection.keys.values())
+
         new = {item["key_id"] for item in after.records()} - {item["key_id"] for item in before.records()}
-        assert new <= {key for batch in batches if batch.error for key in batch.key_ids}
+        failed_key_ids = set()
+        for batch in batches:
+            if batch.error:
+                failed_key_ids |= batch.key_ids
+        assert new <= failed_key_ids
 
     def _check_told(self, vault: VaultFile) -> None:
         """Success is exactly one record and one event; after a failure there may be one more, without a receipt."""
         records = Counter(item["key_id"] for item in vault.records())
-        events = Counter(
-            frozenset(key["key_id"] for key in event["keys"])
-            for event in vault.events()
-            if (event["action"], event["outcome"]) == ("archive", "success")
-        )
+        events = Counter()
+        for event in vault.events():
+            if (event["action"], event["outcome"]) == ("archive", "success"):
+                key_ids = frozenset(key["key_id"] for key in event["keys"])
+                events[key_ids] += 1
+
         for batch in self.batches:
             if not batch.error:
                 assert [records[key] for key in batch.key_ids] == [1] * KEYS, f"archived, and not there once: {batch}"
@@ -131,15 +142,21 @@ class Runs:
         hosts = [self.scene.machine(f"host{len(self.batches)}x{number}") for number in range(WRITERS)]
         for host in hosts:
             _generate(host)
-        children = [Child(lambda host=host: self._archive_batches(host)) for host in hosts]
+
+        children = [Child(partial(self._archive_batches, host)) for host in hosts]
         meanwhile()
-        seconds, answers = zip(*[child.result() for child in children])
-        if not any(error for answer in answers for dummy, error in answer):
-            self.usual = min(self.usual, max(seconds))
+        results = [child.result() for child in children]
+
+        durations = []
         batches = []
-        for host, answer in zip(hosts, answers):
+        for host, (seconds, outcomes) in zip(hosts, results):
+            durations.append(seconds)
             keys = look_at_host(host.folder).keys
-            batches += [Batch(host.name, frozenset(keys[name] for name in names), error) for names, error in answer]
+            for names, error in outcomes:
+                batches.append(Batch(host.name, frozenset(keys[name] for name in names), error))
+
+        if not any(batch.error for batch in batches):
+            self.usual = min(self.usual, max(durations))
         return batches, hosts
 
     def _archive_batches(self, host: story.Machine) -> tuple[float, list[tuple[list[str], str]]]:
@@ -152,7 +169,7 @@ class Runs:
         return time.monotonic() - begin, outcomes
 
     def _archive_again(self, host: story.Machine, times: int) -> list[dict]:
-        return [self._archive_keys(host, _NAMES) for dummy in range(times)]
+        return [self._archive_keys(host, _NAMES) for _attempt in range(times)]
 
     def _archive_keys(self, host: story.Machine, names: list[str]) -> dict:
         keys = [{"key": str(host.folder / name), **_USAGE} for name in names]

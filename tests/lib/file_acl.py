@@ -19,8 +19,14 @@ _READ = 4
 
 def _list(group: int) -> bytes:
     """As ``setfacl -m g:GROUP:r`` makes it: owner rw, its group nothing, the named group r, mask r, others nothing."""
-    rows = [(1, 6, _NOBODY), (4, 0, _NOBODY), (_GROUP, _READ, group), (_MASK, _READ, _NOBODY), (32, 0, _NOBODY)]
-    return struct.pack("<I", 2) + b"".join(_ENTRY.pack(*row) for row in rows)
+    entries = [
+        (1, 6, _NOBODY),  # the owner may read and write
+        (4, 0, _NOBODY),  # the owning group has no access
+        (_GROUP, _READ, group),
+        (_MASK, _READ, _NOBODY),
+        (32, 0, _NOBODY),  # others have no access
+    ]
+    return struct.pack("<I", 2) + b"".join(_ENTRY.pack(*entry) for entry in entries)
 
 
 def let_group_read(path: str | Path, group: int) -> None:

@@ -19,14 +19,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import a
 
 NOW = datetime.datetime(2026, 11, 22, 8, 0, 0, tzinfo=datetime.timezone.utc)
 _FORM = "%Y-%m-%dT%H:%M:%SZ"
-_ALL = ("digital_signature", "content_commitment", "key_encipherment", "data_encipherment", "key_agreement")
-_ALL += ("key_cert_sign", "crl_sign", "encipher_only", "decipher_only")
-_NAMES = dict(
-    zip(
-        ("digitalSignature", "nonRepudiation", "keyEncipherment", "dataEncipherment", "keyAgreement", "keyCertSign"),
-        _ALL,
-    )
-)
+#: By the name of a key usage in RFC 5280, its parameter of ``x509.KeyUsage``.
+_NAMES = {
+    "digitalSignature": "digital_signature",
+    "nonRepudiation": "content_commitment",
+    "keyEncipherment": "key_encipherment",
+    "dataEncipherment": "data_encipherment",
+    "keyAgreement": "key_agreement",
+    "keyCertSign": "key_cert_sign",
+}
+_ALL = (*_NAMES.values(), "crl_sign", "encipher_only", "decipher_only")
 
 
 def key_id_of(key: object) -> str:
@@ -69,8 +71,8 @@ def certificate(
     purposes: tuple[str, ...] = (),
 ) -> x509.Certificate:
     """A certificate; without an issuer (name and key) the key signs it itself."""
-    by, signer = issuer or (subject, key)
-    builder = x509.CertificateBuilder().subject_name(_name(subject)).issuer_name(_name(by))
+    issuer_name, signer = issuer or (subject, key)
+    builder = x509.CertificateBuilder().subject_name(_name(subject)).issuer_name(_name(issuer_name))
     builder = builder.public_key(key.public_key()).serial_number(x509.random_serial_number())
     builder = builder.not_valid_before(start).not_valid_after(start + datetime.timedelta(days=days))
     if usage is not None:
@@ -78,7 +80,8 @@ def certificate(
     if ca:
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
     if purposes:
-        builder = builder.add_extension(x509.ExtendedKeyUsage([x509.ObjectIdentifier(oid) for oid in purposes]), False)
+        oids = [x509.ObjectIdentifier(oid) for oid in purposes]
+        builder = builder.add_extension(x509.ExtendedKeyUsage(oids), critical=False)
     return builder.sign(signer, hashes.SHA256())
 
 
@@ -91,8 +94,9 @@ def request(key: object, usage: tuple[str, ...] | None = None, subject: str = "s
 
 
 def _key_usage(usage: tuple[str, ...]) -> x509.KeyUsage:
-    wanted = {_NAMES[name] for name in usage}
-    return x509.KeyUsage(**{name: name in wanted for name in _ALL})
+    enabled = {_NAMES[name] for name in usage}
+    bits = {name: name in enabled for name in _ALL}
+    return x509.KeyUsage(**bits)
 
 
 def _name(text: str) -> x509.Name:
@@ -148,15 +152,18 @@ class Host:
         self, path: str, key: object, usage: tuple[str, ...] | None = ("digitalSignature",), **more: object
     ) -> str:
         """A certificate file; returns the key ID."""
-        made = more.pop("made", None) or certificate(key, usage=usage, **more)
+        issued = more.pop("made", None)
+        if not issued:
+            issued = certificate(key, usage=usage, **more)
+
         self.certificates.append(
             {
-                **self._row(path, key, usage, made),
-                "issuer": made.issuer.rfc4514_string(),
-                "serial": f"{made.serial_number:x}",
+                **self._row(path, key, usage, issued),
+                "issuer": issued.issuer.rfc4514_string(),
+                "serial": f"{issued.serial_number:x}",
                 "self_signed": False,
-                "not_before": _text(made, "before"),
-                "not_after": _text(made, "after"),
+                "not_before": _text(issued, "before"),
+                "not_after": _text(issued, "after"),
                 "ca": bool(more.get("ca")),
             }
         )
@@ -167,15 +174,15 @@ class Host:
         self.requests.append(self._row(path, key, usage, request(key, usage)))
         return key_id_of(key)
 
-    def _row(self, path: str, key: object, usage: tuple[str, ...] | None, made: object) -> dict:
-        data = der(made)
+    def _row(self, path: str, key: object, usage: tuple[str, ...] | None, signed: object) -> dict:
+        data = der(signed)
         return {
             "paths": [path],
             "more_paths": 0,
             "key_id": key_id_of(key),
             "algorithm": "ec-p256",
             "fingerprint": hashlib.sha256(data).hexdigest(),
-            "subject": made.subject.rfc4514_string(),
+            "subject": signed.subject.rfc4514_string(),
             "key_usage": None if usage is None else list(usage),
             "extended_key_usage": None,
             "content": base64.b64encode(data).decode(),
@@ -196,5 +203,5 @@ class Host:
         }
 
 
-def _text(made: x509.Certificate, which: str) -> str:
-    return certificates.read_moment(made, f"not_valid_{which}").strftime(_FORM)
+def _text(issued: x509.Certificate, which: str) -> str:
+    return certificates.read_moment(issued, f"not_valid_{which}").strftime(_FORM)

@@ -40,30 +40,46 @@ _TYPE_PARTS = ("param_type", "choices", "min", "max")
 
 def describe(checkout: Path) -> dict:
     """Return the modules, plugins, roles, playbooks, variables, error classes and the agent's command line."""
-    environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": str(checkout / ".build" / "collections")}
-    command = ["ansible-doc", "--metadata-dump", "keyops.lifecycle"]
-    dumped = subprocess.run(command, env=environment, check=True, capture_output=True, text=True).stdout
-    documented = {
-        kind: {name.removeprefix("keyops.lifecycle."): entry for name, entry in sorted(entries.items())}
-        for kind, entries in json.loads(dumped)["all"].items()
-    }
+    documented = _read_documentation(checkout)
     runtime = yaml.safe_load((checkout / "meta" / "runtime.yml").read_text())
     routing = runtime.get("plugin_routing", {}).get("modules", {})
     renamed = {name: entry["redirect"].removeprefix("keyops.lifecycle.") for name, entry in routing.items()}
     modules = {name: _module(entry) for name, entry in documented["module"].items()}
+    redirects = {name: modules[target] for name, target in renamed.items()}
+
+    plugins = {}
+    for kind in _KINDS:
+        plugins[kind] = {name: _module(entry) for name, entry in documented[kind].items()}
+
+    action_groups = {}
+    for name, members in runtime["action_groups"].items():
+        old_names = [old for old, target in renamed.items() if target in members]
+        action_groups[name] = sorted([*members, *old_names])
+
+    variables_file = next(checkout.glob(_VARIABLE_NAMES))
+    list_variables = runpy.run_path(str(variables_file))["list_settable"]
     return {
-        "modules": {**modules, **{name: modules[target] for name, target in renamed.items()}},
-        "plugins": {kind: {name: _module(entry) for name, entry in documented[kind].items()} for kind in _KINDS},
+        "modules": {**modules, **redirects},
+        "plugins": plugins,
         "roles": {name: _role(entry) for name, entry in documented["role"].items()},
         "playbooks": sorted(path.stem for path in (checkout / "playbooks").glob("[!_]*.yml")),
-        "variables": sorted(runpy.run_path(str(next(checkout.glob(_VARIABLE_NAMES))))["list_settable"]()),
-        "action_groups": {
-            name: sorted([*members, *(old for old, target in renamed.items() if target in members)])
-            for name, members in runtime["action_groups"].items()
-        },
+        "variables": sorted(list_variables()),
+        "action_groups": action_groups,
         "error_classes": _error_classes(checkout / "plugins" / "module_utils" / "_errors.py"),
         "keyops-agent": _describe_agent_command(checkout),
     }
+
+
+def _read_documentation(checkout: Path) -> dict:
+    """Return the entries of ansible-doc for a checkout, by plugin type and short name."""
+    environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": str(checkout / ".build" / "collections")}
+    command = ["ansible-doc", "--metadata-dump", "keyops.lifecycle"]
+    dumped = subprocess.run(command, env=environment, check=True, capture_output=True, text=True).stdout
+
+    documented = {}
+    for kind, entries in json.loads(dumped)["all"].items():
+        documented[kind] = {name.removeprefix("keyops.lifecycle."): entry for name, entry in sorted(entries.items())}
+    return documented
 
 
 def _describe_agent_command(checkout: Path) -> dict:
@@ -120,15 +136,19 @@ def _options(options: dict) -> dict:
 
 def _option(option: dict) -> dict:
     described = {part: option[part] for part in _PARTS if option.get(part) is not None}
-    inner = option.get("suboptions") or option.get("options")
-    return described | ({"options": _options(inner)} if inner else {})
+    suboptions = option.get("suboptions") or option.get("options")
+    if suboptions:
+        described["options"] = _options(suboptions)
+    return described
 
 
 def _returned(values: dict) -> dict:
-    return {
-        name: {"type": value["type"]} | ({"contains": _returned(value["contains"])} if value.get("contains") else {})
-        for name, value in sorted(values.items())
-    }
+    described = {}
+    for name, value in sorted(values.items()):
+        described[name] = {"type": value["type"]}
+        if value.get("contains"):
+            described[name]["contains"] = _returned(value["contains"])
+    return described
 
 
 def _error_classes(path: Path) -> dict[str, str]:
