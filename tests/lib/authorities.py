@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Certificate authorities and requests that openssl makes, and what openssl and certtool say of a certificate."""
+"""Create CAs, CSRs and certificates with openssl, and verify certificates with openssl and certtool."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ RSA = ["-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"]
 
 @dataclass(frozen=True)
 class Made:
-    """An authority in a folder: its key, its certificate, and the file with the chain up to the root."""
+    """A CA in a directory, with its private key and a certificate file that includes the chain up to the root."""
 
     folder: Path
 
@@ -36,7 +36,10 @@ class Made:
 
 
 def authority(folder: Path, above: Made | None = None, days: int = 30, **extensions: str) -> Made:
-    """A new authority, below ``above`` or a root; ``nameConstraints="..."`` and the like as openssl reads them."""
+    """Create a CA in a new directory: a subordinate of the CA ``above``, or else a root CA.
+
+    Extensions are given in openssl's syntax, such as ``nameConstraints="..."``.
+    """
     folder.mkdir()
     ca = Made(folder)
     openssl("genpkey", *EC, "-out", ca.key)
@@ -56,7 +59,7 @@ def authority(folder: Path, above: Made | None = None, days: int = 30, **extensi
 
 
 def request(folder: Path, name: str, *extensions: str, subject: str = "", kind: list[str] | None = None) -> str:
-    """A request by openssl, in PEM; its key is ``name.key``."""
+    """Generate the key ``NAME.key`` and return a CSR for it in PEM; ``kind`` has the options of ``openssl genpkey``."""
     key = folder / f"{name}.key"
     key_options = kind or EC
     openssl("genpkey", *key_options, "-out", key)
@@ -68,13 +71,13 @@ def request(folder: Path, name: str, *extensions: str, subject: str = "", kind: 
 
 
 def signed_by_openssl(ca: Made, csr: str, *options: str) -> str:
-    """The certificate that openssl makes for a request, whatever the authority's limits are."""
+    """Issue a certificate for a CSR with openssl, regardless of the CA's constraints, and return it in PEM."""
     command = ["x509", "-req", "-CA", ca.certificate, "-CAkey", ca.key, "-copy_extensions", "copy", "-days", 7]
     return openssl(*command, *options, stdin=csr.encode()).decode()
 
 
 def verify(root: Path, issued: str, *options: str) -> str:
-    """What ``openssl verify`` prints; the certificates behind the first are those in between."""
+    """Return the output of ``openssl verify`` for a PEM chain: a certificate followed by its intermediate CAs."""
     leaf, *intermediates = [f"-----BEGIN{part}" for part in issued.split("-----BEGIN")[1:]]
     intermediates_file = root.parent / "between.pem"
     intermediates_file.write_text("".join(intermediates))
@@ -88,6 +91,6 @@ def verify(root: Path, issued: str, *options: str) -> str:
 
 
 def certtool_verifies(root: Path, issued: str) -> bool:
-    """Whether GnuTLS builds the chain too."""
+    """Return whether GnuTLS verifies a PEM chain against the root certificate."""
     command = ["certtool", "--verify", "--load-ca-certificate", str(root)]
     return subprocess.run(command, input=issued, capture_output=True, text=True, check=False).returncode == 0

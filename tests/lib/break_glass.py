@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The commands of the pages for the day without this software, pasted into a shell as a reader does it."""
+"""Paste the commands of the break-glass pages (recovery without this software) into a shell, as a reader would."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ import prerequisites
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 PAGES = [DOCS / name for name in ("break-glass.md", "break-glass-special.md")]
-#: What the pages use beside the shell itself.
+#: The programs that the pages use in addition to the shell.
 PROGRAMS = (
     "openssl",
     "sqlite3",
@@ -52,14 +52,14 @@ STEPS = _read_steps()
 
 
 class StepFailed(Exception):
-    """A step of the page told its reader to stop."""
+    """A step of the page printed STOP and failed."""
 
 
 class Terminal:
-    """One interactive shell, which goes on after a failed command, and finds the given programs and no others.
+    """An interactive shell that continues after a failed command and has only the given programs in its PATH.
 
     Attributes:
-        folder: where the shell is; the page makes one for each key.
+        folder: The shell's working directory. The page creates one for each key.
     """
 
     def __init__(
@@ -89,7 +89,11 @@ class Terminal:
             )
 
     def run(self, step: str, **variables: object) -> str:
-        """Paste the step, and return what it said: that it is done. Or it says STOP and ends with an error."""
+        """Set the shell variables, paste the commands of a step, and return their output, which confirms success.
+
+        Raises:
+            StepFailed: The step printed STOP and exited with an error.
+        """
         assert self._shell.stdin and self._shell.stdout
         errors_offset = len(self._errors.read_text())
         assignments = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
@@ -118,7 +122,7 @@ class Terminal:
         return output
 
     def close(self) -> None:
-        """End the shell, and remove the folders that the page had made in memory."""
+        """Exit the shell, and remove the directories that the page created in /dev/shm."""
         self._shell.communicate()
         for directory in self._made:
             shutil.rmtree(directory)

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Every way to break an object of a vault that its format allows, made from a genuine one.
+"""Derive from a genuine vault object every kind of corruption that its format allows.
 
-JSON is broken member by member, also inside signed statements; where a certificate stands, one is put that cannot be
-read, or has an unknown curve, by its name or its parameters. What is no JSON is cut, altered and replaced.
+JSON is corrupted member by member, also inside signed statements. A certificate is replaced by one that is unreadable
+or has an unknown curve, given by name or by parameters. Content that is not JSON is truncated, altered and replaced.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-#: Of these, a member gets every one that is of another type than its own.
+#: A JSON member is replaced by each of these values whose type differs from its own.
 _TYPES: tuple[Any, ...] = (True, 7, "a text", [{}])
 _FOREIGN = {
     "empty": b"",
@@ -36,15 +36,15 @@ _FOREIGN = {
 
 
 def dumped(value: object) -> bytes:
-    """As the formats write JSON, whatever is in it."""
+    """Encode a value as canonical JSON, without validating it."""
     return json.dumps(value, sort_keys=True, separators=(",", ":"), ensure_ascii=False).encode()
 
 
 def broken(content: bytes, folder: Path) -> Iterator[tuple[str, bytes]]:
-    """What is wrong, and the object.
+    """Yield corrupted variants of a vault object, each as a description of the defect and the content.
 
     Args:
-        folder: for the keys of certificates that openssl makes.
+        folder: The directory for the keys of the certificates that openssl creates.
     """
     yield from _FOREIGN.items()
     yield "truncated", content[: len(content) // 2]
@@ -66,7 +66,7 @@ def broken(content: bytes, folder: Path) -> Iterator[tuple[str, bytes]]:
 
 
 def _changed(value: Any, directory: Path, json_path: str = "") -> Iterator[tuple[str, Any]]:
-    """The value with one thing changed, for every thing in it."""
+    """Yield copies of a JSON value with one defect each, together with a description of the defect."""
     if isinstance(value, dict):
         yield f"{json_path} with another member", {**value, "another": ""}
         for name, item in value.items():
@@ -89,7 +89,7 @@ def _changed(value: Any, directory: Path, json_path: str = "") -> Iterator[tuple
 
 @lru_cache(maxsize=4)
 def certificates(folder: Path) -> dict[str, bytes]:
-    """Certificates that no library, or not every one, can load."""
+    """Return DER certificates that some or all libraries cannot load, by a description of their defect."""
     valid = _certificate(folder, "prime256v1", "named_curve")
     return {
         "empty": b"",
@@ -103,6 +103,7 @@ def certificates(folder: Path) -> dict[str, bytes]:
 
 
 def _certificate(directory: Path, curve: str, encoding: str) -> bytes:
+    """Return a self-signed DER certificate for a new EC key; ``encoding`` is openssl's ``ec_param_enc``."""
     key = directory / f"{curve}-{encoding}.key"
     options = ["-pkeyopt", f"ec_paramgen_curve:{curve}", "-pkeyopt", f"ec_param_enc:{encoding}"]
     subprocess.run(["openssl", "genpkey", "-algorithm", "EC", *options, "-out", key], check=True, capture_output=True)

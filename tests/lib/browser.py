@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Debian's Chromium, driven by its own protocol over a pipe (--remote-debugging-pipe): no port, no other library."""
+"""Drive Debian's Chromium with the DevTools protocol over a pipe, which needs neither a port nor a library."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _PATIENCE = 300.0
 
 
 def _pipe() -> tuple[int, int]:
-    """A pipe whose ends are not 3 and 4."""
+    """Create a pipe whose file descriptors are not 3 and 4, which the browser needs."""
     descriptors = os.pipe()
     moved = [fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, 10) for descriptor in descriptors]
     for descriptor in descriptors:
@@ -31,11 +31,11 @@ def _pipe() -> tuple[int, int]:
 
 
 class Browser:
-    """One headless browser with one page, which counts everything that goes wrong on it.
+    """A headless browser with one page, whose errors and HTTP requests it records.
 
     Attributes:
-        errors: exceptions of scripts, and what the console was told as an error (refused scripts are among it).
-        requests: every address that the page wanted.
+        errors: The exceptions of scripts and the errors logged to the console, which include blocked scripts.
+        requests: Every URL that the page requested.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -78,7 +78,7 @@ class Browser:
         os.close(self._from)
 
     def ask(self, method: str, **params: object) -> dict:
-        """One command; what it returns."""
+        """Send a DevTools command and return its result."""
         self._number += 1
         message = {"id": self._number, "method": method, "params": params}
         if self._session:
@@ -91,29 +91,30 @@ class Browser:
                 return answer["result"]
 
     def open(self, path: Path) -> None:
-        """Open a file and wait until it is there."""
+        """Open a file and wait until the page has loaded."""
         self._loaded = False
         self.ask("Page.navigate", url=path.as_uri())
         while not self._loaded:
             self._next()
 
     def look(self, width: int, height: int, scheme: str) -> None:
-        """Size of the window, and the colours that the user prefers."""
+        """Set the size of the window and the user's preferred colour scheme."""
         self.ask("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
         self.ask("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
 
     def run(self, script: str) -> Any:
-        """The value of an expression on the page."""
+        """Evaluate a JavaScript expression on the page and return its value."""
         answer = self.ask("Runtime.evaluate", expression=script, returnByValue=True, awaitPromise=True)
         assert "exceptionDetails" not in answer, answer["exceptionDetails"]
         return answer["result"].get("value")
 
     def picture(self, path: Path) -> None:
-        """A screenshot of the window."""
+        """Save a screenshot of the window as a PNG file."""
         screenshot = self.ask("Page.captureScreenshot", format="png")
         path.write_bytes(base64.b64decode(screenshot["data"]))
 
     def _next(self) -> dict:
+        """Return the browser's next message, and record it if it reports a page load, an error or an HTTP request."""
         message = json.loads(self._line())
         method = message.get("method")
         params = message.get("params", {})
@@ -128,6 +129,7 @@ class Browser:
         return message
 
     def _line(self) -> bytes:
+        """Read the next NUL-terminated message from the browser."""
         deadline = time.monotonic() + _PATIENCE
         while b"\0" not in self._rest:
             ready = select.select([self._from], [], [], max(deadline - time.monotonic(), 0))[0]

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A card that answers as OpenSC's driver for MyEID cards expects: the user makes, uses and deletes keys.
+"""Emulate a MyEID card as OpenSC's driver expects it. The user generates, uses and deletes keys.
 
-RSA keys may come in from outside; none ever leaves. FULL in the environment is how many files fit.
+RSA keys can be imported, but no key can be exported. The environment variable FULL sets the maximum number of files.
 """
 
 from __future__ import annotations
@@ -30,12 +30,12 @@ CURVES = {256: ec.SECP256R1(), 384: ec.SECP384R1(), 521: ec.SECP521R1()}
 
 
 def make_folder(access: bytes) -> dict:
-    """A file that holds others."""
+    """Return a new dedicated file (a directory on the card) with these access conditions."""
     return {"type": FOLDER, "size": 0, "access": access, "more": b"\0\0", "data": b"", "key": None}
 
 
 class MyEid(Card):
-    """``content``: the files by their paths, the PINs by their numbers, and whether the card is in use."""
+    """A MyEID card. Its ``content`` has the files by path, the PINs by number, and whether it is activated."""
 
     ATR = bytes.fromhex("3bf51800008131fe454d794549449a")
 
@@ -49,6 +49,7 @@ class MyEid(Card):
 
     @staticmethod
     def _initialise(data: bytes) -> dict:
+        """Return the content of an empty card, with the access conditions in the initialisation data."""
         return {
             "files": {MASTER: make_folder(data[2:5]), APPLICATION: make_folder(data[5:8])},
             "pins": {},
@@ -56,19 +57,21 @@ class MyEid(Card):
         }
 
     def _allow(self, nibble: int) -> None:
-        """Raise unless the PIN that guards this is verified."""
+        """Refuse the command unless the PIN with the number ``nibble`` is verified; 0 means that none is needed."""
         if self.content["active"] and nibble and nibble not in self._verified:
             raise Refused("6982")
 
     def _file(self) -> dict:
+        """Return the selected file."""
         file: dict = self.content["files"][self._current]
         return file
 
     def _folder(self) -> tuple[int, ...]:
+        """Return the path of the selected directory, or of the directory that contains the selected file."""
         return self._current if self._file()["type"] == FOLDER else self._current[:-1]
 
     def do_a4(self, p1: int, p2: int, body: bytes) -> bytes:
-        """SELECT."""
+        """Handle SELECT, and return the file control information unless P2 declines it."""
         self._current = self._find(p1, body)
         if p2 == 0x0C:
             return b""
@@ -84,6 +87,7 @@ class MyEid(Card):
         return write_tlv(0x6F, information)
 
     def _find(self, p1: int, body: bytes) -> tuple[int, ...]:
+        """Return the path of the file that a SELECT command refers to."""
         if p1 == 4:
             if body != AID:
                 raise Refused("6a82")
@@ -108,7 +112,7 @@ class MyEid(Card):
         raise Refused("6a82")
 
     def do_e0(self, p1: int, p2: int, body: bytes) -> None:
-        """CREATE FILE."""
+        """Handle CREATE FILE."""
         parameters = read_tlvs(body[2:])
         directory = self._folder()
         self._allow(self.content["files"][directory]["access"][0] >> 4)
@@ -131,7 +135,7 @@ class MyEid(Card):
         self._current = path
 
     def do_e4(self, p1: int, p2: int, body: bytes) -> None:
-        """DELETE FILE."""
+        """Handle DELETE FILE, which also deletes the files in a directory."""
         self._allow(self._file()["access"][1] >> 4)
         deleted = self._current
         self._current = self._current[:-1]
@@ -139,7 +143,7 @@ class MyEid(Card):
         self.content["files"] = {path: file for path, file in files.items() if path[: len(deleted)] != deleted}
 
     def do_b0(self, p1: int, p2: int, body: bytes) -> bytes:
-        """READ BINARY."""
+        """Handle READ BINARY."""
         file = self._file()
         start = p1 << 8 | p2
         if file["type"] != DATA:
@@ -150,7 +154,7 @@ class MyEid(Card):
         return bytes(file["data"][start : start + 256])
 
     def do_d6(self, p1: int, p2: int, body: bytes) -> None:
-        """UPDATE BINARY."""
+        """Handle UPDATE BINARY."""
         file = self._file()
         start = p1 << 8 | p2
         self._allow(file["access"][0] & 15)
@@ -159,19 +163,20 @@ class MyEid(Card):
         file["data"] = file["data"][:start] + body + file["data"][start + len(body) :]
 
     def do_0e(self, p1: int, p2: int, body: bytes) -> None:
-        """ERASE BINARY."""
+        """Handle ERASE BINARY."""
         start = p1 << 8 | p2
         self.do_d6(p1, p2, bytes(len(self._file()["data"]) - start))
 
     def do_84(self, p1: int, p2: int, body: bytes) -> bytes:
-        """GET CHALLENGE."""
+        """Handle GET CHALLENGE."""
         return secrets.token_bytes(8)
 
     def do_44(self, p1: int, p2: int, body: bytes) -> None:
-        """ACTIVATE."""
+        """Handle ACTIVATE, after which the access conditions apply."""
         self.content["active"] = True
 
     def _check_pin(self, number: int, pin: bytes, index: int = 0) -> None:
+        """Verify a PIN (``index`` 0) or its PUK (``index`` 1), and update the retry counter."""
         record = self.content["pins"].get(number)
         if record is None:
             raise Refused("6a88")
@@ -183,7 +188,7 @@ class MyEid(Card):
         record["tries"][index] = record["most"][index]
 
     def do_20(self, p1: int, p2: int, body: bytes) -> None:
-        """VERIFY."""
+        """Handle VERIFY. Without data, only report whether the PIN is verified."""
         number = p2 & 15
         if body:
             self._verified.discard(number)
@@ -194,12 +199,12 @@ class MyEid(Card):
             raise Refused(f"63c{pins[number]['tries'][0]:x}" if number in pins else "6a88")
 
     def do_24(self, p1: int, p2: int, body: bytes) -> None:
-        """CHANGE REFERENCE DATA."""
+        """Handle CHANGE REFERENCE DATA, which changes a PIN."""
         self._check_pin(p2 & 15, body[:8])
         self.content["pins"][p2 & 15]["pins"][0] = body[8:16]
 
     def do_2c(self, p1: int, p2: int, body: bytes) -> None:
-        """RESET RETRY COUNTER."""
+        """Handle RESET RETRY COUNTER, which sets a new PIN after verifying the PUK."""
         self._check_pin(p2 & 15, body[:8], 1)
         record = self.content["pins"][p2 & 15]
         record["pins"][0] = body[8:16]
@@ -210,7 +215,7 @@ class MyEid(Card):
         self._verified.clear()
 
     def do_da(self, p1: int, p2: int, body: bytes) -> None:
-        """PUT DATA: a new card, or a PIN."""
+        """Handle PUT DATA: initialise the card, set a PIN, or import a component of an RSA key."""
         if p2 == 0xE0:
             self._allow(self.content["files"][MASTER]["access"][1] >> 4)
             self.content = self._initialise(body)
@@ -224,7 +229,7 @@ class MyEid(Card):
             raise Refused("6a81")
 
     def _put_key(self, part: int, body: bytes) -> None:
-        """One number of an RSA key: 81 is the exponent, 83 and 84 are the primes."""
+        """Import one component of an RSA key. The public exponent (0x81) and the primes (0x83, 0x84) complete it."""
         file = self._file()
         self._allow(file["access"][1] & 15)
         if file["type"] != RSA_KEY:
@@ -242,7 +247,7 @@ class MyEid(Card):
             file["key"] = store_key(rsa.RSAPrivateNumbers(p, q, d, *crt_values, public_numbers).private_key())
 
     def do_ca(self, p1: int, p2: int, body: bytes) -> bytes:
-        """GET DATA: version, capabilities, a public key's parts."""
+        """Handle GET DATA: return the version, the capabilities, or a component of the selected public key."""
         if p2 == 0xA0:
             return bytes([0, 0, 0, 0, 0, 4, 5, 5, *range(10), 0, 0])
         if p2 == 0xAA:
@@ -257,7 +262,7 @@ class MyEid(Card):
         raise Refused("6a88")
 
     def do_46(self, p1: int, p2: int, body: bytes) -> None:
-        """GENERATE ASYMMETRIC KEY PAIR."""
+        """Handle GENERATE ASYMMETRIC KEY PAIR."""
         file = self._file()
         self._allow(file["access"][1] & 15)
         if file["type"] == RSA_KEY:
@@ -268,10 +273,11 @@ class MyEid(Card):
             raise Refused("6a80")
 
     def do_22(self, p1: int, p2: int, body: bytes) -> None:
-        """MANAGE SECURITY ENVIRONMENT: which key the next operation is with."""
+        """Handle MANAGE SECURITY ENVIRONMENT, which selects the key for the next operation."""
         self._environment = read_tlvs(body)
 
     def _use_key(self) -> tuple[Any, int]:
+        """Check access to the key of the security environment, and return the key and the algorithm reference."""
         path = self._folder() + struct.unpack(">H", self._environment[0x81])
         file = self.content["files"].get(path)
         if file is None:
@@ -282,7 +288,7 @@ class MyEid(Card):
         return load_key(file["key"]), self._environment.get(0x80, b"\0")[0]
 
     def do_2a(self, p1: int, p2: int, body: bytes) -> bytes:
-        """PERFORM SECURITY OPERATION: sign or decrypt."""
+        """Handle PERFORM SECURITY OPERATION: sign or decrypt."""
         key, algorithm = self._use_key()
         padded = algorithm & 2
         if (p1, p2) == (0x9E, 0x9A):
@@ -294,7 +300,7 @@ class MyEid(Card):
         raise Refused("6a86")
 
     def do_86(self, p1: int, p2: int, body: bytes) -> bytes:
-        """GENERAL AUTHENTICATE: ECDH."""
+        """Handle GENERAL AUTHENTICATE: compute an ECDH shared secret."""
         key, _algorithm = self._use_key()
         template = read_tlvs(read_tlvs(body)[0x7C])
         return card_reader.agree(key, template[0x85])

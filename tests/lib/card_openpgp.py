@@ -2,9 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A card that answers as the OpenPGP card's specification 3.4 says, as far as OpenSC asks: three keys, one per role.
+"""Emulate the parts of the OpenPGP card specification 3.4 that OpenSC uses. The card has three keys, one per role.
 
-The admin PIN makes keys, and the user PIN uses them. It decrypts PKCS#1 v1.5 only. PINs: 123456 and 12345678.
+Generating a key requires the admin PIN (12345678), and using it requires the user PIN (123456). RSA decryption supports
+only PKCS#1 v1.5.
 """
 
 from __future__ import annotations
@@ -22,10 +23,10 @@ HISTORY = bytes.fromhex("0031e473fb11ff059000")
 SIGN = 0xB6
 DECRYPT = 0xB8
 AUTHENTICATE = 0xA4
-#: Role to the data object with its algorithm.
+#: By role, the tag of the data object with the key's algorithm attributes.
 ALGORITHMS = {SIGN: 0xC1, DECRYPT: 0xC2, AUTHENTICATE: 0xC3}
 RSA = {bits: b"\x01" + bits.to_bytes(2, "big") + b"\0\x20\0" for bits in (2048, 3072, 4096)}
-#: P-256, and what each role may have: ECDSA is 13, ECDH 12.
+#: The OID of P-256.
 CURVE = bytes.fromhex("2a8648ce3d030107")
 #: By tag, the supported algorithm attributes. 0x13 is ECDSA, and 0x12 is ECDH.
 KNOWN = {
@@ -47,7 +48,7 @@ def _encode_supported_algorithms() -> bytes:
 
 
 class OpenPgp(Card):
-    """``content``: the data objects by their tags, the keys by their roles, the PINs and their tries."""
+    """An OpenPGP card. Its ``content`` has the data objects by tag, the keys by role, the PINs and retry counters."""
 
     ATR = bytes.fromhex("3bda18ff81b1fe751f030031f573c001600090001c")
 
@@ -66,17 +67,17 @@ class OpenPgp(Card):
         self._certificate = 0
 
     def do_a4(self, p1: int, p2: int, body: bytes) -> bytes:
-        """SELECT."""
+        """Handle SELECT."""
         if p1 != 4 or not body or not AID.startswith(body):
             raise Refused("6a82")
         return write_tlv(0x6F, write_tlv(0x4F, AID))
 
     def do_a5(self, p1: int, p2: int, body: bytes) -> None:
-        """SELECT DATA: which of the three certificates is meant."""
+        """Handle SELECT DATA, which selects one of the three certificates."""
         self._certificate = p1
 
     def do_ca(self, p1: int, p2: int, body: bytes) -> bytes:
-        """GET DATA."""
+        """Handle GET DATA."""
         tag = p1 << 8 | p2
         data = self.content["data"]
         if tag == 0x7F21:
@@ -97,7 +98,7 @@ class OpenPgp(Card):
         return bytes(data[tag])
 
     def _describe(self) -> bytes:
-        """Application related data."""
+        """Return the data object "application related data"."""
         data = self.content["data"]
         tries = self.content["tries"]
         status = data[0xC4][:4] + bytes([tries[USER], 0, tries[ADMIN]])
@@ -110,7 +111,7 @@ class OpenPgp(Card):
         return write_tlv(0x73, write_tlv(0x4F, AID) + write_tlv(0x5F52, HISTORY) + lengths + inner)
 
     def do_da(self, p1: int, p2: int, body: bytes) -> None:
-        """PUT DATA; another algorithm takes the role's key away."""
+        """Handle PUT DATA. Changing the algorithm of a role deletes its key."""
         tag = p1 << 8 | p2
         self._require(0x83)
         roles = {algorithm: role for role, algorithm in ALGORITHMS.items()}
@@ -122,7 +123,7 @@ class OpenPgp(Card):
             self.content["data"][tag] = body
 
     def do_20(self, p1: int, p2: int, body: bytes) -> None:
-        """VERIFY: 81 to sign, 82 for all else of the user, 83 the admin; FF logs out."""
+        """Handle VERIFY. P2 is 0x81 for signing, 0x82 for other user operations, 0x83 for admin; P1 0xFF logs out."""
         if p1 == 0xFF:
             self._verified.discard(p2)
             return
@@ -141,11 +142,12 @@ class OpenPgp(Card):
         self._verified.add(p2)
 
     def _require(self, number: int) -> None:
+        """Refuse the command unless the PIN with this reference number is verified."""
         if number not in self._verified:
             raise Refused("6982")
 
     def do_47(self, p1: int, p2: int, body: bytes) -> bytes:
-        """GENERATE ASYMMETRIC KEY PAIR, or read the public half of the one that is there."""
+        """Handle GENERATE ASYMMETRIC KEY PAIR: return the public key of a new or an existing key pair."""
         role = body[0]
         if p1 == 0x80:
             self._require(0x83)
@@ -166,7 +168,7 @@ class OpenPgp(Card):
         return write_tlv(0x7F49, write_tlv(0x81, modulus) + write_tlv(0x82, b"\x01\0\x01"))
 
     def do_2a(self, p1: int, p2: int, body: bytes) -> bytes:
-        """PERFORM SECURITY OPERATION."""
+        """Handle PERFORM SECURITY OPERATION: sign, decrypt, or compute an ECDH shared secret."""
         if (p1, p2) == (0x9E, 0x9A):
             self._require(0x81)
             return self._sign(SIGN, body)
@@ -181,7 +183,7 @@ class OpenPgp(Card):
         return card_reader.agree(key, peer_key[0x86])
 
     def do_88(self, p1: int, p2: int, body: bytes) -> bytes:
-        """INTERNAL AUTHENTICATE."""
+        """Handle INTERNAL AUTHENTICATE: sign with the authentication key."""
         self._require(0x82)
         return self._sign(AUTHENTICATE, body)
 

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A card that answers as NIST SP 800-73-4 says, as far as OpenSC asks. Its keys and certificates are there already.
+"""Emulate the parts of a PIV card (NIST SP 800-73-4) that OpenSC uses. A new card already has keys and certificates.
 
-The PIN is 123456. The signature key (9C) wants it at every use. Keys do the bare operation, so RSA-OAEP works.
+The PIN is 123456, and the signature key (9C) requires it for every use. RSA operations are raw, so RSA-OAEP works.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ DISCOVERY = bytes.fromhex("7e124f0ba0000003080000100001005f2f024000")
 
 
 def make_certificate(name: str, key: Any, signs: bool) -> bytes:
-    """A certificate that the key signs itself, for one usage."""
+    """Return a self-signed DER certificate, either for digital signatures or for key encipherment."""
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
     now = datetime.datetime.now(datetime.timezone.utc)
     usage = x509.KeyUsage(
@@ -53,7 +53,7 @@ def make_certificate(name: str, key: Any, signs: bool) -> bytes:
 
 
 class Piv(Card):
-    """``content``: the data objects by their tags, the keys by their references, and the tries that are left."""
+    """A PIV card. Its ``content`` has the data objects by tag, the keys by reference, and the PIN's retry counter."""
 
     ATR = bytes.fromhex("3bf81300008131fe15597562696b657934d4")  # a YubiKey 4's
 
@@ -74,13 +74,13 @@ class Piv(Card):
         self._fresh = False  # whether no key has been used since the PIN was verified
 
     def do_a4(self, p1: int, p2: int, body: bytes) -> bytes:
-        """SELECT."""
+        """Handle SELECT."""
         if p1 != 4 or not body or not AID.startswith(body):
             raise Refused("6a82")
         return write_tlv(0x61, write_tlv(0x4F, AID[5:]) + write_tlv(0x79, write_tlv(0x4F, AID[:5])))
 
     def do_cb(self, p1: int, p2: int, body: bytes) -> bytes:
-        """GET DATA."""
+        """Handle GET DATA."""
         tag = int.from_bytes(read_tlvs(body)[0x5C], "big")
         if tag == 0x7E:
             return DISCOVERY
@@ -89,7 +89,7 @@ class Piv(Card):
         return write_tlv(0x53, self.content["data"][tag])
 
     def do_20(self, p1: int, p2: int, body: bytes) -> None:
-        """VERIFY; FF forgets the PIN."""
+        """Handle VERIFY. P1 0xFF logs out; without data, only report whether the PIN is verified."""
         if p2 != 0x80:
             raise Refused("6a88")
         if p1 == 0xFF:
@@ -110,11 +110,11 @@ class Piv(Card):
         self._fresh = True
 
     def do_fd(self, p1: int, p2: int, body: bytes) -> bytes:
-        """A YubiKey's version, which Yubico's own library asks for."""
+        """Return a YubiKey firmware version, which Yubico's library requests."""
         return bytes([4, 3, 5])
 
     def do_87(self, p1: int, p2: int, body: bytes) -> bytes:
-        """GENERAL AUTHENTICATE: sign, decrypt or agree."""
+        """Handle GENERAL AUTHENTICATE: sign, decrypt, or compute an ECDH shared secret."""
         key = load_key(self.content["keys"].get(p2))
         if not self._verified or (p2 == SIGNATURE and not self._fresh):
             raise Refused("6982")

@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What emulated smart cards share: commands as ISO 7816-4 has them, and Debian's virtual reader vpcd.
+"""Common code of the emulated smart cards: ISO 7816-4 commands, and the protocol of Debian's virtual reader vpcd.
 
-A card is a process of its own (cards.py starts it). It writes its whole content to its file after each command that may
-have changed it, so a test may kill whoever talks to it at any moment.
+Each card runs in its own process, which cards.py starts. It saves its whole content to a file after each command that
+may have changed it, so a test can kill the card's client at any time.
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ _HASHES: dict[int, Any] = {20: hashes.SHA1, 28: hashes.SHA224, 32: hashes.SHA256
 
 
 class Refused(Exception):
-    """The card answers with this status word, in hex."""
+    """The card refuses a command. The message is the ISO 7816-4 status word in hexadecimal."""
 
 
 def write_tlv(tag: int, value: bytes) -> bytes:
-    """BER: a tag of one or two bytes, a length, the value."""
+    """Encode a BER-TLV data object with a tag of one or two bytes."""
     size = len(value)
     if size < 128:
         length = bytes([size])
@@ -48,7 +48,7 @@ def write_tlv(tag: int, value: bytes) -> bytes:
 
 
 def read_tlvs(data: bytes) -> dict[int, bytes]:
-    """The values by their tags, of one level."""
+    """Decode one level of BER-TLV data objects, and return their values by tag."""
     values = {}
     offset = 0
     while offset + 1 < len(data) and data[offset]:
@@ -71,19 +71,19 @@ def read_tlvs(data: bytes) -> dict[int, bytes]:
 
 
 def store_key(key: Any) -> bytes:
-    """A private key as cards keep it in their file."""
+    """Serialize a private key as unencrypted PKCS#8, the form in which emulated cards store it."""
     return bytes(key.private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption()))
 
 
 def load_key(stored: bytes | None) -> Any:
-    """The same back; no key is refused."""
+    """Load a private key that a card has stored, or refuse the command if there is none."""
     if not stored:
         raise Refused("6985")
     return load_der_private_key(stored, None)
 
 
 def compute_rsa(key: rsa.RSAPrivateKey, data: bytes) -> bytes:
-    """The bare operation, which cards do and cryptography does not offer."""
+    """Perform the raw RSA private key operation, which cards offer but cryptography does not."""
     numbers = key.private_numbers()
     value = int.from_bytes(data, "big")
     modulus = numbers.public_numbers.n
@@ -93,13 +93,13 @@ def compute_rsa(key: rsa.RSAPrivateKey, data: bytes) -> bytes:
 
 
 def sign_padded(key: rsa.RSAPrivateKey, data: bytes) -> bytes:
-    """PKCS#1 v1.5 around a finished DigestInfo."""
+    """Sign an encoded DigestInfo with RSA and PKCS#1 v1.5 padding."""
     padding = b"\xff" * (key.key_size // 8 - 3 - len(data))
     return compute_rsa(key, b"\0\x01" + padding + b"\0" + data)
 
 
 def decrypt_padded(key: rsa.RSAPrivateKey, data: bytes) -> bytes:
-    """PKCS#1 v1.5 taken off."""
+    """Decrypt with RSA and remove the PKCS#1 v1.5 padding."""
     block = compute_rsa(key, data)
     end = block.find(b"\0", 2)
     if block[:2] != b"\0\x02" or end < 10:
@@ -108,23 +108,23 @@ def decrypt_padded(key: rsa.RSAPrivateKey, data: bytes) -> bytes:
 
 
 def sign_hash(key: ec.EllipticCurvePrivateKey, digest: bytes) -> bytes:
-    """ECDSA, in DER."""
+    """Return the ECDSA signature of a digest in DER."""
     if len(digest) not in _HASHES:
         raise Refused("6700")
     return key.sign(digest, ec.ECDSA(Prehashed(_HASHES[len(digest)]())))
 
 
 def agree(key: ec.EllipticCurvePrivateKey, point: bytes) -> bytes:
-    """ECDH with an uncompressed point."""
+    """Return the ECDH shared secret for the peer's uncompressed point."""
     return key.exchange(ec.ECDH(), ec.EllipticCurvePublicKey.from_encoded_point(key.curve, point))
 
 
 class Card(abc.ABC):
-    """A card behind the reader. A subclass has ``do_<instruction in hex>(p1, p2, body)`` for each command it knows.
+    """An emulated card. A subclass has a method ``do_<instruction in hex>(p1, p2, body)`` for each of its commands.
 
     Attributes:
-        ATR: by which OpenSC chooses its driver.
-        content: everything that a card keeps without power; of plain types.
+        ATR: The answer to reset, by which OpenSC chooses its driver.
+        content: The card's persistent state, built from plain types.
     """
 
     ATR: ClassVar[bytes]
@@ -139,14 +139,14 @@ class Card(abc.ABC):
 
     @abc.abstractmethod
     def make_new(self) -> Any:
-        """The content of a new card."""
+        """Return the content of a new card."""
 
     @abc.abstractmethod
     def reset(self) -> None:
-        """Forget what is gone without power."""
+        """Clear the state that a card loses without power."""
 
     def _save(self) -> None:
-        """Write what has changed, and count it for whoever pulls the card out (cards.pull_out)."""
+        """Save the content if it has changed, and count down to the card's removal (see ``cards.pulled_out``)."""
         content = pickle.dumps(self.content)
         countdown = self._path.with_suffix(".pull")
         if content == self._saved:
@@ -166,7 +166,7 @@ class Card(abc.ABC):
         return pull.exists() and int(pull.read_text()) <= 0
 
     def answer(self, command: bytes) -> bytes:
-        """What the card says to one command."""
+        """Process a command APDU and return the response APDU."""
         body = _read_body(command)
         if command[0] & 0x10:  # command chaining: more data follows
             self._chained += body
@@ -194,19 +194,19 @@ class Card(abc.ABC):
         return bytes(result) + bytes.fromhex(status)
 
     def do_c0(self, p1: int, p2: int, body: bytes) -> bytes:
-        """GET RESPONSE."""
+        """Handle GET RESPONSE."""
         left = self._left
         self._left = b""
         return left
 
 
 def _is_long(command: bytes) -> bool:
-    """Whether the lengths have three bytes, so that the whole answer may come at once."""
+    """Return whether a command APDU has extended length fields, which allow the whole response to be sent at once."""
     return len(command) >= 7 and command[4] == 0
 
 
 def _read_body(command: bytes) -> bytes:
-    """A command's data; both lengths of ISO 7816-4 section 5.2."""
+    """Return the data field of a command APDU with short or extended length fields (ISO 7816-4 section 5.2)."""
     if len(command) <= 5 or (_is_long(command) and len(command) == 7):
         return b""
     if _is_long(command):
@@ -215,7 +215,11 @@ def _read_body(command: bytes) -> bytes:
 
 
 def _receive(connection: socket.socket, count: int) -> bytes:
-    """Acknowledged at once: vpcd sends a length and waits 40 ms for that before it sends the command."""
+    """Read exactly ``count`` bytes from the reader, and exit if it has closed the connection.
+
+    The data is acknowledged at once, because vpcd sends a length and otherwise waits 40 ms for the acknowledgement
+    before it sends the command.
+    """
     data = b""
     while len(data) < count:
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
@@ -227,7 +231,7 @@ def _receive(connection: socket.socket, count: int) -> bytes:
 
 
 def _connect(port: int) -> socket.socket:
-    """The reader of this namespace, as soon as pcscd has started it."""
+    """Connect to the virtual reader in this network namespace, waiting until pcscd has started it."""
     while True:
         try:
             return socket.create_connection(("127.0.0.1", port))
@@ -236,7 +240,7 @@ def _connect(port: int) -> socket.socket:
 
 
 def serve(kind: type[Card]) -> None:
-    """Be the card in the reader until that goes; arguments: the file with the content, the reader's port."""
+    """Emulate a card until the reader disconnects. The program's arguments are the card's file and vpcd's port."""
     card = kind(Path(sys.argv[1]))
     connection = _connect(int(sys.argv[2]))
     while True:

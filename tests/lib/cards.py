@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Smart cards for tests: the real pcscd and OpenSC of Debian, with an emulated card in the reader. Needs root.
+"""Smart cards for tests: Debian's real pcscd and OpenSC, with an emulated card in the reader. This requires root.
 
-Each reader has network and mount namespaces of its own, so that many run at once and nobody else's pcscd is touched.
-Whoever talks to a card finds its pcscd by ``Store.environment``, and needs no namespace.
+Each reader has its own network and mount namespaces, so that many can run at once and no other pcscd is affected.
+A client finds the card's pcscd through ``Store.environment``, and needs no namespace.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ import tokens
 
 OPENSC = "/usr/lib/x86_64-linux-gnu/opensc-pkcs11.so"
 YKCS11 = "/usr/lib/x86_64-linux-gnu/libykcs11.so.2"
-#: Of vpcd, as Debian sets it up.
+#: The port of vpcd in Debian's configuration.
 _PORT = "35963"
 _START = """
 ip link set lo up
@@ -29,7 +29,7 @@ mount -t tmpfs none /run && mkdir /run/pcscd && mount --bind "$1/run" /run/pcscd
 "$2" "$3" "$1/card" "$4" &
 exec pcscd --foreground --info --config "$1/reader.conf"
 """
-#: Debian's file for vpcd; Yubico's library takes readers of this name only.
+#: Debian's configuration of vpcd, with the only reader name that Yubico's library accepts.
 _READER = """FRIENDLYNAME "Yubico YubiKey"
 DEVICENAME   /dev/null:0x8C7B
 LIBPATH      /usr/lib/pcsc/drivers/serial/libifdvpcd.so
@@ -39,7 +39,7 @@ CHANNELID    0x8C7B
 
 @contextmanager
 def _inserted(directory: Path, kind: str, environment: dict[str, str] | None = None) -> Iterator[tokens.Store]:
-    """A card of this kind in a reader of its own; its content is in the folder, and stays there."""
+    """Run the card emulator ``card_KIND.py`` in its own reader. The card's content persists in the directory."""
     prerequisites.require("root", "iproute2", "pcscd", "vsmartcard-vpcd", "opensc", "opensc-pkcs11")
     (directory / "run").mkdir(parents=True, exist_ok=True)
     (directory / "reader.conf").write_text(_READER)
@@ -56,7 +56,7 @@ def _inserted(directory: Path, kind: str, environment: dict[str, str] | None = N
 
 @contextmanager
 def myeid(folder: Path, label: str = "anna", **environment: str) -> Iterator[tokens.Store]:
-    """A MyEID-like card with this label, set up as its maker's manual says: one PIN for all keys."""
+    """Provide an emulated MyEID card, initialised as the vendor's manual describes, with one PIN for all keys."""
     new = not (folder / "card").exists()
     with _inserted(folder, "myeid", environment) as store:
         store.pins = {"pin": "1234", "so_pin": "12345678"}
@@ -75,9 +75,10 @@ def myeid(folder: Path, label: str = "anna", **environment: str) -> Iterator[tok
 
 @contextmanager
 def pulled_out(store: tokens.Store, changes: int) -> Iterator[Callable[[], int]]:
-    """The card leaves its reader after so many changes of its content, and is back in it afterwards.
+    """Remove the card from its reader after this number of changes to its content, and reinsert it after the block.
 
-    Yields how many of the changes are left.
+    Yields:
+        A function that returns the number of changes that remain until the removal.
     """
     pull = store.folder / "card.pull"
     pull.write_text(str(changes))
@@ -92,7 +93,7 @@ def pulled_out(store: tokens.Store, changes: int) -> Iterator[Callable[[], int]]
 
 @contextmanager
 def openpgp(folder: Path) -> Iterator[tokens.Store]:
-    """An OpenPGP card without keys."""
+    """Provide an emulated OpenPGP card without keys."""
     with _inserted(folder, "openpgp") as store:
         store.pins = {"pin": "123456", "so_pin": "12345678"}
         yield store
@@ -100,7 +101,7 @@ def openpgp(folder: Path) -> Iterator[tokens.Store]:
 
 @contextmanager
 def piv(folder: Path) -> Iterator[tokens.Store]:
-    """A PIV card as a YubiKey is one, with the three keys and certificates that its owner got it with."""
+    """Provide an emulated PIV card that resembles a YubiKey and already has three keys with certificates."""
     prerequisites.require("root", "ykcs11")
     with _inserted(folder, "piv") as store:
         store.pins = {"pin": "123456"}

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An archive whose agents change, and that gets the post-quantum layer later."""
+"""An archive whose recovery agents are replaced, and whose shares get the post-quantum layer later."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 
 class Office:
-    """Two keys that are archived to three agents without an ML-KEM key. The first two are to leave."""
+    """An archive of two keys, shared among three agents without ML-KEM keys. ``former`` lists the two who leave."""
 
     def __init__(self, folder):
         self.scene = story.make_scene(folder)
@@ -28,10 +28,11 @@ class Office:
         self.former = self.scene.agents[:2]
 
     def open(self, check_mode=False):
+        """Open the vault."""
         return open_vault({"backend": "sqlite", "path": str(self.scene.vault_path)}, check_mode)
 
     def replace(self, share_index, name, layered=True):
-        """An agent leaves; its successor has an ML-KEM key, or gets one later."""
+        """Hand an agent's shares over to a new agent, who has an ML-KEM key if ``layered`` is true."""
         leaving = self.scene.agents[share_index]
         successor = self.enrol(name, layered)
         leaving.hand_over(self.scene.vault_path, successor)
@@ -39,18 +40,21 @@ class Office:
         self.complete(share_index, successor)
 
     def enrol(self, name, layered=True):
+        """Create a recovery agent, with an ML-KEM key if ``layered`` is true."""
         successor = story.make_agent(self.scene.folder / "new", name, "EC:P-256")
         if layered:
             successor.make_post_quantum_key()
         return successor
 
     def complete(self, share_index, successor):
+        """Replace an agent in the recovery group with the successor, and complete the handover."""
         leaving = self.scene.agents[share_index]
         self.scene.agents[share_index] = successor
         groups = self.scene.groups()
         self.controller.run("handover_completion", agent=leaving.name, recovery_groups=groups)
 
     def ask(self, **options):
+        """Request a decision to destroy the shares without the post-quantum layer, and return the decision ID."""
         directory = self.scene.folder
         signing = {
             "signing_key": str(directory / "office.key"),
@@ -60,45 +64,51 @@ class Office:
         return result["decision_id"]
 
     def approve(self, decision_id, *agents):
+        """Let each of the agents consent to a decision."""
         return [agent.decide(self.scene.vault_path, decision_id) for agent in agents]
 
     def destroy(self, decision_id, **options):
+        """Destroy the shares without the post-quantum layer that a decision covers."""
         return self.controller.run("key_destruction", decision_id=decision_id, purpose="protect", **options)
 
     def list_plain(self, *agents):
-        """Which of the agents' shares are there without the layer."""
+        """Return the vault paths of these agents' shares that exist without the post-quantum layer."""
         agent_ids = {read_agent_id(agent) for agent in agents}
         with self.open(True) as vault:
             existing = vault.exists(vault.list("shares/"))
             return [path for path in existing if path.split("/")[1] in agent_ids]
 
     def count_handed(self):
-        """Statements with shares without the layer."""
+        """Count the statements in the vault that pass on shares without the post-quantum layer."""
         with self.open(True) as vault:
             return len(handed_messages.read(vault, with_layer=False))
 
     def audit(self):
-        """What is wrong with the vault, and the keys that are open to quantum computers."""
+        """Return the IDs of the audit's findings on the vault, and the IDs of the keys that are not quantum-safe."""
         with self.open(True) as vault:
             facts = vault_facts.read_vault(vault, ())
         return [finding.kind.id for finding in facts.findings], set(facts.unlayered)
 
 
 def read_agent_id(agent):
+    """Return the key ID of a recovery agent's encryption key."""
     public = story.openssl("x509", "-in", agent.folder / "encryption.pem", "-noout", "-pubkey")
     return canonical.hash_bytes(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public))
 
 
 def states(result):
+    """Return the state of each row in a module's result."""
     return [row["state"] for row in result["results"]]
 
 
 def prove(office, *agents):
+    """Let each of the agents prove that they can still decrypt their shares."""
     for agent in agents:
         agent.prove(office.scene.vault_path)
 
 
 def recover(office, *agents):
+    """Delete the first key, recover it with the approvals of these agents, and assert that its file is unchanged."""
     path = office.host.folder / "a.key"
     content = path.read_bytes()
     path.unlink()

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A company with an archive: its inventory, what its people do, and a real recovery to compare the status with."""
+"""A company with an archive: its inventory, its procedures, and a real recovery to compare the archive status with."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     Refusal,
 )
 
-#: Directory and name of each agent; carl has enrolled twice.
+#: The relative directory of each agent, whose last component is the agent's name. carl has enrolled twice.
 _AGENTS = ("anna", "ben", "carl", "dora", "emil", "again/carl", "nina", "otto", "pia")
 
 
 def enrol(directory: Path) -> dict[str, story.Agent]:
-    """Agents, some with post-quantum keys, and the key of an officer."""
+    """Create the officer's key and the recovery agents, some with post-quantum keys, and return the agents."""
     agents = {}
     for path in _AGENTS:
         agents[path] = story.make_agent((directory / path).parent, Path(path).name, "EC:P-256")
@@ -39,7 +39,16 @@ def enrol(directory: Path) -> dict[str, story.Agent]:
 
 
 class Company:
-    """``members``, ``thresholds`` and ``lost`` are the inventory; agents are named by their keys in ``people``."""
+    """A company with a vault, and an inventory that consists of ``members``, ``thresholds`` and ``lost``.
+
+    Attributes:
+        people: All recovery agents. Methods and the other attributes refer to an agent by its key in this dictionary.
+        path: The vault's file.
+        members: By recovery group, its agents.
+        thresholds: By recovery group, its threshold.
+        lost: The agents who are declared lost.
+        key_ids: By host name, the ID of the host's key.
+    """
 
     def __init__(self, directory: Path, people: dict[str, story.Agent], escrow: bool = False) -> None:
         self.directory = directory
@@ -57,25 +66,25 @@ class Company:
         self._officer = people["anna"].folder.parent / "officer"
 
     def group(self, name: str) -> dict:
-        """One item of ``recovery_groups``."""
+        """Return the item of the option ``recovery_groups`` for one group."""
         members = self.members[name]
         agents = [self.people[member].option() for member in members]
         lost = [self.people[member].name for member in members if member in self.lost]
         return {"name": name, "threshold": self.thresholds[name], "agents": agents, "lost": lost}
 
     def groups(self) -> list[dict]:
-        """The option ``recovery_groups``."""
+        """Return the value of the option ``recovery_groups``."""
         return [self.group(name) for name in self.members]
 
     def list_present(self, *groups: str) -> list[str]:
-        """The agents of the inventory who are not lost."""
+        """Return the agents who are not lost, of these recovery groups or by default of all."""
         present = []
         for name in groups or self.members:
             present += [member for member in self.members[name] if member not in self.lost]
         return present
 
     def archive(self, name: str) -> str:
-        """Archive the key of a host, which is generated the first time."""
+        """Archive a host's key, generating it on the first call, and return its key ID."""
         host = self.scene.machine(name)
         if name not in self.key_ids:
             self.key_ids[name] = self.scene.generate(host)
@@ -83,27 +92,27 @@ class Company:
         return self.key_ids[name]
 
     def replace(self, group: str, leaving: str, successor: str) -> None:
-        """Edit the inventory."""
+        """Replace an agent of a recovery group in the inventory only."""
         self.members[group] = [successor if member == leaving else member for member in self.members[group]]
 
     def hand_over(self, group: str, leaving: str, successor: str) -> None:
-        """A whole handover."""
+        """Replace an agent in the inventory, and run all steps of the handover to the successor."""
         self.replace(group, leaving, successor)
         self.people[leaving].hand_over(self.path, self.people[successor])
         self.people[successor].take_over(self.path, self.people[leaving])
         self.complete(agent=self.people[leaving].name)
 
     def complete(self, **options: str) -> dict:
-        """The last step of a change of agents."""
+        """Run handover_completion, the last step of a change of agents."""
         return self.controller.run("handover_completion", recovery_groups=self.groups(), **options)
 
     def write_deposit(self) -> dict:
-        """Write the notary's deposit."""
+        """Write the escrow deposit for the notary."""
         options = {"group": "notary", "dest": str(self.deposit_path), "signing_key": f"{self._officer}.key"}
         return self.controller.run("escrow_deposit", recovery_groups=self.groups(), **options)
 
     def receive_deposit(self) -> dict:
-        """The notary verifies it, and the company stores the receipt."""
+        """Let the notary verify the escrow deposit, and store the notary's receipt in the vault."""
         certificate = Path(f"{self._officer}.pem").read_text()
         receipt = str(self.directory / "receipt")
         Path(receipt).unlink(missing_ok=True)
@@ -118,7 +127,7 @@ class Company:
         )
 
     def ask_decision(self, purpose: str, key_id: str) -> str:
-        """Returns the decision ID."""
+        """Request a quorum's decision on an archived key, and return the decision ID."""
         signing = {
             "signing_key": f"{self._officer}.key",
             "signing_certificate": Path(f"{self._officer}.pem").read_text(),
@@ -127,14 +136,14 @@ class Company:
         return result["decision_id"]
 
     def read_status(self, **options: object) -> dict:
-        """The result of archive_status, and in ``keys`` the rows of its file by key ID."""
+        """Return the result of archive_status, with the rows of its report file by key ID in ``keys``."""
         file = self.directory / "status.json"
         result = self.controller.run("archive_status", recovery_groups=self.groups(), dest=str(file), **options)
         rows = json.loads(file.read_text())["keys"]
         return {**result, "keys": {row["key_id"]: row for row in rows}}
 
     def recover(self, vault: Path, name: str, agents: list[str]) -> bool:
-        """Whether these agents bring a host's key back, byte for byte, on a new host from a copy of a vault."""
+        """Return whether these agents can recover a host's key, byte for byte, on a new host from a copy of a vault."""
         scene = story.Scene(Path(tempfile.mkdtemp(dir=self.directory)))
         key_id = self.key_ids[name]
         scene.vault_path.parent.mkdir(mode=0o700)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""People at their terminals: an officer who repeats the playbook ``agents``, and agents with the installed wheel."""
+"""Simulate an officer who repeats the playbook ``agents``, and agents who use the installed ``keyops-agent``."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-#: Made by ``make agent``, in an environment without Ansible.
+#: Installed by ``make agent`` in an environment without Ansible.
 COMMAND = Path(__file__).resolve().parents[2] / ".build/venv-agent/bin/keyops-agent"
 CODE = r"(?:\d{6} ){7}\d{6}"
 _PROMPT = re.compile(rb"(Code from .*|Passphrase of .*|New passphrase.*|PIN of .*): $")
@@ -26,7 +26,7 @@ _PROMPT = re.compile(rb"(Code from .*|Passphrase of .*|New passphrase.*|PIN of .
 
 @dataclass
 class Session:
-    """What a command showed, and its seconds of CPU and megabytes."""
+    """The output of a command, its CPU time in seconds, and its peak memory in megabytes."""
 
     text: str
     cpu: float
@@ -34,7 +34,7 @@ class Session:
 
 
 def type_into(command: list, reply: Callable[[str], str], prompt: re.Pattern = _PROMPT) -> Session:
-    """Run a command in a terminal and answer its prompts; it must succeed."""
+    """Run a command in a pseudo-terminal, answer its prompts with ``reply``, and assert that it succeeds."""
     pid, terminal = pty.fork()
     if not pid:
         os.execvp(str(command[0]), list(map(str, command)))
@@ -61,7 +61,15 @@ def type_into(command: list, reply: Callable[[str], str], prompt: re.Pattern = _
 
 @dataclass
 class Office:
-    """``people`` has each agent's directory, with the files ``passphrase`` and, for a card, ``pin``."""
+    """An officer and the recovery agents with whom the officer corresponds.
+
+    Attributes:
+        inventory: The paths of the Ansible inventories.
+        people: The parent of the agents' directories. Each has the file ``passphrase`` and, for a card, ``pin``.
+        codes: By person, the code that authenticates their letters.
+        runs: The output of each playbook run.
+        answers: The session in which each letter was answered.
+    """
 
     inventory: list[str]
     people: Path
@@ -70,6 +78,7 @@ class Office:
     answers: list[Session] = field(default_factory=list)
 
     def play(self, playbook: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+        """Run a playbook of the collection with additional command line arguments, and record its output."""
         inventories = [f"--inventory={path}" for path in self.inventory]
         command = ["ansible-playbook", *inventories, f"keyops.lifecycle.{playbook}", *arguments]
         environment = {**os.environ, "ANSIBLE_CALLBACK_RESULT_FORMAT": "json", "ANSIBLE_FORCE_COLOR": "0"}
@@ -78,6 +87,7 @@ class Office:
         return done
 
     def act(self, name: str, *arguments: object) -> Session:
+        """Run ``keyops-agent`` as the named agent, and enter codes, passphrases and PINs when prompted."""
 
         def reply(question: str) -> str:
             if question.startswith("Code from "):
@@ -88,12 +98,13 @@ class Office:
         return type_into([COMMAND, *arguments, "--dir", self.people / name], reply)
 
     def call(self, name: str) -> str:
+        """Return the code that a person would read out on the telephone to authenticate their letters."""
         if name not in self.codes:
             self.codes[name] = re.findall(CODE, self.act(name, "check").text)[0]
         return self.codes[name]
 
     def converge(self) -> None:
-        """Everybody who is asked answers."""
+        """Repeat the playbook ``agents`` until it succeeds, and let the agents answer their letters after each run."""
         for _round in range(12):
             done = self.play("agents")
             if done.returncode == 0:
@@ -109,6 +120,10 @@ class Office:
         raise AssertionError(self.runs[-1])
 
     def answer(self, name: str, path: str) -> None:
+        """Let an agent answer a letter, and move the replies to the officer's inbox.
+
+        Without a path, the agent answers the first letter that ``keyops-agent answer`` lists.
+        """
         if path:
             letter = shutil.copy(path, self.people / name / "saved.eml")
         else:

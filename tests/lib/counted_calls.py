@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Work as a number that is the same on every machine."""
+"""Measure work by counting function calls, which gives the same number on every machine."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 
 def calls_of(work: Callable[[], object]) -> int:
-    """How many functions it calls."""
+    """Run ``work`` and return the number of Python function calls during the run."""
     counter = itertools.count()
 
     def count_call(_frame: object, event: str, _argument: object) -> None:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Hosts that are to be crashed, and the work of each: plain calls of the modules' processes."""
+"""Hosts for crash tests, and the operations that are killed on them, as plain calls of the modules' code."""
 
 from __future__ import annotations
 
@@ -22,7 +22,12 @@ KEYS = [f"{number}.key" for number in range(5)]
 
 @dataclass
 class Round:
-    """One host that is to be crashed: its vault may be new, and then it is made under the kill too."""
+    """The host of one crash test. If its vault is new, the kill can also interrupt the creation of the vault.
+
+    Attributes:
+        key_ids: The IDs of the encryption keys.
+        content: By file name, the original content of each encryption key's file.
+    """
 
     scene: story.Scene
     host: story.Machine
@@ -30,18 +35,18 @@ class Round:
     content: dict[str, bytes] = field(default_factory=dict)
 
     def paths(self) -> list[Path]:
-        """The key files."""
+        """Return the paths of the encryption keys."""
         return [self.host.folder / name for name in KEYS]
 
     def look(self) -> tuple[HostFolder, VaultFile]:
-        """What is there; it fits together."""
+        """Inspect the host and the vault, assert that they are consistent, and return both inspections."""
         host = look_at_host(self.host.folder)
         vault = look_at_vault(self.scene.vault_path)
         check_nothing_lost(host, vault)
         return host, vault
 
     def generate(self, signing: bool = True) -> dict:
-        """Five keys that encrypt and five that sign."""
+        """Generate five encryption keys and, if ``signing`` is true, five signing keys."""
         specs = [("key_agreement", name) for name in KEYS]
         if signing:
             specs += [("signature", f"sign-{name}") for name in KEYS]
@@ -49,13 +54,13 @@ class Round:
         return self.host.run("private_key", keys=keys)
 
     def archive(self) -> dict:
-        """Archive the five keys that encrypt."""
+        """Archive the five encryption keys."""
         keys = [{"key": str(path)} for path in self.paths()]
         groups = self.scene.groups()
         return self.host.run("key_archive", keys=keys, key_owner=self.host.name, recovery_groups=groups)
 
     def recover(self) -> dict:
-        """Ask, let two agents approve, put the keys back."""
+        """Request the recovery of the keys, let two agents approve, and restore the key files."""
         request_id = self.scene.ask(self.host, self.key_ids)
         for agent in self.scene.agents[:2]:
             agent.approve(self.scene.vault_path, request_id, self.host.name)
@@ -63,7 +68,7 @@ class Round:
         return self.host.run("key_recovery", request_id=request_id, keys=keys)
 
     def look_up(self) -> list[dict]:
-        """What key_archive_info says about the keys."""
+        """Return the rows of key_archive_info for the keys."""
         with open_vault({"path": str(self.scene.vault_path)}, True) as vault:
             params = {"keys": [{"key_id": key_id} for key_id in self.key_ids]}
             params.update(key_owner=None, limit=None, after=None, request_id=None)
@@ -71,26 +76,26 @@ class Round:
             return key_archive_info.run(task)["results"]
 
     def have_keys(self) -> None:
-        """The host before it archives."""
+        """Prepare the host for archiving: generate the encryption keys, and record their IDs and content."""
         rows = self.generate(signing=False)["results"]
         self.key_ids = [row["key_id"] for row in rows]
         self.content = {path.name: path.read_bytes() for path in self.paths()}
 
     def lose_keys(self) -> None:
-        """The host after its disk died, with everything archived."""
+        """Prepare the host for a recovery: generate and archive the keys, then simulate the loss of its disk."""
         self.have_keys()
         self.archive()
         self.lose()
 
     def lose(self) -> None:
-        """The keys and all state go."""
+        """Delete the host's encryption keys and state files, and ensure that it has a key to sign recovery requests."""
         for path in [*self.paths(), *self.host.folder.glob("state/*/*")]:
             path.unlink()
         self.scene.requester(self.host)
 
 
 class Rounds:
-    """Hosts one after the other; most share a vault, so that it outlives many crashes; every fifth has a new one."""
+    """A series of hosts. Most share one vault, so that it survives many crashes; every fifth gets a new vault."""
 
     def __init__(self, folder: Path, agents: list[story.Agent]) -> None:
         self.folder = folder
@@ -98,7 +103,7 @@ class Rounds:
         self.number = 0
 
     def next(self, prepare: Callable[[Round], None] | None) -> Round:
-        """The next host, ready for the work."""
+        """Create the host for the next crash test, and call ``prepare`` on it."""
         self.number += 1
         name = f"new-{self.number}" if self.number % 5 == 0 else "shared"
         directory = self.folder / name

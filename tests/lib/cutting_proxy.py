@@ -2,16 +2,16 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A bad network on loopback: TCP proxies that cut, drop and hold connections, in a process of their own.
+"""Simulate an unreliable network on loopback with TCP proxies that run in a separate process.
 
-A link listens on one port and carries to the first of its targets that is not dropped and takes the connection, as a
-load balancer does. It does not look into TLS: what is longer than a handshake's messages is taken for a request.
+A link listens on one port and, like a load balancer, forwards each connection to a random target that is listening and
+not dropped. It does not decrypt TLS: any message longer than those of a handshake counts as a request.
 
-- ``cut``: of all requests every n-th is sent, and its answer never comes: the connection ends when the answer does
-  come, or a few milliseconds after the request.
-- ``drop``: connections to a target end, and no new ones are made.
-- ``hold``: what goes to a target or comes from it is kept back, in both directions, until it is freed.
-- ``isolate``: the same for all that a process has connected through a link, and for a target: a node without network.
+- ``cut``: Every n-th request is forwarded, but its response is lost. The connection is closed when the response
+  arrives, or a few milliseconds after the request.
+- ``drop``: The connections to a target are closed, and it gets no new ones.
+- ``hold``: The traffic to and from a target is delayed until ``free`` is called.
+- ``isolate``: Like ``hold``, but also for all connections of one process through a link, as if a node had no network.
 """
 
 from __future__ import annotations
@@ -27,15 +27,15 @@ import sys
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 
-#: Bytes. The client's messages of a TLS handshake after the first are shorter; requests of this collection are longer.
+#: A size in bytes. A client's TLS handshake messages after the first are shorter; the collection's requests are longer.
 _REQUEST = 150
 
 
 class Proxy:
-    """The proxies' process; ends with the block."""
+    """The controller of the proxy process, which it kills at the end of the ``with`` block."""
 
     def __init__(self, links: Mapping[int, Sequence[int]]) -> None:
-        """From the port to listen on to the ports to carry to, all on 127.0.0.1."""
+        """Start the proxies. ``links`` maps each listening port to its target ports, all on 127.0.0.1."""
         configuration = {str(port): list(targets) for port, targets in links.items()}
         self._process = subprocess.Popen(
             [sys.executable, __file__, json.dumps(configuration)],
@@ -53,38 +53,51 @@ class Proxy:
         self._process.communicate()
 
     def cut(self, link: int, every: int) -> int:
-        """Cut every so many-th request through a link, none through the others; returns how many were cut before."""
+        """Lose the response to every n-th request on this link only, and return the count lost since the last call."""
         return self._tell("cut", link, every)
 
     def drop(self, target: int) -> None:
-        """End the connections to this port, and make no new ones."""
+        """Close the connections to this target port, and forward no new ones to it."""
         self._tell("drop", target)
 
     def hold(self, target: int) -> None:
-        """Keep back everything to and from this port."""
+        """Delay all traffic to and from this target port."""
         self._tell("hold", target)
 
     def isolate(self, target: int, pid: int) -> None:
-        """Keep back everything to and from this port and this process."""
+        """Delay all traffic to and from this target port and this process."""
         self._tell("isolate", target, pid)
 
     def free(self) -> None:
-        """End all dropping, holding and isolation."""
+        """Undo all calls of ``drop``, ``hold`` and ``isolate``."""
         self._tell("free")
 
     def _tell(self, *command: object) -> int:
+        """Send a command to the proxy process and return its numeric reply."""
         assert self._process.stdin
         self._process.stdin.write(" ".join(map(str, command)) + "\n")
         self._process.stdin.flush()
         return self._wait()
 
     def _wait(self) -> int:
+        """Read the next numeric reply of the proxy process."""
         assert self._process.stdout
         return int(self._process.stdout.readline())
 
 
 class Network:
-    """What is wrong with the network now."""
+    """The current faults of the network, as the proxy process keeps them.
+
+    Attributes:
+        link: The listening port on which responses are lost.
+        every: The interval, in requests, at which a response is lost; 0 means never.
+        requests: The number of requests counted for that interval.
+        cuts: The number of responses lost since the last command ``cut``.
+        dropped: The target ports that get no connections.
+        held: The target ports whose traffic is delayed.
+        isolated: The IDs of the processes whose traffic is delayed.
+        changed: Notified after each command.
+    """
 
     def __init__(self) -> None:
         self.link = 0
@@ -98,7 +111,7 @@ class Network:
         self.changed = asyncio.Condition()
 
     async def obey(self, command: str, *numbers: int) -> int:
-        """Carry out one command of ``Proxy``; returns a number for it."""
+        """Execute a command from ``Proxy``. Return the number of lost responses for ``cut``, and otherwise 0."""
         answer = 0
         if command == "cut":
             answer = self.cuts
@@ -125,7 +138,7 @@ class Network:
         return answer
 
     def next_is_cut(self, link: int) -> bool:
-        """Whether the request that just came through this link is one of those."""
+        """Count a request on this link, and return whether its response must be lost."""
         if link != self.link or not self.every:
             return False
         self.requests += 1
@@ -136,7 +149,12 @@ class Network:
 
 
 class Connection:
-    """One connection through a link."""
+    """A client's connection through a link.
+
+    Attributes:
+        target: The port to which the connection is forwarded.
+        owner: The isolated processes that have the client's socket open, or None until they are looked up.
+    """
 
     def __init__(self, network: Network, link: int, target: int, port: int) -> None:
         self._network = network
@@ -148,7 +166,7 @@ class Connection:
         self.owner: set[int] | None = None
 
     async def carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Carry both directions until one side ends."""
+        """Forward data in both directions until one side closes the connection."""
         self._writers = [writer]
         self._network.connections.add(self)
         try:
@@ -163,11 +181,12 @@ class Connection:
             self._network.connections.discard(self)
 
     def end(self) -> None:
-        """End both sides."""
+        """Close the connections to the client and the target."""
         for writer in self._writers:
             writer.close()
 
     async def _requests(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Forward the client's data, and mark the connection for closing if a response must be lost."""
         first = True
         while data := await reader.read(1 << 16):
             await self._passable()
@@ -181,6 +200,7 @@ class Connection:
         self.end()
 
     async def _answers(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Forward the target's data, or close the connection if the response must be lost."""
         while data := await reader.read(1 << 16):
             await self._passable()
             if self._doomed:
@@ -190,10 +210,12 @@ class Connection:
         self.end()
 
     async def _passable(self) -> None:
+        """Wait until the traffic of this connection is no longer delayed."""
         async with self._network.changed:
             await self._network.changed.wait_for(lambda: not self._is_held())
 
     def _is_held(self) -> bool:
+        """Return whether traffic must be delayed, because the target is held or the client process is isolated."""
         if self.target in self._network.held:
             return True
         if not self._network.isolated:
@@ -205,7 +227,7 @@ class Connection:
 
 
 def _inode(port: int) -> str:
-    """The socket that is bound to this local port and is connected."""
+    """Return the ``/proc/PID/fd`` link text of the connected socket with this local port, or "" if there is none."""
     for line in Path("/proc/net/tcp").read_text().splitlines()[1:]:
         fields = line.split()
         if int(fields[1].split(":")[1], 16) == port and fields[3] == "01":
@@ -214,6 +236,7 @@ def _inode(port: int) -> str:
 
 
 def _has(pid: int, inode: str) -> bool:
+    """Return whether a process has this socket open."""
     for path in Path(f"/proc/{pid}/fd").glob("*"):
         with contextlib.suppress(OSError):
             if os.readlink(path) == inode:
@@ -222,6 +245,7 @@ def _has(pid: int, inode: str) -> bool:
 
 
 async def _serve(links: Mapping[str, Sequence[int]]) -> None:
+    """Run the proxies, and execute commands from standard input until it is closed."""
     network = Network()
 
     def acceptor(link: int, targets: Sequence[int]) -> Callable[..., Awaitable[None]]:
@@ -246,7 +270,7 @@ async def _serve(links: Mapping[str, Sequence[int]]) -> None:
 
 
 def _listens(port: int) -> bool:
-    """A port can be taken when nobody listens there, whatever connections it has."""
+    """Return whether a server listens on a local port. Only a listener, not a connection, prevents binding to it."""
     with socket.socket() as test:
         test.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:

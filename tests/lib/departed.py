@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An owner who has left: keys of three generations, archived with their certificates and destroyed; a case worker."""
+"""A data recovery case: a departed owner's three generations of keys are archived with certificates, then deleted."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ GENERATIONS = {
 
 @dataclass
 class Case:
-    """The case.
+    """The recovery of a departed owner's data by a case worker.
 
     Attributes:
-        scene: with the vault and the agents.
-        worker: the recovery host.
-        key_ids: of the keys, by their generation.
-        contents: what is in the worker's files ``NAME.p7m``.
-        private: DER of the private keys, to look for them.
+        scene: The vault and the recovery agents.
+        worker: The recovery host.
+        key_ids: By generation, the key ID.
+        contents: By name, the plaintext of the worker's file ``NAME.p7m``.
+        private: By generation, the private key in DER, so that tests can search for leaks.
     """
 
     scene: story.Scene
@@ -40,22 +40,23 @@ class Case:
     private: dict[str, bytes] = field(default_factory=dict, repr=False)
 
     def copied(self, folder: Path) -> Case:
-        """The same in another folder, so that a test can go on from here without changing it for others."""
+        """Return a copy of the case in another directory, which a test can change without affecting others."""
         shutil.copytree(self.scene.folder, folder)
         scene = story.Scene(folder, self.scene.agents)
         return Case(scene, scene.machine("worker"), dict(self.key_ids), dict(self.contents), dict(self.private))
 
     @property
     def certificates(self) -> Path:
-        """The folder of the owner's certificates."""
+        """The directory of the owner's certificates."""
         return self.scene.folder / "certificates"
 
     @property
     def folder(self) -> Path:
+        """The directory to which data_recovery writes its output."""
         return self.worker.folder / "case"
 
     def options(self) -> dict:
-        """Of data_recovery."""
+        """Return the options of data_recovery for all encrypted files of the case."""
         sources = []
         for name in self.contents:
             sources.append({"src": str(self.worker.folder / f"{name}.p7m"), "dest": str(self.folder / "files" / name)})
@@ -63,30 +64,33 @@ class Case:
         return {"sources": sources, "seal": {"folder": str(self.folder), **requester}, "on_failure": "report"}
 
     def ask(self, **options: object) -> str:
+        """Request the recovery of all the owner's keys, and return the ID of the recovery request."""
         return self.scene.ask(self.worker, list(self.key_ids.values()), owner="alice", **options)
 
     def approve(self, request_id: str, count: int = 2) -> None:
+        """Let the first ``count`` agents approve a recovery request."""
         for agent in self.scene.agents[:count]:
             agent.approve(self.scene.vault_path, request_id, "alice")
 
     def recover(self, request_id: str, **options: object) -> dict:
+        """Run data_recovery on the recovery host; ``options`` override those of the case."""
         merged = {**self.options(), **options}
         return self.worker.run("data_recovery", request_id=request_id, **merged)
 
     def events(self) -> list[tuple[str, str]]:
-        """Actions and outcomes in the log."""
+        """Return the action and outcome of each event in the vault's event log."""
         with sqlite3.connect(f"file:{self.scene.vault_path}?mode=ro", uri=True) as vault:
             rows = vault.execute("SELECT content FROM object WHERE path LIKE 'events/%' ORDER BY path").fetchall()
         events = [json.loads(content) for (content,) in rows]
         return [(event["action"], event["outcome"]) for event in events]
 
     def requests(self) -> list[str]:
-        """One-time keys of the worker's host."""
+        """Return the names of the files in which the recovery host keeps the ephemeral keys of recovery requests."""
         return sorted(path.name for path in self.worker.folder.glob("state/requests/*.json"))
 
 
 def work(folder: Path, agents: list[story.Agent]) -> Case:
-    """The years in which the owner worked, until the keys are gone."""
+    """Create a case: generate, certify and archive each generation of the owner's keys, then delete the key files."""
     scene = story.Scene(folder, agents)
     owner = scene.machine("owner")
     worker = scene.machine("worker")
@@ -106,7 +110,7 @@ def work(folder: Path, agents: list[story.Agent]) -> Case:
 
 
 def _certify(key: Path, certificate: Path, usage: str, work_directory: Path) -> None:
-    """A certificate by a CA, as openssl makes it for any public key."""
+    """Issue a certificate for a key with openssl and a test CA, without a CSR signed by that key."""
     ca = work_directory / "ca"
     if not ca.exists():
         ca.mkdir()

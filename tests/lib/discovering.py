@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A search of the module private_key_info in this process, and what openssl finds in the same folder in one process."""
+"""Search for keys with private_key_info in this process, and read the same directory with openssl for comparison."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _BLOCK = re.compile(rb"  [0-9]+: (Pkey|Certificate)\n(-----BEGIN .*?-----END [A-
 
 
 def look(*directories: object, state: object = "/nonexistent", keys: Sequence[dict] = (), **options: object) -> dict:
-    """What the module returns for a search; its passphrases are texts here."""
+    """Search directories with private_key_info and return its result. ``passphrases`` are plain strings here."""
     options["passphrases"] = [{"passphrase": text} for text in options.get("passphrases", ())]
     search = {**_DEFAULTS, **options, "paths": [str(directory) for directory in directories]}
     params = {"keys": list(keys), "search": search, "state_dir": str(state), "authorized_keys": [], "tokens": []}
@@ -40,14 +40,19 @@ def look(*directories: object, state: object = "/nonexistent", keys: Sequence[di
 
 @dataclass
 class Opened:
-    """What openssl reads in one file: key IDs (None for keys that cryptography cannot name), and DER certificates."""
+    """The keys and certificates that openssl finds in one file.
+
+    Attributes:
+        keys: The key IDs, with None for a key that cryptography cannot load.
+        certificates: The SHA-256 fingerprints of the certificates.
+    """
 
     keys: list[str | None] = field(default_factory=list)
     certificates: list[str] = field(default_factory=list)
 
 
 def openssl_reads(folder: Path, passphrase: str) -> dict[str, Opened]:
-    """By the name of each file in a folder without folders in it; one process for all."""
+    """Return the keys and certificates in each file of a flat directory, by file name, using one openssl process."""
     providers = ["-provider", "default", "-provider", "legacy"]
     command = ["openssl", "storeutl", *providers, "-r", "-passin", f"pass:{passphrase}", folder]
     output = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False, timeout=600).stdout
@@ -65,6 +70,7 @@ def openssl_reads(folder: Path, passphrase: str) -> dict[str, Opened]:
 
 
 def _key_id(block: bytes) -> str | None:
+    """Return the key ID of a PEM private key, or None if cryptography cannot load it."""
     try:
         key = serialization.load_pem_private_key(block, None, unsafe_skip_rsa_key_validation=True).public_key()
     except (ValueError, TypeError, UnsupportedAlgorithm):

@@ -2,11 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""NTFS images with EFS files, made for given certificates as Windows would make them; no private key is needed.
+"""Create NTFS images with files that are EFS-encrypted to given certificates, as on Windows. No private key is needed.
 
-mkntfs makes the volume, ntfs-3g (root, FUSE) the files in it: with ``efs_raw`` it takes a file's encrypted content and,
-as an extended attribute, the $EFS attribute. Both are made here, after MS-EFSR 2.2.2.1, apart from the product's code
-that reads them; ntfsdecrypt of the same package, which neither wrote, is the judge of both.
+mkntfs creates the volume, and ntfs-3g (which needs root and FUSE) the files. With ``efs_raw``, ntfs-3g accepts a file's
+encrypted content and, as an extended attribute, its $EFS attribute. Both are built here according to MS-EFSR 2.2.2.1,
+independently of the collection's code that reads them. ntfsdecrypt, a third implementation, validates the other two.
 """
 
 from __future__ import annotations
@@ -35,9 +35,9 @@ except ImportError:  # cryptography before 43
 
 USER_USAGE = "1.3.6.1.4.1.311.10.3.4"
 AGENT_USAGE = "1.3.6.1.4.1.311.10.3.4.1"
-#: CryptoAPI's numbers: (number, bytes of the key, bits of strength).
+#: By cipher, its CryptoAPI algorithm ID, key size in bytes, and strength in bits.
 CIPHERS = {"AES-256": (0x6610, 32, 256), "3DES": (0x6603, 24, 168), "DESX": (0x6604, 16, 128)}
-#: With one that neither Windows writes nor ntfsdecrypt reads.
+#: This adds a cipher that Windows does not write and ntfsdecrypt does not read.
 _ALL = {**CIPHERS, "AES-128": (0x660E, 16, 128)}
 _SECTOR = 512
 _WORD = 1 << 64
@@ -45,9 +45,14 @@ _WORD = 1 << 64
 
 @dataclass(frozen=True)
 class EfsFile:
-    """A file to put into an image. ``users`` and ``agents`` are certificates in PEM; none at all: not encrypted.
+    """A file to put into an image. Without users and agents, it is not encrypted.
 
-    ``streams`` are further ones by their names, each encrypted as the content is. ``version`` is the metadata's.
+    Attributes:
+        users: The PEM certificates of the users who can decrypt the file.
+        agents: The PEM certificates of the EFS data recovery agents.
+        links: The paths of additional hard links.
+        version: The version of the EFS metadata.
+        streams: By name, the alternate data streams, which are encrypted like the content.
     """
 
     path: str
@@ -61,7 +66,7 @@ class EfsFile:
 
 
 def content_of(name: str, size: int) -> bytes:
-    """Known content that does not repeat itself."""
+    """Return ``size`` bytes of non-repeating content that is derived from a name."""
     rows = (hashlib.sha512(f"{name} {number}".encode()).hexdigest() for number in range(size // 128 + 1))
     return "".join(rows).encode()[:size]
 
@@ -69,7 +74,7 @@ def content_of(name: str, size: int) -> bytes:
 def make_image(
     image: Path, files: Sequence[EfsFile], size: int = 4 << 20, cluster: int = 4096, sector: int = 512
 ) -> None:
-    """Make the image with these files."""
+    """Create an NTFS image that contains these files."""
     prerequisites.require("root", "ntfs-3g", "fuse3")
     with image.open("wb") as stream:
         stream.truncate(size)
@@ -81,6 +86,7 @@ def make_image(
 
 
 def _add(mount_point: Path, file: EfsFile) -> None:
+    """Write a file and its hard links to the mounted volume, encrypted if it has users or agents."""
     path = mount_point / file.path
     path.parent.mkdir(parents=True, exist_ok=True)
     if file.users or file.agents:
@@ -99,7 +105,7 @@ def _add(mount_point: Path, file: EfsFile) -> None:
 
 @contextlib.contextmanager
 def _mounted(image: Path) -> Iterator[Path]:
-    """The volume, mounted; when this ends, everything is in the image."""
+    """Mount an image and yield the mount point. After the block, all changes have been written to the image."""
     mount_point = image.with_name(f"{image.name}.mounted")
     mount_point.mkdir()
     # ntfs-3g runs in the foreground, because only its exit shows that everything has been written.
@@ -127,7 +133,7 @@ def _mounted(image: Path) -> Iterator[Path]:
 
 
 def _unmount(mount_point: Path) -> None:
-    """Whoever looks through the machine's folders just now keeps it busy for a moment."""
+    """Unmount a volume, and retry while a process that scans the machine's directories keeps it busy."""
     deadline = time.monotonic() + 600
     while True:
         done = subprocess.run(["umount", mount_point], capture_output=True, text=True, check=False)
@@ -138,6 +144,7 @@ def _unmount(mount_point: Path) -> None:
 
 
 def _run(*command: str) -> None:
+    """Run a command and assert that it succeeds."""
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, f"{command[0]}: {done.stdout}{done.stderr}"
 
@@ -146,7 +153,7 @@ def _run(*command: str) -> None:
 
 
 def _raw(cipher: str, key: bytes, content: bytes) -> bytes:
-    """What ntfs-3g wants to be written: encrypted sectors, then the number of bytes that fill the last one."""
+    """Encrypt a stream in the raw format of ntfs-3g: whole sectors, followed by the number of padding bytes."""
     if not content:
         return b""
 
@@ -159,6 +166,7 @@ def _raw(cipher: str, key: bytes, content: bytes) -> bytes:
 
 
 def _sector(cipher: str, key: bytes, plain: bytes, offset: int) -> bytes:
+    """Encrypt one sector in CBC mode, with an IV that is derived from its byte offset in the stream."""
     if cipher.startswith("AES"):
         iv = struct.pack("<Q", (0x5816657BE9161312 + offset) % _WORD)
         iv += struct.pack("<Q", (0x1989ADBE44918961 + offset) % _WORD)
@@ -171,7 +179,7 @@ def _sector(cipher: str, key: bytes, plain: bytes, offset: int) -> bytes:
 
 
 def _desx(key: bytes, plain: bytes, iv: bytes) -> bytes:
-    """DESX, chained: DES is run in the direction that everybody else calls decryption."""
+    """Encrypt with the EFS variant of DESX in CBC mode, which runs DES in the direction of decryption."""
     key_parts = struct.unpack("<4I", hashlib.md5(key + b"Dan Simon  \0").digest())
     whitening = hashlib.md5(key + b"Scott Field\0").digest()
     des_key = struct.pack("<2I", key_parts[0] ^ key_parts[1], key_parts[2] ^ key_parts[3])
@@ -194,7 +202,7 @@ def _xor(left: bytes, right: bytes) -> bytes:
 
 
 def _metadata(file: EfsFile, key: bytes) -> bytes:
-    """Header, the users' list, the agents' list."""
+    """Build the $EFS attribute: a header, the key list of the users, and that of the data recovery agents."""
     algorithm_id, _key_size, strength = _ALL[file.cipher]
     key_blob = struct.pack("<4I", len(key), strength, algorithm_id, 0) + key
     users = _build_key_list(file.users, key_blob)
@@ -218,7 +226,7 @@ def _build_key_list(certificates: Sequence[str], key_blob: bytes) -> bytes:
 
 
 def _entry(pem: str, key_blob: bytes) -> bytes:
-    """Somebody who can open the file: who, by which certificate, and the file's key for them."""
+    """Build an EFS key list entry: a SID, the certificate's identifiers, and the file key encrypted to it."""
     certificate = x509.load_pem_x509_certificate(pem.encode())
     thumbprint = hashlib.sha1(certificate.public_bytes(serialization.Encoding.DER)).digest()
     names = [str(uuid.uuid4()), "Microsoft Enhanced Cryptographic Provider v1.0", certificate.subject.rfc4514_string()]
@@ -244,4 +252,5 @@ def _entry(pem: str, key_blob: bytes) -> bytes:
 
 
 def _padded(size: int) -> int:
+    """Round a size up to a multiple of 8."""
     return -(-size // 8) * 8

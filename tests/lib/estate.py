@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A host with keys and certificates from openssl and keytool, and the roles' steps in one process."""
+"""A host with keys and certificates from openssl and keytool, on which the roles' steps run in this process."""
 
 from __future__ import annotations
 
@@ -28,12 +28,14 @@ PASSWORD = "keystore password"
 
 
 def keytool(*arguments: object) -> str:
+    """Run Java's keytool with the test keystore password, and return its output."""
     command = ["keytool", "-J-Duser.language=en", *map(str, arguments), "-storepass", PASSWORD, "-noprompt"]
     return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
 
 @dataclass
 class Estate:
+    """A host, its vault, and the CA that certifies its keys. The methods take items of ``keyops_keys``."""
 
     scene: story.Scene
     host: story.Machine
@@ -41,10 +43,11 @@ class Estate:
 
     @property
     def issuer(self) -> dict:
+        """The issuer setting that selects the test CA."""
         return {"authority": {"key": str(self.authority.key), "certificate": str(self.authority.certificate)}}
 
     def plant(self, name: str, *extensions: str, kind: list[str] = EC) -> dict:
-        """Key and certificate as openssl writes them; returns their item."""
+        """Create a key and its certificate with openssl, and return their item of ``keyops_keys``."""
         path = self.host.folder / name
         csr = request(path.parent, path.name, *extensions, subject="/CN=www", kind=kind)
         Path(f"{path}.key").chmod(0o600)
@@ -52,23 +55,26 @@ class Estate:
         return self.item(name)
 
     def item(self, name: str, **more: object) -> dict:
+        """Return the item of ``keyops_keys`` for the authentication key ``NAME.key``, with additional options."""
         path = self.host.folder / name
         csr = {"path": f"{self.host.folder}/{path.name}.csr", "subject": "CN=www"}
         return {"key": f"{path}.key", "certificate": f"{path}.pem", "usage": "authentication", "request": csr, **more}
 
     def provision(self, *items: dict) -> dict:
-        """Returns the result of key_certificate."""
+        """Generate, archive and certify the keys, and return the result of key_certificate."""
         self.host.run("private_key", keys=key_options(items, "private_key"))
         self.archive(items)
         self.host.run("csr", keys=key_options(items, "csr"))
         return self.certify(items)
 
     def archive(self, items: tuple | list) -> None:
+        """Archive the keys whose items call for archiving."""
         keys = key_options(items, "key_archive")
         if keys:
             self.host.run("key_archive", keys=keys, key_owner=self.host.name, recovery_groups=self.scene.groups())
 
     def certify(self, items: tuple | list) -> dict:
+        """Issue certificates for the keys with openssl, install them with key_certificate, and return its result."""
         requested = by_issuer(items, self.issuer, True)[0]["certificates"]
         rows = self.host.run("key_certificate", check_mode=True, keys=requested)["results"]
         chain = openssl("x509", "-in", self.authority.certificate).decode()
@@ -77,33 +83,36 @@ class Estate:
         return self.host.run("key_certificate", keys=keys)
 
     def plan(self, *items: dict, **order: object) -> list[dict]:
+        """Return the rows of key_rotation_info for the keys; ``order`` has additional options of that module."""
         keys = key_options(items, "key_rotation", self.issuer)
         return self.host.run("key_rotation_info", keys=keys, **order)["results"]
 
     def prepare(self, *items: dict, **order: object) -> None:
-        """The successors of the keys that are due, archived and certified."""
+        """Generate, archive and certify the successors of the keys that are due for rotation."""
         keys = key_options(items, "key_rotation", self.issuer)
         successors = successor_keys(items, self.plan(*items, **order), keys)
         if successors:
             self.provision(*successors)
 
     def switch(self, *items: dict) -> list[str]:
-        """Returns the warnings."""
+        """Replace the keys with their successors, mark the rotation as announced, and return the warnings."""
         keys = key_options(items, "key_rotation", self.issuer)
         self.host.run("key_rotation", keys=keys)
         return self.host.run("key_rotation", keys=keys, state="announced")["warnings"]
 
     def rotate(self, *items: dict) -> list[str]:
+        """Rotate the keys whether or not they are due, and return the warnings."""
         key_ids = [row["key_id"] for row in self.plan(*items)]
         self.prepare(*items, key_ids=key_ids)
         return self.switch(*items)
 
     def retire(self, *items: dict) -> None:
+        """Remove the predecessors of rotated keys without a waiting period."""
         rows = self.plan(*items, keep="0d")
         self.host.run("private_key", keys=retired_keys(rows, items))
 
     def serve(self, *items: dict, check_mode: bool = False, **options: object) -> FlowResult:
-        """key_services."""
+        """Run the host side of key_services for the keys."""
         values = {"keys": key_options(items, "key_services", None, True), "state_dir": str(self.host.folder / "state")}
         validated = ArgumentSpecValidator(ARGUMENT_SPEC).validate({**values, **options})
         assert not validated.error_messages

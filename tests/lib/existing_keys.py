@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keys and certificates as a company has them before it uses the collection: from openssl and keytool."""
+"""Create keys and certificates with openssl and keytool, as a company has them before it adopts the collection."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def issue(
     key: Path | None = None,
     days: int = 200,
 ) -> Pair:
-    """Generate STEM.key unless ``key`` is given, and issue STEM.crt; self-signed without an issuer."""
+    """Issue STEM.crt, self-signed if there is no issuer. Generate STEM.key for it unless ``key`` is given."""
     stem.parent.mkdir(parents=True, exist_ok=True)
     pair = Pair(key or Path(f"{stem}.key"), Path(f"{stem}.crt"))
     constraints = f"basicConstraints=CA:{'TRUE' if extensions == CA else 'FALSE'}"
@@ -65,7 +65,7 @@ def join(path: Path, *parts: Path) -> Path:
 
 
 def add_to_keystore(path: Path, alias: str = "tomcat", password: str = "changeit", kind: str = "PKCS12") -> Path:
-    """Let keytool generate a TLS key with a self-signed certificate."""
+    """Generate a TLS key with a self-signed certificate in a Java keystore, using keytool."""
     command = ["keytool", "-genkeypair", "-keystore", path, "-storetype", kind, "-alias", alias, "-keyalg", "EC"]
     command += ["-storepass", password, "-keypass", password]
     command += ["-groupname", "secp256r1", "-dname", "CN=app.example.com"]

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A host with the key pairs of an owner, made by openssl, and the flow of key_export on it."""
+"""A host with an owner's keys and certificates from openssl, on which the host side of key_export runs."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export
 from ansible_collections.keyops.lifecycle.plugins.modules.key_export import ARGUMENT_SPEC
 
-#: Of files that are made while a test runs.
+#: The password of the files that tests export.
 PASSWORD = "a password of tests"
 
 
 def openssl(*arguments: object, stdin: bytes | None = None) -> bytes:
-    """What openssl prints; fails the test when it fails."""
+    """Run openssl, assert that it succeeds, and return its output."""
     done = subprocess.run(["openssl", *map(str, arguments)], input=stdin, capture_output=True, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
 class Host:
-    """A folder with key pairs, one for what is written, and one for the state."""
+    """A host's directories: ``folder`` for keys and certificates, ``out`` for exported files, and ``state``."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -39,7 +39,7 @@ class Host:
     def pair(
         self, name: str, algorithm: str = "rsa:2048", usage: str = "keyEncipherment", subject: str = "", ca: str = ""
     ) -> Path:
-        """A key and its certificate, self-signed or by the pair ``ca``."""
+        """Create NAME.key and its certificate, self-signed or issued by the key named ``ca``; return the key's path."""
         key = self.folder / f"{name}.key"
         certificate = self.folder / f"{name}.pem"
         command = ["req", "-new", "-newkey", algorithm]
@@ -61,7 +61,7 @@ class Host:
         return key
 
     def copied(self, folder: Path) -> Host:
-        """Another host with the same pairs."""
+        """Return a new host with copies of this host's keys and certificates."""
         other = Host(folder)
         for path in [*self.folder.glob("*.key"), *self.folder.glob("*.pem")]:
             copy = folder / path.name
@@ -70,7 +70,7 @@ class Host:
         return other
 
     def item(self, *names: str, dest: str = "a.p12", **options: object) -> dict:
-        """One item of ``exports`` with these pairs."""
+        """Return an item of the option ``exports`` for the named keys and their certificates."""
         keys = []
         for name in names:
             stem = f"{self.folder}/{name}"
@@ -78,28 +78,28 @@ class Host:
         return {"dest": str(self.out / dest), "password": PASSWORD, "keys": keys, **options}
 
     def run(self, *items: dict, check: bool = False, step: str | None = "export", relay: object = None) -> FlowResult:
-        """The flow's result."""
+        """Run a step of the host side of key_export for these items of ``exports``, and return its result."""
         params = {"exports": list(items), "state_dir": str(self.state)}
         validated = ArgumentSpecValidator(ARGUMENT_SPEC).validate(params)
         assert not validated.error_messages, validated.error_messages
         return key_export.run(HostTask(validated.validated_parameters, check, step, relay))
 
     def pem(self, name: str) -> str:
-        """A certificate's text."""
+        """Return the named certificate in PEM."""
         return (self.folder / f"{name}.pem").read_text()
 
     def snapshot(self) -> dict[str, bytes]:
-        """Every file with its content."""
+        """Return the content of every file of the host, by path."""
         return {str(path): path.read_bytes() for path in sorted(self.folder.rglob("*")) if path.is_file()}
 
     def key_id(self, name: str) -> str:
-        """The key ID of a pair, as openssl sees its key."""
+        """Return the ID of the named key, computed from the public key that openssl extracts."""
         spki = openssl("pkey", "-in", self.folder / f"{name}.key", "-pubout", "-outform", "DER")
         return hashlib.sha256(spki).hexdigest()
 
 
 def keys_in(path: Path, password: str, *options: str) -> tuple[set[str], int]:
-    """What openssl finds in a PKCS#12 file: the key IDs, and how many certificates."""
+    """Read a PKCS#12 file with openssl, and return its key IDs and the number of its certificates."""
     command = ("pkcs12", "-in", path, "-passin", "stdin", "-nodes", *options)
     text = openssl(*command, stdin=password.encode()).decode()
 
@@ -114,5 +114,5 @@ def keys_in(path: Path, password: str, *options: str) -> tuple[set[str], int]:
 
 
 def password_in(path: Path, key: Path) -> str:
-    """The password in a message, as openssl opens it with the owner's key."""
+    """Decrypt a CMS message with openssl and the owner's key, and return the password in its first line."""
     return openssl("cms", "-decrypt", "-inform", "DER", "-in", path, "-inkey", key).decode().splitlines()[0]

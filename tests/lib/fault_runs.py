@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Archival runs that a fault meets: several hosts at once, each a process that archives one batch after the other.
+"""Archive keys while a fault occurs. Several hosts run at once, each as a process that archives batch after batch.
 
-What each batch was told is compared with what the vault holds, seen from outside (outside_server.py).
+The reported outcome of each batch is compared with the vault's content, which outside_server.py reads independently.
 """
 
 from __future__ import annotations
@@ -33,19 +33,18 @@ KEYS = 2
 _NAMES = [f"{number}.key" for number in range(BATCHES * KEYS)]
 _USAGE = {"usage": "key_agreement", "accept_declared_usage": True}
 
-#: From nothing to the option ``vault``; asked at each archiving.
+#: A function that returns the option ``vault``. It is called for each batch.
 Options = Callable[[], dict]
 Fault = Callable[[], AbstractContextManager]
 
 
 @dataclass(frozen=True)
 class Batch:
-    """What one call of key_archive was told.
+    """The reported outcome of one call of key_archive.
 
     Attributes:
-        host: its name.
-        key_ids: of the keys.
-        error: class and message, or empty for success.
+        host: The host's name.
+        error: The error's class and message, or an empty string on success.
     """
 
     host: str
@@ -55,12 +54,12 @@ class Batch:
 
 @dataclass
 class Runs:
-    """All runs of one kind, in one vault.
+    """A series of archiving runs against one vault.
 
     Attributes:
-        options: the option ``vault`` of the archiver.
-        batches: those of all runs, with what they were told.
-        usual: seconds of the shortest run without an error: a busy machine makes some much longer.
+        options: A function that returns the archiver's option ``vault``.
+        batches: The outcomes of the batches of all runs.
+        usual: The duration in seconds of the shortest run without an error. On a busy machine, some take much longer.
     """
 
     scene: story.Scene
@@ -70,14 +69,18 @@ class Runs:
     usual: float = math.inf
 
     def measure(self) -> None:
-        """How long it takes when nothing happens."""
+        """Archive without a fault, to measure the usual duration of a run."""
         batches, hosts = self._archive(lambda: None)
         errors = {batch.error for batch in batches}
         assert errors == {""}, f"without any fault: {errors}"
         self.check(batches, hosts)
 
     def run(self, fault: Fault, lasts: tuple[float, float]) -> list[Batch]:
-        """One run: the fault comes at a random moment and lasts so long; then all is looked at, and finished."""
+        """Archive with a fault injected at a random time, then check the outcomes and finish the failed batches.
+
+        Args:
+            lasts: The minimum and maximum duration of the fault in seconds.
+        """
 
         def inject_fault() -> None:
             time.sleep(random.uniform(0, self.usual * 0.8))
@@ -89,7 +92,7 @@ class Runs:
         return batches
 
     def check(self, batches: list[Batch], hosts: list[story.Machine]) -> None:
-        """What was told is true; the next call finishes the rest, and the one behind it has nothing to do."""
+        """Assert that the outcomes are true, that a retry finishes the rest, and that another call changes nothing."""
         self.batches += batches
         before = self.server.look()
         self._check_told(before)
@@ -121,7 +124,10 @@ class Runs:
         assert new <= failed_key_ids
 
     def _check_told(self, vault: VaultFile) -> None:
-        """Success is exactly one record and one event; after a failure there may be one more, without a receipt."""
+        """Assert that the vault agrees with the reported outcome of every batch.
+
+        A success has exactly one record per key and one event. A failure may leave one more, without a receipt.
+        """
         records = Counter(item["key_id"] for item in vault.records())
         events = Counter()
         for event in vault.events():
@@ -138,7 +144,7 @@ class Runs:
                 assert events[batch.key_ids] <= 2
 
     def _archive(self, meanwhile: Callable[[], None]) -> tuple[list[Batch], list[story.Machine]]:
-        """Several hosts at once; returns what each batch was told."""
+        """Archive keys on several new hosts at once while ``meanwhile`` runs, and return the outcomes and hosts."""
         hosts = [self.scene.machine(f"host{len(self.batches)}x{number}") for number in range(WRITERS)]
         for host in hosts:
             _generate(host)
@@ -160,7 +166,7 @@ class Runs:
         return batches, hosts
 
     def _archive_batches(self, host: story.Machine) -> tuple[float, list[tuple[list[str], str]]]:
-        """Seconds, and what each batch was told."""
+        """Archive a host's keys in batches. Return the duration in seconds, and each batch's file names and error."""
         begin = time.monotonic()
         outcomes = []
         for number in range(BATCHES):
@@ -169,9 +175,11 @@ class Runs:
         return time.monotonic() - begin, outcomes
 
     def _archive_again(self, host: story.Machine, times: int) -> list[dict]:
+        """Archive all keys of a host this many times, and return the outcome of each call."""
         return [self._archive_keys(host, _NAMES) for _attempt in range(times)]
 
     def _archive_keys(self, host: story.Machine, names: list[str]) -> dict:
+        """Run key_archive for the named key files, and return the outcome as ``names``, ``changed`` and ``error``."""
         keys = [{"key": str(host.folder / name), **_USAGE} for name in names]
         options = {"key_owner": host.name, "recovery_groups": self.scene.groups(), "vault": self.options()}
         answer = {"names": names, "changed": None, "error": ""}
@@ -182,7 +190,7 @@ class Runs:
 
 
 class Child:
-    """Work in a forked process, and what it returned (as JSON)."""
+    """A function that runs in a forked process and passes its return value back as JSON."""
 
     def __init__(self, work: Callable[[], object]) -> None:
         self._reading, writing = os.pipe()
@@ -190,7 +198,7 @@ class Child:
         os.close(writing)
 
     def result(self) -> object:
-        """Waits for its end."""
+        """Wait for the process to exit, and return the function's return value."""
         with os.fdopen(self._reading, "rb") as pipe:
             answer = pipe.read()
         assert os.waitpid(self._pid, 0)[1] == 0, "a process ended with something else than a KeyopsError"
@@ -198,7 +206,7 @@ class Child:
 
 
 def _generate(host: story.Machine) -> None:
-    """Keys that openssl makes."""
+    """Generate the host's P-256 keys with openssl."""
     for name in _NAMES:
         story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", host.folder / name)
         (host.folder / name).chmod(0o600)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Access control lists as the kernel keeps them (acl(5)), for tests on machines without setfacl."""
+"""Read and write POSIX ACLs (acl(5)) in the kernel's format, for tests on machines without setfacl."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _READ = 4
 
 
 def _list(group: int) -> bytes:
-    """As ``setfacl -m g:GROUP:r`` makes it: owner rw, its group nothing, the named group r, mask r, others nothing."""
+    """Encode the ACL that ``setfacl -m g:GROUP:r`` gives a file with the mode 0600."""
     entries = [
         (1, 6, _NOBODY),  # the owner may read and write
         (4, 0, _NOBODY),  # the owning group has no access
@@ -35,12 +35,12 @@ def let_group_read(path: str | Path, group: int) -> None:
 
 
 def let_group_read_new_files(folder: str | Path, group: int) -> None:
-    """Let the group read what is made in the folder from now on (``setfacl -d``)."""
+    """Let the group read the files that are created in the directory from now on (``setfacl -d``)."""
     os.setxattr(folder, "system.posix_acl_default", _list(group))
 
 
 def group_reads(path: str | Path, group: int) -> bool:
-    """Whether the file's list lets the group read it, its mask applied."""
+    """Return whether the file's ACL, with its mask applied, lets the group read the file."""
     if "system.posix_acl_access" not in os.listxattr(path):
         return False
     rows = _ENTRY.iter_unpack(os.getxattr(path, "system.posix_acl_access")[4:])

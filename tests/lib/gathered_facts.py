@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What private_key_info returns of hosts, made up: for tests of the audit and for its benchmark."""
+"""Build synthetic results of private_key_info for the audit's tests and benchmark."""
 
 from __future__ import annotations
 
@@ -32,12 +32,12 @@ _ALL = (*_NAMES.values(), "crl_sign", "encipher_only", "decipher_only")
 
 
 def key_id_of(key: object) -> str:
-    """The key ID of a cryptography private key."""
+    """Return the key ID of a private key, certificate or CSR object."""
     return hashlib.sha256(spki(key)).hexdigest()
 
 
 def canonical_key_id(content: bytes) -> str:
-    """The key ID of the public key in the DER of a certificate or request."""
+    """Return the key ID of the public key in a DER certificate or CSR."""
     try:
         return key_id_of(x509.load_der_x509_certificate(content))
     except ValueError:
@@ -45,18 +45,18 @@ def canonical_key_id(content: bytes) -> str:
 
 
 def spki(key: object) -> bytes:
-    """DER SubjectPublicKeyInfo."""
+    """Return the DER SubjectPublicKeyInfo of a private key, certificate or CSR object."""
     return key.public_key().public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
 
 
 def pem(key: object) -> str:
-    """The public key in PEM."""
+    """Return the public key of a private key in PEM."""
     form = serialization.PublicFormat.SubjectPublicKeyInfo
     return key.public_key().public_bytes(serialization.Encoding.PEM, form).decode()
 
 
 def new_key() -> ec.EllipticCurvePrivateKey:
-    """A new P-256 key."""
+    """Generate a P-256 key."""
     return ec.generate_private_key(ec.SECP256R1())
 
 
@@ -70,7 +70,7 @@ def certificate(
     start: datetime.datetime = NOW - datetime.timedelta(days=10),
     purposes: tuple[str, ...] = (),
 ) -> x509.Certificate:
-    """A certificate; without an issuer (name and key) the key signs it itself."""
+    """Issue a certificate for a key. ``issuer`` is a common name and a private key; without it, the key signs."""
     issuer_name, signer = issuer or (subject, key)
     builder = x509.CertificateBuilder().subject_name(_name(subject)).issuer_name(_name(issuer_name))
     builder = builder.public_key(key.public_key()).serial_number(x509.random_serial_number())
@@ -86,7 +86,7 @@ def certificate(
 
 
 def request(key: object, usage: tuple[str, ...] | None = None, subject: str = "somebody") -> object:
-    """A certificate request."""
+    """Build a CSR for a key."""
     builder = x509.CertificateSigningRequestBuilder().subject_name(_name(subject))
     if usage is not None:
         builder = builder.add_extension(_key_usage(usage), critical=True)
@@ -94,23 +94,25 @@ def request(key: object, usage: tuple[str, ...] | None = None, subject: str = "s
 
 
 def _key_usage(usage: tuple[str, ...]) -> x509.KeyUsage:
+    """Build a key usage extension from the names that RFC 5280 gives its bits."""
     enabled = {_NAMES[name] for name in usage}
     bits = {name: name in enabled for name in _ALL}
     return x509.KeyUsage(**bits)
 
 
 def _name(text: str) -> x509.Name:
+    """Build a distinguished name that has only this common name."""
     return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, text)])
 
 
 def der(signed: object) -> bytes:
-    """Of a certificate or request."""
+    """Return a certificate or CSR in DER."""
     return signed.public_bytes(serialization.Encoding.DER)
 
 
 @dataclass
 class Host:
-    """One host's result, built up."""
+    """A builder for one host's result of private_key_info."""
 
     keys: list = field(default_factory=list)
     certificates: list = field(default_factory=list)
@@ -120,7 +122,7 @@ class Host:
     public_keys: dict = field(default_factory=dict)
 
     def key(self, path: str, key: object = None, **changed: object) -> str:
-        """A key file; returns its key ID."""
+        """Add the row of a key file, with the members in ``changed`` overridden, and return the key ID."""
         key = key or new_key()
         row = {
             "key": path,
@@ -151,7 +153,10 @@ class Host:
     def certificate(
         self, path: str, key: object, usage: tuple[str, ...] | None = ("digitalSignature",), **more: object
     ) -> str:
-        """A certificate file; returns the key ID."""
+        """Add the row of a certificate file and return the key ID.
+
+        The keyword ``made`` gives an existing certificate. Without it, one is issued with the other keywords.
+        """
         issued = more.pop("made", None)
         if not issued:
             issued = certificate(key, usage=usage, **more)
@@ -170,11 +175,12 @@ class Host:
         return key_id_of(key)
 
     def request(self, path: str, key: object, usage: tuple[str, ...] | None = None) -> str:
-        """A request file; returns the key ID."""
+        """Add the row of a CSR file and return the key ID."""
         self.requests.append(self._row(path, key, usage, request(key, usage)))
         return key_id_of(key)
 
     def _row(self, path: str, key: object, usage: tuple[str, ...] | None, signed: object) -> dict:
+        """Return the members that the rows of certificates and CSRs have in common."""
         data = der(signed)
         return {
             "paths": [path],
@@ -189,7 +195,7 @@ class Host:
         }
 
     def result(self) -> dict:
-        """As the module returns it."""
+        """Return the rows in the form of a result of private_key_info."""
         return {
             "changed": False,
             "results": self.keys,
@@ -204,4 +210,5 @@ class Host:
 
 
 def _text(issued: x509.Certificate, which: str) -> str:
+    """Format the start (``which`` is "before") or the end ("after") of a certificate's validity as a timestamp."""
     return certificates.read_moment(issued, f"not_valid_{which}").strftime(_FORM)

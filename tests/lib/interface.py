@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a play can use of the collection, and a script of ``keyops-agent``.
+"""Describe the public interface: what plays can use of the collection, and what scripts can use of ``keyops-agent``.
 
-``tests/tools/with-env python tests/lib/interface.py CHECKOUT`` prints it. CHECKOUT has a link to itself in
-``.build/collections``, as ``make collection`` makes it.
+``tests/tools/with-env python tests/lib/interface.py CHECKOUT`` prints the description. CHECKOUT must have the link to
+itself that ``make collection`` creates in ``.build/collections``.
 """
 
 from __future__ import annotations
@@ -20,20 +20,20 @@ from pathlib import Path
 
 import yaml
 
-#: What a play notices of an option. Descriptions may change.
+#: The properties of an option that affect a play. Descriptions may change.
 _PARTS = ("type", "elements", "default", "choices", "required", "aliases")
-#: Plugins that a play names, beside modules.
+#: The types of plugins that a play can name, in addition to modules.
 _KINDS = ("filter", "lookup", "test", "callback")
-#: Of the collection's own steps, for no play.
+#: The options that only the collection itself sets.
 _INTERNAL = {"step", "relay"}
-#: Lists the variables that users set, as that checkout understands them.
+#: The file that lists the variables which users can set in a checkout.
 _VARIABLE_NAMES = "plugins/plugin_utils/**/variable_names.py"
 #: Prints click's description of keyops-agent. It runs in its own process, which imports the checkout's code.
 _DUMP_COMMAND = """
 import json, click, keyops_agent.cli
 print(json.dumps(click.Context(keyops_agent.cli.main).to_info_dict()["command"]))
 """
-#: What a script notices of an option or argument. Help texts and Python names may change.
+#: The properties of an option or argument that affect a script. Help texts and Python names may change.
 _PARAMETER_PARTS = ("default", "envvar", "multiple", "nargs", "is_flag")
 _TYPE_PARTS = ("param_type", "choices", "min", "max")
 
@@ -122,11 +122,13 @@ def _describe_type(value_type: dict) -> dict:
 
 
 def _module(entry: dict) -> dict:
+    """Reduce the documentation of a module or plugin to its public options and return values."""
     options = {name: option for name, option in entry["doc"].get("options", {}).items() if name not in _INTERNAL}
     return {"options": _options(options), "returns": _returned(entry.get("return") or {})}
 
 
 def _role(entry: dict) -> dict:
+    """Reduce the documentation of a role to the options of each entry point."""
     return {name: _options(point.get("options") or {}) for name, point in sorted(entry["entry_points"].items())}
 
 
@@ -135,6 +137,7 @@ def _options(options: dict) -> dict:
 
 
 def _option(option: dict) -> dict:
+    """Reduce the documentation of an option and its suboptions to the properties that affect a play."""
     described = {part: option[part] for part in _PARTS if option.get(part) is not None}
     suboptions = option.get("suboptions") or option.get("options")
     if suboptions:
@@ -143,6 +146,7 @@ def _option(option: dict) -> dict:
 
 
 def _returned(values: dict) -> dict:
+    """Reduce the documentation of return values to their types and nested values."""
     described = {}
     for name, value in sorted(values.items()):
         described[name] = {"type": value["type"]}
@@ -152,7 +156,7 @@ def _returned(values: dict) -> dict:
 
 
 def _error_classes(path: Path) -> dict[str, str]:
-    """Each class with its parent: a play compares ``error_class``."""
+    """Return the base class of each error class in a file. Plays depend on these names through ``error_class``."""
     classes = (node for node in ast.parse(path.read_text()).body if isinstance(node, ast.ClassDef))
     return {node.name: ast.unparse(node.bases[0]) for node in classes}
 
