@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 
@@ -44,20 +44,24 @@ class Deposit:
         """The number up to which the revisions of one key are known to be in the deposit; 0 if none is."""
         if self.index is not None:
             return self.index.get(revisions[0].key_id, 0)
-        # Only the first revision of a sealed key is dated: a handover copies its time.
-        dated = {revision.sealed_key: revision for revision in reversed(revisions)}.values()
-        return max((revision.number for revision in dated if revision.created <= self.created), default=0)
+
+        # Only the first revision of each sealed key has a reliable time, because a handover copies that time.
+        first_revisions: dict[str, Record] = {}
+        for revision in revisions:
+            first_revisions.setdefault(revision.sealed_key, revision)
+        numbers = [revision.number for revision in first_revisions.values() if revision.created <= self.created]
+        return max(numbers, default=0)
 
 
 def write_index(digest: str, index: Mapping[str, int]) -> dict[str, bytes]:
     """The objects that hold the index of the deposit with this digest."""
     items = sorted(index.items())
-    return {
-        paths.deposit_index(digest, number): canonical.dumps(
-            {"format": _VERSION, "revisions": dict(items[start : start + _KEYS])}
-        )
-        for number, start in enumerate(range(0, len(items), _KEYS), start=1)
-    }
+    pages = {}
+    for number, start in enumerate(range(0, len(items), _KEYS), start=1):
+        path = paths.deposit_index(digest, number)
+        revisions = dict(items[start : start + _KEYS])
+        pages[path] = canonical.dumps({"format": _VERSION, "revisions": revisions})
+    return pages
 
 
 def read(vault: Vault, receipt: DepositReceipt) -> Deposit:
@@ -67,21 +71,25 @@ def read(vault: Vault, receipt: DepositReceipt) -> Deposit:
     for page in pages:
         with contextlib.suppress(FormatError):  # the keys of an invalid page are reported as not deposited
             revisions = canonical.load_object(page, _VERSION, {"revisions": dict})["revisions"]
-            index.update({key_id: number for key_id, number in revisions.items() if isinstance(number, int)})
+            for key_id, number in revisions.items():
+                if isinstance(number, int):
+                    index[key_id] = number
     return Deposit(receipt.group, receipt.deposited, receipt.digest, index if pages else None)
 
 
 def read_received(vault: Vault, groups: Iterable[str]) -> list[Deposit]:
     """The newest deposit for which each group has sent a receipt. ``deposit_receipt`` has verified the signatures."""
     try:
-        kept = numbered.read(vault, paths.deposit_receipt, [hash_group(name) for name in sorted(groups)])
+        group_hashes = [hash_group(name) for name in sorted(groups)]
+        stored = numbered.read(vault, paths.deposit_receipt, group_hashes)
     except VaultForbidden:
-        return []  # a server whose policies are of an earlier release has no deposits
+        return []  # a server with the policies of an earlier release has no deposits
+
     newest: dict[str, DepositReceipt] = {}
-    for name, envelopes in kept.items():
+    for group_hash, envelopes in stored.items():
         for receipt in DepositReceipt.list_unverified(envelopes):
-            if receipt.deposited >= newest.get(name, receipt).deposited:
-                newest[name] = receipt
+            if group_hash not in newest or receipt.deposited >= newest[group_hash].deposited:
+                newest[group_hash] = receipt
     return [read(vault, receipt) for receipt in newest.values()]
 
 
@@ -92,10 +100,20 @@ def hash_group(name: str) -> str:
 
 def digest_of(vault: Vault) -> tuple[int, str]:
     """How many objects a deposit holds, and one digest over all their names and contents."""
-    lines: list[str] = []
-    folders = (folder for folder in paths.FOLDERS if folder not in _LIVING)
-    listed = (path for folder in folders for path in paging.walk_paths(vault, f"{folder}/"))
+    lines = []
+    listed = _walk_immutable_paths(vault)
     while page := list(islice(listed, _PAGE)):
         contents = vault.read(page)
-        lines += [f"{canonical.hash_bytes(contents[path]) if path in contents else 'missing'} {path}" for path in page]
-    return len(lines), canonical.hash_bytes("\n".join(sorted(lines)).encode())
+        for path in page:
+            digest = canonical.hash_bytes(contents[path]) if path in contents else "missing"
+            lines.append(f"{digest} {path}")
+
+    listing = "\n".join(sorted(lines))
+    return len(lines), canonical.hash_bytes(listing.encode())
+
+
+def _walk_immutable_paths(vault: Vault) -> Iterator[str]:
+    """Yield the paths in a deposit, except under the prefixes that the escrow agency writes to."""
+    for prefix in paths.FOLDERS:
+        if prefix not in _LIVING:
+            yield from paging.walk_paths(vault, f"{prefix}/")

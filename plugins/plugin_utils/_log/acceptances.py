@@ -22,6 +22,6 @@ _PAGE = 200
 
 def is_recorded(vault: Vault, actions: Collection[str] = (ROLLBACK, NEW_VAULT)) -> bool:
     """Return whether the log has an event with one of these actions. This may read the whole log."""
-    contents = (content for _path, content in paging.walk_objects(vault, paths.EVENTS, _PAGE))
-    candidates = (content for content in contents if content.startswith(_BEGINNINGS))
+    objects = paging.walk_objects(vault, paths.EVENTS, _PAGE)
+    candidates = (content for _path, content in objects if content.startswith(_BEGINNINGS))
     return any(event.action in actions for event in event_statement.parse_all(candidates))

@@ -61,26 +61,27 @@ class LogReport:
 class Check:
     """The state of one walk over everything under ``events/``, in the order of the names."""
 
-    def __init__(self, signing_certificates: Sequence[bytes], since: int, wanted: set[int]) -> None:
+    def __init__(self, signing_certificates: Sequence[bytes], since: int, expected_numbers: set[int]) -> None:
         self.events: list[Event] = []
         self.problems: list[Problem] = []
         self.head = Head(0, ZEROS)
         self._last = Head(0, ZEROS)
-        self._linked = True  # whether the bytes before the next event are known
+        self._linked = True  # whether the bytes of the next event's predecessor are known
         self._seen = {0: ZEROS}
         self._signing_certificates = signing_certificates
         self._since = since
-        self._wanted = wanted
-        self._about = ""  # what is looked at
+        self._wanted = expected_numbers
+        self._about = ""  # identifies the object that is being checked
 
     def take(self, path: str, content: bytes) -> None:
-        self._about = f"{path} {canonical.hash_bytes(content)}"
+        digest = canonical.hash_bytes(content)
+        self._about = f"{path} {digest}"
         name = path[len(paths.EVENTS) :]
         if not re.fullmatch("[0-9]{12}", name) or int(name) == 0:
             self._report("misplaced", 0, f"{path} is not a valid event name; this collection did not write it")
             return
+
         number = int(name)
-        digest = canonical.hash_bytes(content)
         event = self._parse(number, content)
         self._check_gap(number, event)
         if event and self._linked and event.previous != self._last.digest:
@@ -90,6 +91,7 @@ class Check:
                 f"event {number} does not chain to event {number - 1}: one of the two was altered or replaced",
                 self._last.digest,
             )
+
         if event and number >= self._since:
             self.events.append(event)
         if self.head == self._last and number == self._last.number + 1:
@@ -132,6 +134,7 @@ class Check:
         except FormatError as error:
             self._report("unparsable", number, f"event {number} was edited or is not an event: {error}")
             return None
+
         if event.number != number:
             self._report(
                 "misplaced", number, f"event {number} contains the number {event.number}: events were reordered"
@@ -143,7 +146,12 @@ class Check:
         first = self._last.number + 1
         if number == first:
             return
-        missing = f"event {first} is" if number == first + 1 else f"events {first} to {number - 1} are"
+
+        if number == first + 1:
+            missing = f"event {first} is"
+        else:
+            missing = f"events {first} to {number - 1} are"
+
         if event:
             self._report(
                 "removed",
@@ -158,6 +166,6 @@ class Check:
             )
         self._linked = False
 
-    def _report(self, kind: str, number: int, text: str, also: str = "") -> None:
-        mark = canonical.hash_bytes(f"{kind} {self._about} {also}".encode())
+    def _report(self, kind: str, number: int, text: str, context: str = "") -> None:
+        mark = canonical.hash_bytes(f"{kind} {self._about} {context}".encode())
         self.problems.append(Problem(kind, number, text, mark))

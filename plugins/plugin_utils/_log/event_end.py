@@ -34,6 +34,7 @@ def find_end(vault: Vault, start: int) -> int:
         gap = [number for number in window if number not in present]
         if not gap:
             return low
+
         # Something was claimed ahead, or removed: the walk ends below.
         low = start
         high = gap[0]
@@ -53,8 +54,10 @@ def _gallop(vault: Vault, start: int) -> tuple[int, int]:
 def _search(vault: Vault, low: int, high: int) -> tuple[int, int]:
     while high - low > 1:
         step = max(1, (high - low) // 16)
-        low, missing = _narrow(vault, low, list(range(low + step, high, step)))
-        high = high if missing is None else missing
+        probes = list(range(low + step, high, step))
+        low, missing = _narrow(vault, low, probes)
+        if missing is not None:
+            high = missing
     return low, high
 
 
@@ -69,5 +72,5 @@ def _narrow(vault: Vault, low: int, probes: list[int]) -> tuple[int, int | None]
 
 
 def _present(vault: Vault, numbers: Iterable[int]) -> frozenset[int]:
-    asked = {paths.event(number): number for number in numbers if number < _LIMIT}
-    return frozenset(asked[path] for path in vault.exists(asked))
+    numbers_by_path = {paths.event(number): number for number in numbers if number < _LIMIT}
+    return frozenset(numbers_by_path[path] for path in vault.exists(numbers_by_path))

@@ -18,7 +18,6 @@ import random
 import time as clock
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultMoved, VaultUnavailable
@@ -26,14 +25,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import ZEROS, Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import moved_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_check, moved_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_end import find_end
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-
-if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import LogReport
-
 
 #: Seconds to try for a number before giving up.
 PATIENCE = 120.0
@@ -45,7 +40,9 @@ _STALE_PAUSES = (0, 0.1, 0.4, 1, 3)
 #: Keys in one event, characters of a key's detail and of the event's own: an event then fits any vault. More keys make
 #: more events.
 KEYS_PER_EVENT = 500
+#: The maximum number of characters in the detail of one key.
 DETAIL_LIMIT = 300
+#: The maximum number of characters in the event's own detail.
 TEXT_LIMIT = 2000
 
 
@@ -63,7 +60,8 @@ _seen: WeakKeyDictionary[Vault, _End] = WeakKeyDictionary()
 
 def find_move(vault: Vault) -> moved_vault.Move | None:
     """Where the vault was migrated to, if it was."""
-    return moved_vault.move_of(vault, _find_end(vault, Head(0, ZEROS)).content)
+    end = _find_end(vault, Head(0, ZEROS))
+    return moved_vault.move_of(vault, end.content)
 
 
 def require_open(vault: Vault) -> None:
@@ -76,11 +74,11 @@ def require_open(vault: Vault) -> None:
     _keep(vault, end)
 
 
-def _require_here(move: moved_vault.Move | None) -> None:
-    if move:
+def _require_here(migration: moved_vault.Move | None) -> None:
+    if migration:
         raise VaultMoved(
-            f"vault: it was migrated to {move.destination} (event {move.number} of its log), and accepts no new keys. "
-            "Specify that vault in keyops_vault, or in the option vault"
+            f"vault: it was migrated to {migration.destination} (event {migration.number} of its log), and accepts no "
+            "new keys. Specify that vault in keyops_vault, or in the option vault"
         )
 
 
@@ -113,39 +111,52 @@ def append(
         FormatError: when it would be no event.
         VaultError: when the vault cannot take it.
     """
-    pairs = [(key_id, text[:DETAIL_LIMIT]) for key_id, text in keys]
-    moment = time or times.write_time(times.now())
-    last = Head(0, ZEROS)
-    for start in range(0, max(len(pairs), 1), KEYS_PER_EVENT):
-        chunk = tuple(pairs[start : start + KEYS_PER_EVENT])
+    key_details = [(key_id, text[:DETAIL_LIMIT]) for key_id, text in keys]
+    timestamp = time or times.write_time(times.now())
+    head = Head(0, ZEROS)
+    for start in range(0, max(len(key_details), 1), KEYS_PER_EVENT):
+        chunk = tuple(key_details[start : start + KEYS_PER_EVENT])
 
-        def content(end: _End, chunk: tuple[tuple[str, str], ...] = chunk) -> bytes:
-            before = end.head
+        def encode_event(end: _End, chunk: tuple[tuple[str, str], ...] = chunk) -> bytes:
+            """Encode the event as the successor of the log's last event."""
             text = detail
-            if action != moved_vault.ACTION and (move := moved_vault.move_of(vault, end.content)):
-                _require_here(move if new_keys else None)
-                text = moved_vault.write_detail_after(move, detail)
+            if action != moved_vault.ACTION:
+                migration = moved_vault.move_of(vault, end.content)
+                if new_keys:
+                    _require_here(migration)
+                if migration:
+                    text = moved_vault.write_detail_after(migration, detail)
             text = text[:TEXT_LIMIT]
-            event = Event(before.number + 1, before.digest, moment, actor, host, action, outcome, chunk, text)
+
+            previous = end.head
+            event = Event(previous.number + 1, previous.digest, timestamp, actor, host, action, outcome, chunk, text)
             data = event.dump() if signing_key is None else event.sign(signing_key)
-            event_statement.parse(data)
+            event_statement.parse(data)  # never store an event that readers would reject
             return data
 
-        last = _claim(vault, content)
-    return last
+        head = _claim(vault, encode_event)
+    return head
 
 
 def read_head(vault: Vault) -> Head:
     """The head of the log, as a writer sees it."""
-    _seen[vault] = end = _find_end(vault, Head(0, ZEROS))
+    end = _find_end(vault, Head(0, ZEROS))
+    _seen[vault] = end
     return end.head
 
 
 def find_lost(vault: Vault, heads: Iterable[Head]) -> list[Head]:
     """Those of the heads, seen before, that the log does not have any more; one question to the vault for all."""
-    wanted = sorted({head for head in heads if head.number}, key=lambda head: (head.number, head.digest))
-    objects = vault.read(paths.event(head.number) for head in wanted)
-    return [head for head in wanted if canonical.hash_bytes(objects.get(paths.event(head.number), b"")) != head.digest]
+    distinct = {head for head in heads if head.number}
+    expected = sorted(distinct, key=lambda head: (head.number, head.digest))
+    objects = vault.read(paths.event(head.number) for head in expected)
+
+    lost = []
+    for head in expected:
+        content = objects.get(paths.event(head.number), b"")
+        if canonical.hash_bytes(content) != head.digest:
+            lost.append(head)
+    return lost
 
 
 def verify(
@@ -153,7 +164,7 @@ def verify(
     expected_heads: Iterable[Head] = (),
     signing_certificates: Sequence[bytes] = (),
     since: int = 1,
-) -> LogReport:
+) -> event_check.LogReport:
     """Read and check the whole log.
 
     Args:
@@ -161,33 +172,41 @@ def verify(
         signing_certificates: DER; signed events must verify with one of them.
         since: return events from this number on; all are checked.
     """
-    # Not at the top: who writes events does not read the whole log.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_check
-
     expected = tuple(expected_heads)
-    check = event_check.Check(signing_certificates, since, {head.number for head in expected})
+    expected_numbers = {head.number for head in expected}
+    verifier = event_check.Check(signing_certificates, since, expected_numbers)
     for path, content in paging.walk_objects(vault, paths.EVENTS, event_check.PAGE):
-        check.take(path, content)
+        verifier.take(path, content)
     for path in vault.strangers(paths.EVENTS):
-        check.stranger(path)
-    return event_check.LogReport(tuple(check.events), check.head, (*check.problems, *check.cut_off(expected)))
+        verifier.stranger(path)
+
+    problems = list(verifier.problems)
+    problems.extend(verifier.cut_off(expected))
+    return event_check.LogReport(tuple(verifier.events), verifier.head, tuple(problems))
 
 
-def _claim(vault: Vault, content: Callable[[_End], bytes]) -> Head:
+def _claim(vault: Vault, encode_event: Callable[[_End], bytes]) -> Head:
     deadline = clock.monotonic() + PATIENCE
-    seen = _seen.pop(vault, None)
-    end = seen if seen and seen.head.number >= vault.recall_end(paths.EVENTS) else _catch_up(vault, seen)
-    # What was seen a while ago may be far behind: who loses from there looks for the end.
-    for attempt in itertools.count(3 if seen else 0):
-        data = content(end)
+    cached = _seen.pop(vault, None)
+    if cached and cached.head.number >= vault.recall_end(paths.EVENTS):
+        end = cached
+    else:
+        end = _catch_up(vault, cached)
+
+    # A cached end may be far out of date. Starting at 3 makes the first conflict trigger a search for the end.
+    first_attempt = 3 if cached else 0
+    for attempt in itertools.count(first_attempt):
+        data = encode_event(end)
         claimed = Head(end.head.number + 1, canonical.hash_bytes(data))
         if vault.create({paths.event(claimed.number): data}):
             _keep(vault, _End(claimed, data))
             return claimed
         if clock.monotonic() > deadline:
             raise VaultUnavailable(f"the event log was too busy for {PATIENCE:.0f} seconds; run again")
-        # Jitter, so that those who lost together do not come back together.
-        clock.sleep(random.uniform(0, 0.001 * 2 ** min(attempt, 5)))  # noqa: S311
+
+        # Add jitter, so that writers that collided do not retry at the same time.
+        max_pause = 0.001 * 2 ** min(attempt, 5)
+        clock.sleep(random.uniform(0, max_pause))  # noqa: S311
         end = _find_behind(vault, Head(claimed.number, end.head.digest), attempt)
     raise AssertionError("unreachable")
 
@@ -197,14 +216,24 @@ def _keep(vault: Vault, end: _End) -> None:
     vault.share_end(paths.EVENTS, end.head.number)
 
 
-def _catch_up(vault: Vault, seen: _End | None) -> _End:
+def _catch_up(vault: Vault, cached: _End | None) -> _End:
     """The end, searched from the last event that this task or another worker has seen, if the vault still has that."""
-    number = max(vault.recall_end(paths.EVENTS), seen.head.number if seen else 0)
-    found = vault.read([paths.event(number), paths.event(number + 1)]) if number else {}
-    if not found or (content := found.get(paths.event(number))) is None:
+    number = vault.recall_end(paths.EVENTS)
+    if cached:
+        number = max(number, cached.head.number)
+    if not number:
         return _find_end(vault, Head(0, ZEROS))
+
+    objects = vault.read([paths.event(number), paths.event(number + 1)])
+    content = objects.get(paths.event(number))
+    if content is None:
+        return _find_end(vault, Head(0, ZEROS))
+
     head = Head(number, canonical.hash_bytes(content))
-    return _find_end(vault, head) if len(found) > 1 else _End(head, content)
+    has_successor = len(objects) > 1
+    if has_successor:
+        return _find_end(vault, head)
+    return _End(head, content)
 
 
 def _find_behind(vault: Vault, taken: Head, attempt: int) -> _End:
@@ -213,17 +242,20 @@ def _find_behind(vault: Vault, taken: Head, attempt: int) -> _End:
     Mostly that writer's event is the last one, so it is followed at once; whoever loses again and again looks for the
     end. If the object was destroyed, the chain goes over it.
     """
-    content = _read_content(vault, taken.number) if attempt % 4 != 3 else None
-    return (
-        _find_end(vault, taken) if content is None else _End(Head(taken.number, canonical.hash_bytes(content)), content)
-    )
+    if attempt % 4 != 3:
+        content = _read_content(vault, taken.number)
+        if content is not None:
+            return _End(Head(taken.number, canonical.hash_bytes(content)), content)
+    return _find_end(vault, taken)
 
 
 def _find_end(vault: Vault, start: Head) -> _End:
     """The end of the walk that goes on behind ``start``, whose digest holds unless the vault has its bytes."""
-    last = find_end(vault, start.number)
-    content = _read_content(vault, last) if last else None
-    return _End(Head(last, start.digest if content is None else canonical.hash_bytes(content)), content)
+    number = find_end(vault, start.number)
+    content = _read_content(vault, number) if number else None
+    if content is None:
+        return _End(Head(number, start.digest), None)
+    return _End(Head(number, canonical.hash_bytes(content)), content)
 
 
 def _read_content(vault: Vault, number: int) -> bytes | None:
@@ -231,6 +263,7 @@ def _read_content(vault: Vault, number: int) -> bytes | None:
     path = paths.event(number)
     for pause in _STALE_PAUSES:
         clock.sleep(pause)
-        if (content := vault.read([path]).get(path)) is not None:
+        content = vault.read([path]).get(path)
+        if content is not None:
             return content
     return None

@@ -24,7 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
+#: The scope of the heads that apply to every copy of a vault.
 _EVERYWHERE = "all"
+#: The name of a head file: the scope, the event number and the digest.
 _NAME = re.compile(r"([0-9a-z]+)-([0-9]{1,12})-([0-9a-f]{64})")
 #: Files of one scope at which the older ones are compared with the vault and removed.
 _MOST = 32
@@ -32,7 +34,8 @@ _MOST = 32
 
 def locate_state() -> Path:
     """The controller's state directory."""
-    return Path(os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state"), "keyops-controller")
+    state_home = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
+    return Path(state_home, "keyops-controller")
 
 
 def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
@@ -41,16 +44,21 @@ def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
     Raises:
         StateError: the state directory cannot be written.
     """
-    if (directory := _locate(vault)) is None:
+    directory = _locate(vault)
+    if directory is None:
         return
+
     scope = _EVERYWHERE if binds_copies else _name_scope(vault)
     try:
         locate_state().mkdir(mode=0o700, parents=True, exist_ok=True)
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-        (directory / f"{scope}-{head.number}-{head.digest}").touch(mode=0o600)
+        head_file = directory / f"{scope}-{head.number}-{head.digest}"
+        head_file.touch(mode=0o600)
         if binds_copies:
             _sync(directory)
-        older = {path: known for path, known in _list(directory, [scope]).items() if known.number < head.number}
+
+        stored = _list(directory, [scope])
+        older = {path: known for path, known in stored.items() if known.number < head.number}
         if len(older) >= _MOST:
             lost = event_log.find_lost(vault, older.values())
             _remove(path for path, known in older.items() if known not in lost)
@@ -64,12 +72,15 @@ def find_lost(vault: Vault, expected: Iterable[Head] = ()) -> list[Head]:
     Raises:
         StateError: the state directory cannot be read.
     """
-    return event_log.find_lost(vault, [*_read(vault).values(), *expected])
+    heads = list(_read(vault).values())
+    heads.extend(expected)
+    return event_log.find_lost(vault, heads)
 
 
 def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
     """A message if the vault is behind a known head."""
-    if not (lost := find_lost(vault, expected)):
+    lost = find_lost(vault, expected)
+    if not lost:
         return None
     return (
         f"the vault was rolled back: its log lacks event {lost[-1].number} ({lost[-1].digest[:16]}), which it had "
@@ -81,14 +92,16 @@ def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
 def list_warnings(vault: Vault) -> list[str]:
     """For a recovery, which nothing here may stop."""
     try:
-        return [message] if (message := explain_rollback(vault)) else []
+        message = explain_rollback(vault)
     except StateError as error:
         return [str(error)]
+    return [message] if message else []
 
 
 def require_current(vault: Vault, expected: Iterable[Head] = ()) -> None:
     """Raise VaultRolledBack if the vault is behind a known head."""
-    if message := explain_rollback(vault, expected):
+    message = explain_rollback(vault, expected)
+    if message:
         raise VaultRolledBack(f"nothing was destroyed, because {message}")
 
 
@@ -105,8 +118,11 @@ def _locate(vault: Vault) -> Path | None:
     """None for a vault without events, and for a request that is carried in a file."""
     if not vault.place or vault.place.startswith("request_file "):
         return None
-    first = vault.read([paths.event(1)]).get(paths.event(1))
-    return None if first is None else locate_state() / "heads" / canonical.hash_bytes(first)
+
+    first_event = vault.read([paths.event(1)]).get(paths.event(1))
+    if first_event is None:
+        return None
+    return locate_state() / "heads" / canonical.hash_bytes(first_event)
 
 
 def _name_scope(vault: Vault) -> str:
@@ -115,8 +131,11 @@ def _name_scope(vault: Vault) -> str:
 
 def _read(vault: Vault) -> Mapping[Path, Head]:
     directory = _locate(vault)
+    if directory is None:
+        return {}
+
     try:
-        return _list(directory, [_EVERYWHERE, _name_scope(vault)]) if directory else {}
+        return _list(directory, [_EVERYWHERE, _name_scope(vault)])
     except (FileNotFoundError, NotADirectoryError):
         return {}
     except OSError as error:
@@ -124,8 +143,15 @@ def _read(vault: Vault) -> Mapping[Path, Head]:
 
 
 def _list(directory: Path, scopes: list[str]) -> dict[Path, Head]:
-    matches = (match for name in os.listdir(directory) if (match := _NAME.fullmatch(name)) and match[1] in scopes)
-    return {directory / match[0]: Head(int(match[2]), match[3]) for match in matches}
+    heads = {}
+    for name in os.listdir(directory):
+        match = _NAME.fullmatch(name)
+        if not match:
+            continue
+        scope, number, digest = match.groups()
+        if scope in scopes:
+            heads[directory / name] = Head(int(number), digest)
+    return heads
 
 
 def _remove(files: Iterable[Path]) -> None:

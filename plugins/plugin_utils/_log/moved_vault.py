@@ -40,31 +40,44 @@ def write_detail(destination: str, source: str, objects: int) -> str:
     return f"to {destination}: {objects} objects, compared; from {source}"
 
 
-def write_detail_after(move: Move, text: str) -> str:
+def write_detail_after(migration: Move, text: str) -> str:
     """The detail of an event that comes later."""
-    return f"after event {move.number}: {text}"
+    return f"after event {migration.number}: {text}"
 
 
-def move_of(vault: Vault, last: bytes | None) -> Move | None:
+def move_of(vault: Vault, last_event: bytes | None) -> Move | None:
     """Where the vault went, by its last event; None where it did not go."""
-    event = _find_event(last)
-    if event and (later := _LATER.match(event.detail)):
-        path = paths.event(int(later[1]))
-        event = _find_event(vault.read([path]).get(path))
-    if event is None or event.action != ACTION or not (move := _MOVE.fullmatch(event.detail)):
+    event = _find_event(last_event)
+    if event is None:
         return None
-    return Move(event.number, move["destination"]) if _is_left(vault.place, **move.groupdict()) else None
+
+    reference = _LATER.match(event.detail)
+    if reference:
+        path = paths.event(int(reference[1]))
+        event = _find_event(vault.read([path]).get(path))
+    if event is None or event.action != ACTION:
+        return None
+
+    match = _MOVE.fullmatch(event.detail)
+    if not match or not _is_left(vault.place, match["destination"], match["source"]):
+        return None
+    return Move(event.number, match["destination"])
 
 
-def _is_left(place: str, destination: str, source: str) -> bool:
+def _is_left(address: str, destination: str, source: str) -> bool:
     """Whether the vault at this place is the old one.
 
     A server can have several names. So a vault of the destination's kind under a third name counts as the new one: it
     is better to take a key into an old vault than to refuse all in the new one.
     """
-    if not place or place == destination:
+    if not address or address == destination:
         return False
-    return place == source or place.split()[0] != destination.split()[0]
+    if address == source:
+        return True
+
+    backend = address.split()[0]
+    destination_backend = destination.split()[0]
+    return backend != destination_backend
 
 
 def _find_event(content: bytes | None) -> Event | None:

@@ -67,11 +67,13 @@ class TaskLog:
 
     def remember_head(self, head: Head, binds_copies: bool = False) -> None:
         """Keep a head outside the vault. Work that is done does not fail for want of a state directory."""
-        if not self.check_mode:
-            try:
-                known_heads.remember(self.vault, head, binds_copies)
-            except StateError as error:
-                self.warn(str(error))
+        if self.check_mode:
+            return
+
+        try:
+            known_heads.remember(self.vault, head, binds_copies)
+        except StateError as error:
+            self.warn(str(error))
 
     @contextmanager
     def refusals_recorded(self, action: str, key_ids: Iterable[str]) -> Iterator[None]:
@@ -81,13 +83,15 @@ class TaskLog:
         except KeyopsError as error:
             if self.vault is not None and not self.check_mode:
                 outcome = "refused" if _is_refusal(error) else "failed"
-                self.write(action, outcome, [(key_id, "") for key_id in key_ids], f"{_name_class(error)}: {error}")
+                keys = [(key_id, "") for key_id in key_ids]
+                self.write(action, outcome, keys, f"{_name_class(error)}: {error}")
             raise
 
 
 def _name_class(error: KeyopsError) -> str:
     """Of a failure on a host, the class that the host reported."""
-    return str(getattr(error, "result", {}).get("error_class", type(error).__name__))
+    host_result = getattr(error, "result", {})
+    return str(host_result.get("error_class", type(error).__name__))
 
 
 def _is_refusal(error: KeyopsError) -> bool:

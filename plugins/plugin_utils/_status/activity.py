@@ -13,6 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     BannedRefused,
@@ -58,6 +59,7 @@ _SUBJECT = re.compile(r"(?:request|decision) ([0-9a-f]{64})")
 _DEPOSIT = re.compile(r"group (.+): \d+ keys, digest ([0-9a-f]{64})")
 _DRILL_OWNER = "drill-"
 _LETTERS = ("requests/letter/", "requests/mailbox/")
+_SIGNED_PREFIX = b'{"payload":'
 _PAGE = 200
 
 
@@ -79,47 +81,59 @@ class Activity:
 
 def read_events(vault: Vault, key_ids: Collection[str] = ()) -> list[Event]:
     """The events of ``ACTIONS``, and the alarms; with key IDs, all events."""
-    # Members are sorted, so an unsigned event begins with its action. Parsing the others would double the time.
-    beginnings = (b'{"payload":', *(f'{{"action":"{action}"'.encode() for action in ACTIONS))
-    wanted = (
-        content
-        for dummy, content in paging.walk_objects(vault, "events/", _PAGE)
-        if key_ids or content.startswith(beginnings) or alarms.may_be_alarm(content)
-    )
-    return list(event_statement.parse_all(wanted))
+    return list(event_statement.parse_all(_walk_event_contents(vault, include_all=bool(key_ids))))
+
+
+def _walk_event_contents(vault: Vault, include_all: bool) -> Iterator[bytes]:
+    """Yield the bytes of all events, or only of the events that the status may need."""
+    # JSON members are sorted, so an unsigned event begins with its action. Parsing all events would double the time.
+    action_prefixes = [f'{{"action":"{action}"'.encode() for action in ACTIONS]
+    prefixes = (_SIGNED_PREFIX, *action_prefixes)
+    for _path, content in paging.walk_objects(vault, "events/", _PAGE):
+        if include_all or content.startswith(prefixes) or alarms.may_be_alarm(content):
+            yield content
 
 
 def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:
     """Everything that somebody has begun and nobody has completed."""
     now = times.write_time(times.now())
-    done = _list_completed(events)
-    requests: list[RequestRow] = []
-    decided: list[DecisionRow] = []
+    completed = _list_completed(events)
+    request_rows: list[RequestRow] = []
+    decision_rows: list[DecisionRow] = []
     drills = []
     invalid = []
-    listed = (path for prefix in ("requests/", "decisions/") for path in paging.walk_paths(vault, prefix))
-    for path, content in paging.read_each(vault, (path for path in listed if not path.startswith(_LETTERS)), _PAGE):
+    for path, content in paging.read_each(vault, _walk_request_and_decision_paths(vault), _PAGE):
         prefix, name = path.split("/", 1)
+        completion_times = completed.get(name, {})
         try:
             if prefix == "requests":
                 request = request_statement.verify(content, name)
-                if request.key_owner.startswith(_DRILL_OWNER) and name in done:
-                    drills.append(_describe_drill(request, max(done[name].values())))
+                if request.key_owner.startswith(_DRILL_OWNER) and name in completed:
+                    drills.append(_describe_drill(request, max(completion_times.values())))
                 if request.expires > now and not _is_void(vault, content):
-                    requests += _describe_request(vault, survey, name, request, done.get(name, {}))
-            elif content.startswith(b'{"payload":'):  # the others are pages of targets
+                    request_rows += _describe_request(vault, survey, name, request, completion_times)
+            elif content.startswith(_SIGNED_PREFIX):  # the other objects are pages that list a decision's keys
                 decision = decision_statement.verify(content, name)
                 if decision.expires > now and decision.purpose != RETIRE_REVISION:  # see revision_retirement.py
-                    decided += _describe_decision(vault, survey, name, decision, done.get(name, {}))
+                    decision_rows += _describe_decision(vault, survey, name, decision, completion_times)
         except (FormatError, RecoveryError, ObjectNotFound):
             invalid.append(path)
+
     return Activity(
-        sorted(requests, key=lambda row: row["expires"]),
-        sorted(decided, key=lambda row: row["expires"]),
-        max(drills, key=lambda row: row["completed"], default=None),
-        _find_unreceipted(survey, events),
-        invalid,
+        requests=sorted(request_rows, key=lambda row: row["expires"]),
+        decisions=sorted(decision_rows, key=lambda row: row["expires"]),
+        drill=max(drills, key=lambda row: row["completed"], default=None),
+        unreceipted=_find_unreceipted(survey, events),
+        invalid=invalid,
     )
+
+
+def _walk_request_and_decision_paths(vault: Vault) -> Iterator[str]:
+    """Yield the vault paths of recovery requests and decisions, skipping the letters that are stored among them."""
+    for prefix in ("requests/", "decisions/"):
+        for path in paging.walk_paths(vault, prefix):
+            if not path.startswith(_LETTERS):
+                yield path
 
 
 def _is_void(vault: Vault, envelope: bytes) -> bool:
@@ -132,48 +146,71 @@ def _is_void(vault: Vault, envelope: bytes) -> bool:
 
 def _list_completed(events: Iterable[Event]) -> dict[str, dict[str, str]]:
     """By the ID of a request or decision and by key ID, when it was carried out."""
-    done: dict[str, dict[str, str]] = {}
+    completed: dict[str, dict[str, str]] = {}
     for event in events:
-        if event.action in ACTIONS and event.outcome == "success" and (subject := _SUBJECT.search(event.detail)):
-            for key_id in (key_id for key_id, detail in event.keys if detail != "asked for"):
-                done.setdefault(subject[1], {}).setdefault(key_id, event.time)
-    return done
+        if event.action not in ACTIONS or event.outcome != "success":
+            continue
+        subject = _SUBJECT.search(event.detail)
+        if not subject:
+            continue
+
+        for key_id, detail in event.keys:
+            if detail != "asked for":
+                completion_times = completed.setdefault(subject[1], {})
+                completion_times.setdefault(key_id, event.time)
+    return completed
 
 
 def _find_unreceipted(survey: Survey, events: Iterable[Event]) -> dict[str, str]:
-    written = {
-        match[1]: (match[2], event.time)
-        for event in events
-        if event.action == "deposit" and (match := _DEPOSIT.fullmatch(event.detail))
-    }
-    received = {deposit.digest for deposit in survey.deposits}
-    groups = survey.roster.group_names
-    return {group: time for group, (digest, time) in written.items() if digest not in received and group in groups}
+    last_deposits = {}
+    for event in events:
+        if event.action != "deposit":
+            continue
+        match = _DEPOSIT.fullmatch(event.detail)
+        if match:
+            group, digest = match.groups()
+            last_deposits[group] = (digest, event.time)
+
+    received_digests = {deposit.digest for deposit in survey.deposits}
+    current_groups = survey.roster.group_names
+    unreceipted = {}
+    for group, (digest, time) in last_deposits.items():
+        if digest not in received_digests and group in current_groups:
+            unreceipted[group] = time
+    return unreceipted
 
 
 def _describe_drill(request: RecoveryRequest, completed: str) -> DrillRow:
-    seconds = (times.parse(completed) - times.parse(request.created)).total_seconds()
-    return {"host": request.host, "completed": completed, "seconds": max(int(seconds), 0)}
+    duration = times.parse(completed) - times.parse(request.created)
+    seconds = max(int(duration.total_seconds()), 0)
+    return {"host": request.host, "completed": completed, "seconds": seconds}
 
 
-def _list_remaining(survey: Survey, key_ids: Iterable[str], done: Collection[str]) -> list[Recoverability]:
-    known = (survey.keys[key_id] for key_id in key_ids if key_id in survey.keys and key_id not in done)
-    return [found for found in known if not (found.key.is_destroyed or found.key.condemned_by or found.is_written_off)]
+def _list_remaining(survey: Survey, key_ids: Iterable[str], completed: Collection[str]) -> list[Recoverability]:
+    remaining = []
+    for key_id in key_ids:
+        if key_id not in survey.keys or key_id in completed:
+            continue
+        assessed = survey.keys[key_id]
+        if not (assessed.key.is_destroyed or assessed.key.condemned_by or assessed.is_written_off):
+            remaining.append(assessed)
+    return remaining
 
 
 def _describe_request(
-    vault: Vault, survey: Survey, request_id: str, request: RecoveryRequest, done: Collection[str]
+    vault: Vault, survey: Survey, request_id: str, request: RecoveryRequest, completed: Collection[str]
 ) -> Iterator[RequestRow]:
-    if not (remaining := _list_remaining(survey, request.key_ids, done)):
+    remaining = _list_remaining(survey, request.key_ids, completed)
+    if not remaining:
         return
-    envelopes: dict[str, dict[str, list[bytes]]] = {}
-    for path, content in paging.walk_objects(vault, f"approvals/{request_id}/", _PAGE):
-        key_id, dummy, rest = path.split("/", 2)[2].partition("/")
-        envelopes.setdefault(key_id, {}).setdefault(rest.partition("/")[0], []).append(content)
+
+    approvals = _read_approvals(vault, request_id)
     votes = _Votes(survey.roster)
-    for found in remaining:
-        poll = approval_statement.make_poll(request_id, request, found.key.key_id, envelopes.get(found.key.key_id, {}))
-        votes.count([route.revision for route in found.routes], poll)
+    for assessed in remaining:
+        key_id = assessed.key.key_id
+        poll = approval_statement.make_poll(request_id, request, key_id, approvals.get(key_id, {}))
+        votes.count([route.revision for route in assessed.routes], poll)
+
     yield {
         "id": request_id,
         "host": request.host,
@@ -186,24 +223,47 @@ def _describe_request(
     }
 
 
+def _read_approvals(vault: Vault, request_id: str) -> dict[str, dict[str, list[bytes]]]:
+    """Return the unverified approvals of a recovery request, by key ID and then by agent ID."""
+    approvals: dict[str, dict[str, list[bytes]]] = {}
+    for path, content in paging.walk_objects(vault, f"approvals/{request_id}/", _PAGE):
+        relative_path = path.split("/", 2)[2]
+        key_id, _separator, rest = relative_path.partition("/")
+        agent_id = rest.partition("/")[0]
+        by_agent = approvals.setdefault(key_id, {})
+        by_agent.setdefault(agent_id, []).append(content)
+    return approvals
+
+
 def _describe_decision(
-    vault: Vault, survey: Survey, decision_id: str, decision: Decision, done: Collection[str]
+    vault: Vault, survey: Survey, decision_id: str, decision: Decision, completed: Collection[str]
 ) -> Iterator[DecisionRow]:
-    holds = {target.key_id: target.holds for page in decisions.read_targets(vault, decision) for target in page}
-    remaining = _list_remaining(survey, holds, done)
-    remaining = [found for found in remaining if found.key.holds or decision.purpose != "lift_hold"]
+    hold_counts = {}
+    for page in decisions.read_targets(vault, decision):
+        for target in page:
+            hold_counts[target.key_id] = target.holds
+
+    remaining = _list_remaining(survey, hold_counts, completed)
+    if decision.purpose == "lift_hold":
+        remaining = [assessed for assessed in remaining if assessed.key.holds]
     if not remaining:
         return
-    present = current_revisions.read_present(vault, [found.key.key_id for found in remaining])
+
+    present = current_revisions.read_present(vault, [assessed.key.key_id for assessed in remaining])
     poll = decisions.read_poll(vault, decision_id, decision, present)
     votes = _Votes(survey.roster)
-    for revision in (revision for revisions in present.values() for revision in revisions):
-        votes.count([revision], poll)  # a decision needs a quorum for every revision
-    # A decision does not count for a key that has got a hold since, even if that was released again.
-    since = decisions.read_holds(vault, present if decision.purpose not in SHARE_PURPOSES else ())
-    held = sum(len(series) != holds[key_id] for key_id, series in since.items())
+    for revisions in present.values():
+        for revision in revisions:
+            votes.count([revision], poll)  # a decision needs a quorum for every revision
+
+    # A decision does not apply to a key that was put on hold afterwards, even if that hold has been released.
+    holdable_keys = () if decision.purpose in SHARE_PURPOSES else present
+    current_holds = decisions.read_holds(vault, holdable_keys)
+    held = sum(len(holds) != hold_counts[key_id] for key_id, holds in current_holds.items())
     summary = votes.describe()
-    summary["possible"] = summary["possible"] and held < len(remaining)
+    if held >= len(remaining):
+        summary["possible"] = False
+
     yield {
         "id": decision_id,
         "purpose": decision.purpose,
@@ -213,6 +273,14 @@ def _describe_decision(
         "held": held,
         **summary,
     }
+
+
+class _GroupProgress(NamedTuple):
+    """The approvals that one recovery group still needs, and the names of the agents who could give them."""
+
+    is_impossible: bool
+    needed: int
+    awaited: list[str]
 
 
 class _Votes:
@@ -227,15 +295,24 @@ class _Votes:
 
     def count(self, revisions: Iterable[Record], poll: Poll) -> None:
         """Add a key for which any group of these revisions will do; the one that is closest to a quorum is shown."""
-        options = []
-        for group in (group for revision in revisions for group in revision.groups):
-            tally = count_votes(group, poll)
-            awaited = [agent.name for agent in map(self._roster.find, tally.awaited) if agent and agent.can_approve]
-            options.append((tally.missing > len(awaited), tally.missing, awaited))
-            self._approved.update(agent.name for agent in tally.votes)
-        is_short, needed, awaited = min(options, key=lambda option: option[:2], default=(True, 0, []))
-        self._needed, self._is_possible = max(self._needed, needed), self._is_possible and not is_short
-        self._awaited.update(awaited if needed else ())
+        groups = []
+        for revision in revisions:
+            for group in revision.groups:
+                tally = count_votes(group, poll)
+                agents = [self._roster.find(recorded) for recorded in tally.awaited]
+                awaited = [agent.name for agent in agents if agent and agent.can_approve]
+                groups.append(_GroupProgress(tally.missing > len(awaited), tally.missing, awaited))
+                self._approved.update(agent.name for agent in tally.votes)
+        if not groups:
+            self._is_possible = False
+            return
+
+        closest = min(groups, key=lambda progress: (progress.is_impossible, progress.needed))
+        self._needed = max(self._needed, closest.needed)
+        if closest.is_impossible:
+            self._is_possible = False
+        if closest.needed:
+            self._awaited.update(closest.awaited)
 
     def describe(self) -> VoteSummary:
         """Members of a row."""

@@ -23,12 +23,22 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow.deposits import Deposit
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
 
-#: Why a key is not recoverable.
-DESTROYED, CONDEMNED, FROZEN, DAMAGED, NO_QUORUM = "destroyed", "condemned", "frozen", "damaged", "no_quorum"
-#: Why a recoverable key is at risk.
-NO_MARGIN, UNPROVEN = "no_margin", "unproven"
-#: A key in a deposit: with its newest revision; with an older one; not decryptable by today's agents; not there.
-CURRENT, OUTDATED, UNUSABLE, ABSENT = "current", "outdated", "unusable", "absent"
+# The reasons why a key is not recoverable.
+DESTROYED = "destroyed"
+CONDEMNED = "condemned"  # its destruction was approved and has begun
+FROZEN = "frozen"
+DAMAGED = "damaged"
+NO_QUORUM = "no_quorum"
+
+# The reasons why a recoverable key is at risk.
+NO_MARGIN = "no_margin"  # losing one more agent would lose the quorum
+UNPROVEN = "unproven"  # less than a quorum has a current proof
+
+# The states of a key in an escrow deposit.
+CURRENT = "current"  # the deposit has the newest revision
+OUTDATED = "outdated"  # the deposit has an older revision
+UNUSABLE = "unusable"  # the current escrow agents cannot decrypt it
+ABSENT = "absent"  # the deposit does not have the key
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +68,7 @@ class ArchivedKey:
         """Whether it is still archived, and from none of these hosts."""
         if self.is_destroyed or self.new_host or not self.revisions:
             return False
-        return all(item.host not in hosts for item in self.revisions)
+        return all(revision.host not in hosts for revision in self.revisions)
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,8 +104,12 @@ class Route:
     @property
     def risks(self) -> tuple[str, ...]:
         """NO_MARGIN and UNPROVEN, where they apply."""
-        unproven = (UNPROVEN,) if len(self.proven) < self.group.threshold else ()
-        return unproven if self.margin > 0 else (NO_MARGIN, *unproven)
+        risks = []
+        if self.margin <= 0:
+            risks.append(NO_MARGIN)
+        if len(self.proven) < self.group.threshold:
+            risks.append(UNPROVEN)
+        return tuple(risks)
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,22 +149,31 @@ class Recoverability:
 
 def assess(key: ArchivedKey, roster: Roster, deposits: Sequence[Deposit] = ()) -> Recoverability:
     """Evaluate one key against today's agents."""
-    if key.is_destroyed or key.condemned_by:
-        return Recoverability(key, DESTROYED if key.is_destroyed else CONDEMNED, (), (), {})
+    if key.is_destroyed:
+        return Recoverability(key, DESTROYED, (), (), {})
+    if key.condemned_by:
+        return Recoverability(key, CONDEMNED, (), (), {})
+
     routes = list(_list_routes(key, roster))
     usable = [route for route in routes if key.freeze is None or route.revision.number in key.freeze.lifted_for]
     if len(usable) > 1:
         usable.sort(key=_rank, reverse=True)
-    # A freeze does not stop people who have a copy of the vault.
-    former = {name for route in routes if len(route.former) >= route.group.threshold for name in route.former}
-    states = {
-        deposit.group: _compare_deposit(deposit, own, roster)
-        for deposit in deposits
-        if (own := [route for route in routes if route.group.name == deposit.group])
-    }
+
+    # Frozen routes count here, because a freeze does not stop people who have a copy of the vault.
+    former_quorum: set[str] = set()
+    for route in routes:
+        if len(route.former) >= route.group.threshold:
+            former_quorum.update(route.former)
+
+    deposit_states = {}
+    for deposit in deposits:
+        escrow_routes = [route for route in routes if route.group.name == deposit.group]
+        if escrow_routes:
+            deposit_states[deposit.group] = _compare_deposit(deposit, escrow_routes, roster)
+
     obstacle = _find_obstacle(key, routes, usable)
     is_written_off = key.write_off is not None and is_beyond_recovery(key, roster)
-    return Recoverability(key, obstacle, tuple(usable), tuple(sorted(former)), states, is_written_off)
+    return Recoverability(key, obstacle, tuple(usable), tuple(sorted(former_quorum)), deposit_states, is_written_off)
 
 
 def is_beyond_recovery(key: ArchivedKey, roster: Roster) -> bool:
@@ -164,20 +187,40 @@ def _list_routes(key: ArchivedKey, roster: Roster) -> Iterator[Route]:
     for revision in key.revisions:
         if paths.sealed_key(revision.sealed_key) in key.missing:
             continue
+
         for group in revision.groups:
-            stored = [agent for agent in group.agents if paths.share(agent.agent_id, agent.share) not in key.missing]
-            # By signing key: one person has one vote.
-            able = {found.signer_id: found for agent in stored if (found := roster.find(agent)) and found.can_approve}
-            proven = tuple(agent for agent in able.values() if agent.is_proven)
-            departed = [agent for agent in stored if agent.agent_id not in roster.agent_ids]
-            former = tuple(agent.name for agent in departed)
-            reachable = tuple(agent.name for agent in departed if not roster.is_lost(group.name, agent))
-            yield Route(revision, group, tuple(able.values()), proven, former, reachable, len(stored))
+            stored = 0
+            holders: dict[str, Agent] = {}  # by signing key, so that one person has one vote
+            former = []
+            reachable = []
+            for recorded in group.agents:
+                if paths.share(recorded.agent_id, recorded.share) in key.missing:
+                    continue
+                stored += 1
+
+                agent = roster.find(recorded)
+                if agent and agent.can_approve:
+                    holders[agent.signer_id] = agent
+                if recorded.agent_id not in roster.agent_ids:
+                    former.append(recorded.name)
+                    if not roster.is_lost(group.name, recorded):
+                        reachable.append(recorded.name)
+
+            proven = tuple(holder for holder in holders.values() if holder.is_proven)
+            yield Route(revision, group, tuple(holders.values()), proven, tuple(former), tuple(reachable), stored)
 
 
 def _rank(route: Route) -> tuple[int, ...]:
-    is_whole = route.stored >= route.group.threshold
-    return route.margin >= 0, is_whole, route.can_reach_quorum, -len(route.risks), route.margin, route.revision.number
+    has_quorum = route.margin >= 0
+    has_enough_shares = route.stored >= route.group.threshold
+    return (
+        has_quorum,
+        has_enough_shares,
+        route.can_reach_quorum,
+        -len(route.risks),
+        route.margin,
+        route.revision.number,
+    )
 
 
 def _find_obstacle(key: ArchivedKey, routes: Sequence[Route], usable: Sequence[Route]) -> str | None:
@@ -190,14 +233,18 @@ def _find_obstacle(key: ArchivedKey, routes: Sequence[Route], usable: Sequence[R
 
 def _compare_deposit(deposit: Deposit, routes: Sequence[Route], roster: Roster) -> str:
     """The state of a key in a deposit; ``routes`` are those of the escrow group, oldest first."""
-    last = deposit.find_last_revision([route.revision for route in routes])
-    deposited = [route for route in routes if route.revision.number <= last]
+    last_number = deposit.find_last_revision([route.revision for route in routes])
+    deposited = [route for route in routes if route.revision.number <= last_number]
     if not deposited:
         return ABSENT
+
     for route in deposited:
         # The deposit has its own copies of the shares, and only the agency's agents use it.
-        agents = (roster.find(agent) for agent in route.group.agents)
-        able = {agent.signer_id for agent in agents if agent and agent.can_approve and deposit.group in agent.groups}
-        if len(able) >= route.group.threshold:
+        signer_ids = set()
+        for recorded in route.group.agents:
+            agent = roster.find(recorded)
+            if agent and agent.can_approve and deposit.group in agent.groups:
+                signer_ids.add(agent.signer_id)
+        if len(signer_ids) >= route.group.threshold:
             return CURRENT if len(deposited) == len(routes) else OUTDATED
     return UNUSABLE

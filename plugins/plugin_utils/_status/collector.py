@@ -18,10 +18,10 @@ from contextlib import contextmanager
 @contextmanager
 def pause_collector() -> Iterator[None]:
     """Also a decorator."""
-    was_on = gc.isenabled()
+    was_enabled = gc.isenabled()
     gc.disable()
     try:
         yield
     finally:
-        if was_on:
+        if was_enabled:
             gc.enable()

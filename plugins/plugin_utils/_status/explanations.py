@@ -40,35 +40,45 @@ class Cause(NamedTuple):
     is_final: bool = False
 
 
-def explain_obstacle(found: Recoverability, roster: Roster) -> Cause:
+def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
     """Of a key that is not recoverable. Keys with the same problem get the same words."""
-    if found.obstacle == assessment.DESTROYED:
+    key = assessed.key
+    if assessed.obstacle == assessment.DESTROYED:
         return Cause("destroyed by a decision of its agents", "")
-    if found.obstacle == assessment.CONDEMNED:
-        remedy = f"Run the playbook decide with keyops_purpose=destroy keyops_decision_id={found.key.condemned_by}."
+    if assessed.obstacle == assessment.CONDEMNED:
+        remedy = f"Run the playbook decide with keyops_purpose=destroy keyops_decision_id={key.condemned_by}."
         return Cause("marked as destroyed, but the ciphertext is still in the vault", remedy)
-    if found.obstacle == assessment.DAMAGED:
-        what = "the sealed key or too many shares are missing or damaged" if found.key.revisions else "no valid record"
-        return Cause(what, f"Restore the vault from a backup. {_REARCHIVE} {_WRITE_OFF}", is_final=True)
-    if found.key.freeze and assessment.is_beyond_recovery(found.key, roster):
+    if assessed.obstacle == assessment.DAMAGED:
+        text = "the sealed key or too many shares are missing or damaged" if key.revisions else "no valid record"
+        return Cause(text, f"Restore the vault from a backup. {_REARCHIVE} {_WRITE_OFF}", is_final=True)
+
+    if key.freeze and assessment.is_beyond_recovery(key, roster):
         remedy = (
             "Nobody can unfreeze it. Write it off: run the playbook agents with keyops_write_off and keyops_reason."
         )
-        return Cause(f"frozen: {found.key.freeze.reason}; and too few of its agents remain", remedy)
-    if found.key.freeze:
+        return Cause(f"frozen: {key.freeze.reason}; and too few of its agents remain", remedy)
+    if key.freeze:
         remedy = (
             "If the evidence is wrong, run the playbook agents with keyops_unfreeze. Otherwise destroy it (decide)."
         )
-        return Cause(f"frozen: {found.key.freeze.reason}", remedy)
-    route = found.routes[0]
-    absent: dict[str, list[str]] = {}
+        return Cause(f"frozen: {key.freeze.reason}", remedy)
+
+    return _explain_missing_quorum(assessed.routes[0], key, roster)
+
+
+def _explain_missing_quorum(route: Route, key: ArchivedKey, roster: Roster) -> Cause:
+    """Explain which agents a recovery group lacks for a quorum, and what to do."""
+    names_by_reason: dict[str, list[str]] = {}
     for agent in route.group.agents:
-        if reason := _explain_absence(route.group.name, agent, found.key, roster):
-            absent.setdefault(reason, []).append(agent.name)
+        reason = _explain_absence(route.group.name, agent, key, roster)
+        if reason:
+            names_by_reason.setdefault(reason, []).append(agent.name)
+
     text = f"group {route.group.name} needs {route.group.threshold} agents and has {len(route.holders)}"
-    reasons = "; ".join(f"{reason}: {', '.join(names)}" for reason, names in absent.items())
+    reasons = "; ".join(f"{reason}: {', '.join(names)}" for reason, names in names_by_reason.items())
     if route.can_reach_quorum:
         return Cause(f"{text} ({reasons})", f"{explain_handover(route.reachable)} {_REARCHIVE}", route.reachable)
+
     remedy = (
         "Have the missing agents restore their keys and prove them. If they cannot, enrol new agents, and replace any "
         "lost ones that the inventory still lists."
@@ -78,14 +88,18 @@ def explain_obstacle(found: Recoverability, roster: Roster) -> Cause:
 
 def _explain_absence(group_name: str, recorded: RecordedAgent, key: ArchivedKey, roster: Roster) -> str:
     agent = roster.find(recorded)
-    if agent is None and roster.is_lost(group_name, recorded):
-        return "lost"
     if agent is None:
-        is_renewed = any(other.name == recorded.name for other in roster.agents)
-        return "in the inventory with other keys" if is_renewed else "not in the inventory"
+        if roster.is_lost(group_name, recorded):
+            return "lost"
+        if any(other.name == recorded.name for other in roster.agents):
+            return "in the inventory with other keys"
+        return "not in the inventory"
+
     if not agent.can_approve:
         return "lost" if agent.is_lost else "failed proof"
-    return "share missing" if paths.share(recorded.agent_id, recorded.share) in key.missing else ""
+    if paths.share(recorded.agent_id, recorded.share) in key.missing:
+        return "share missing"
+    return ""
 
 
 def explain_handover(former: Iterable[str]) -> str:
@@ -103,16 +117,26 @@ def explain_risk(route: Route, risk: str) -> str:
     return f"group {group.name} needs {group.threshold} agents with a current proof and has {len(route.proven)}"
 
 
-def explain_deposit(states: Mapping[str, int]) -> str:
+def explain_deposit(key_counts: Mapping[str, int]) -> str:
     """What a deposit lacks, from the number of keys in each state; empty if it is current."""
-    return ", ".join(f"{count_keys(states[name])} {text}" for name, text in _DEPOSIT_STATES.items() if states.get(name))
+    parts = []
+    for state, description in _DEPOSIT_STATES.items():
+        if key_counts.get(state):
+            parts.append(f"{count_keys(key_counts[state])} {description}")
+    return ", ".join(parts)
 
 
 def count_keys(number: int) -> str:
     """``1 key``, ``2 keys``."""
-    return f"{number} key{'' if number == 1 else 's'}"
+    suffix = "" if number == 1 else "s"
+    return f"{number} key{suffix}"
 
 
 def name_key(key: ArchivedKey) -> str:
     """Host and location, as its newest revision has them."""
-    return f"{key.new_host or key.revisions[-1].host}:{key.revisions[-1].place}" if key.revisions else key.key_id[:16]
+    if not key.revisions:
+        return key.key_id[:16]
+
+    latest = key.revisions[-1]
+    host = key.new_host or latest.host
+    return f"{host}:{latest.place}"

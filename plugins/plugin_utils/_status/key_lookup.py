@@ -42,28 +42,47 @@ def find_keys(survey: Survey, text: str) -> list[Recoverability]:
     Raises:
         ObjectNotFound: there is none.
     """
-    wanted = _fold(text)
-    digits = _DECORATION.sub("", wanted)
+    query = _fold(text)
+    digits = _DECORATION.sub("", query)
     matches = []
-    known = set()
-    for found in survey.keys.values():
-        certificates = describe_certificates(found.key)
-        names = {
-            name for item in found.key.revisions for name in (item.key_owner, item.host, found.key.new_host) if name
-        }
-        names.update(address for row in certificates for address in row["email"])
-        known |= names
-        if wanted in map(_fold, names) or _has_number(found.key, certificates, digits):
-            matches.append(found)
+    all_names: set[str] = set()
+    for assessed in survey.keys.values():
+        certificates = describe_certificates(assessed.key)
+        names = _collect_names(assessed.key, certificates)
+        all_names |= names
+        has_name = any(_fold(name) == query for name in names)
+        if has_name or _has_number(assessed.key, certificates, digits):
+            matches.append(assessed)
+
     if not matches:
-        nearest = suggest(text, known) or suggest(
-            digits, {key_id[: max(len(digits), _PREFIX)] for key_id in survey.keys}
-        )
+        suggestion = suggest(text, all_names)
+        if not suggestion:
+            length = max(len(digits), _PREFIX)
+            suggestion = suggest(digits, {key_id[:length] for key_id in survey.keys})
         raise ObjectNotFound(
-            f"find: no archived key matches {text!r}{nearest}. Give an owner, host, e-mail address, serial number, "
+            f"find: no archived key matches {text!r}{suggestion}. Give an owner, host, e-mail address, serial number, "
             f"thumbprint, or at least {_PREFIX} digits of a key ID. Signing keys are never archived"
         )
-    return sorted(matches, key=lambda found: [item.created for item in found.key.revisions[:1]])
+    return sorted(matches, key=_get_archive_time)
+
+
+def _get_archive_time(assessed: Recoverability) -> str:
+    """Return when a key was first archived, or an empty string if it has no valid record."""
+    if not assessed.key.revisions:
+        return ""
+    return assessed.key.revisions[0].created
+
+
+def _collect_names(key: ArchivedKey, certificates: Sequence[CertificateRow]) -> set[str]:
+    """Return the owners, hosts and e-mail addresses by which an archived key can be found."""
+    names = set()
+    for revision in key.revisions:
+        for name in (revision.key_owner, revision.host, key.new_host):
+            if name:
+                names.add(name)
+    for certificate in certificates:
+        names.update(certificate["email"])
+    return names
 
 
 def _fold(text: str) -> str:
@@ -72,16 +91,23 @@ def _fold(text: str) -> str:
 
 def _has_number(key: ArchivedKey, certificates: Sequence[CertificateRow], digits: str) -> bool:
     serials = [int(row["serial"], 16) for row in certificates if row["serial"]]
-    return (
-        (len(digits) >= _PREFIX and key.key_id.startswith(digits))
-        or any(digits in (row["sha1"], row["sha256"]) for row in certificates)
-        or any(digits.lstrip("0") in (f"{serial:x}", str(serial)) for serial in serials)
-    )
+    if len(digits) >= _PREFIX and key.key_id.startswith(digits):
+        return True
+    if any(digits in (row["sha1"], row["sha256"]) for row in certificates):
+        return True
+
+    significant_digits = digits.lstrip("0")
+    return any(significant_digits in (f"{serial:x}", str(serial)) for serial in serials)
 
 
 def describe_certificates(key: ArchivedKey) -> list[CertificateRow]:
     """A row for each certificate of any revision."""
-    return list(map(_describe_certificate, dict.fromkeys(der for item in key.revisions for der in item.certificates)))
+    rows: dict[bytes, CertificateRow] = {}
+    for revision in key.revisions:
+        for der in revision.certificates:
+            if der not in rows:
+                rows[der] = _describe_certificate(der)
+    return list(rows.values())
 
 
 def _describe_certificate(der: bytes) -> CertificateRow:
@@ -89,7 +115,8 @@ def _describe_certificate(der: bytes) -> CertificateRow:
     sha256 = hashlib.sha256(der).hexdigest()
     try:
         certificate = x509.load_der_x509_certificate(der)
-        email = [str(item.value) for item in certificate.subject.get_attributes_for_oid(x509.OID_EMAIL_ADDRESS)]
+        email_attributes = certificate.subject.get_attributes_for_oid(x509.OID_EMAIL_ADDRESS)
+        email = [str(attribute.value) for attribute in email_attributes]
         for extension in certificate.extensions:
             if isinstance(extension.value, x509.SubjectAlternativeName):
                 email += extension.value.get_values_for_type(x509.RFC822Name)
@@ -108,35 +135,52 @@ def _describe_certificate(der: bytes) -> CertificateRow:
     }
 
 
-def describe_key(found: Recoverability, roster: Roster, hosts: Collection[str], alarms: Mapping[str, str]) -> KeyRow:
+def describe_key(assessed: Recoverability, roster: Roster, hosts: Collection[str], alarms: Mapping[str, str]) -> KeyRow:
     """The row of one key; its agents are those of the best route. ``alarms`` has reasons by key ID."""
-    key = found.key
-    route = next(iter(found.routes), None)
-    latest = key.revisions[-1] if key.revisions else None
-    return {
+    key = assessed.key
+    row: KeyRow = {
         "key_id": key.key_id,
-        "key_owner": latest.key_owner if latest else None,
-        "place": latest.place if latest else None,
-        "usage": latest.usage if latest else None,
-        "algorithm": latest.algorithm if latest else None,
-        "host": key.new_host or (latest.host if latest else None),
-        "recoverable": found.is_recoverable,
-        "obstacle": found.obstacle,
-        "written_off": key.write_off if found.is_written_off else None,
+        "key_owner": None,
+        "place": None,
+        "usage": None,
+        "algorithm": None,
+        "host": None,
+        "recoverable": assessed.is_recoverable,
+        "obstacle": assessed.obstacle,
+        "written_off": key.write_off if assessed.is_written_off else None,
         "alarm": alarms.get(key.key_id),
-        "risks": list(found.risks),
-        "causes": list_causes(found, roster),
-        "group": route.group.name if route else None,
-        "threshold": route.group.threshold if route else None,
-        "margin": route.margin if route else None,
-        "holders": [agent.name for agent in route.holders] if route else [],
-        "proven": [agent.name for agent in route.proven] if route else [],
-        "former_quorum": list(found.former_quorum),
+        "risks": list(assessed.risks),
+        "causes": list_causes(assessed, roster),
+        "group": None,
+        "threshold": None,
+        "margin": None,
+        "holders": [],
+        "proven": [],
+        "former_quorum": list(assessed.former_quorum),
         "without_host": key.is_without_host(hosts),
         "holds": list(key.holds),
         "freeze_id": key.freeze.freeze_id if key.freeze else None,
-        "deposits": dict(found.deposits),
+        "deposits": dict(assessed.deposits),
     }
+
+    if key.revisions:
+        latest = key.revisions[-1]
+        row["key_owner"] = latest.key_owner
+        row["place"] = latest.place
+        row["usage"] = latest.usage
+        row["algorithm"] = latest.algorithm
+        row["host"] = latest.host
+    if key.new_host:
+        row["host"] = key.new_host
+
+    if assessed.routes:
+        best = assessed.routes[0]
+        row["group"] = best.group.name
+        row["threshold"] = best.group.threshold
+        row["margin"] = best.margin
+        row["holders"] = [agent.name for agent in best.holders]
+        row["proven"] = [agent.name for agent in best.proven]
+    return row
 
 
 def list_histories(key_ids: Iterable[str], events: Iterable[Event]) -> dict[str, list[HistoryRow]]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import datetime
 import shlex
 from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
@@ -23,8 +24,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 #: How long before an agent's certificate expires its renewal is due.
 _RENEWAL = datetime.timedelta(days=30)
 
-#: A sentence, then the playbook and its extra variables, if there is a command.
-_Step = tuple[str, ...]
+
+class _Step(NamedTuple):
+    """A recommended action, with the playbook and extra variables of its command if it has one."""
+
+    text: str
+    playbook: str | None = None
+    variables: tuple[str, ...] = ()
 
 
 def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting: Collection[str]) -> list[NextStepRow]:
@@ -33,56 +39,62 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
     Args:
         waiting: the IDs of the keys whose former quorum is retired after a waiting period.
     """
-    if status["stale"]:  # any other advice would rest on what may be missing
+    if status["stale"]:  # any other advice would rest on data that may be incomplete
         return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
-    steps = [
-        *_for_keys(survey),
-        *_for_alarms(status),
-        *_for_former_quorums(status, survey, waiting),
-        *_for_approvals(status),
-        *_for_decisions(status),
-        *_for_agents(status),
-        *_for_deposits(status),
-    ]
+
+    steps = list(_for_keys(survey))
+    steps += _for_alarms(status)
+    steps += _for_former_quorums(status, survey, waiting)
+    steps += _for_approvals(status)
+    steps += _for_decisions(status)
+    steps += _for_agents(status)
+    steps += _for_deposits(status)
     if status["counts"]["recoverable"] and not status["drill"] and not any(row["drill"] for row in status["requests"]):
-        steps.append(("Test a complete recovery with the real agents.", "drill", "keyops_host=HOST"))
-    return [
-        {"text": text, "command": write_command(inventory, *call) if call else None}
-        for text, *call in dict.fromkeys(steps)
-    ]
+        steps.append(_Step("Test a complete recovery with the real agents.", "drill", ("keyops_host=HOST",)))
+
+    rows: list[NextStepRow] = []
+    for step in dict.fromkeys(steps):  # without duplicates, in order
+        command = None
+        if step.playbook:
+            command = write_command(inventory, step.playbook, *step.variables)
+        rows.append({"text": step.text, "command": command})
+    return rows
 
 
 def _for_keys(survey: Survey) -> Iterator[_Step]:
-    leaving: set[str] = set()
-    lost: set[str] = set()
-    named: set[str] = set()
-    for found in survey.keys.values():
-        if found.is_recoverable:
-            leaving.update(found.routes[0].reachable)
-            lost.update(set(found.routes[0].former) - set(found.routes[0].reachable))
-        elif found.needs_attention:
-            cause = explanations.explain_obstacle(found, survey.roster)
-            named.update(cause.leaving)
-            yield (cause.remedy, "agents") if cause.leaving else (cause.remedy,)
+    reachable_agents: set[str] = set()
+    lost_agents: set[str] = set()
+    mentioned_agents: set[str] = set()
+    for assessed in survey.keys.values():
+        if assessed.is_recoverable:
+            best = assessed.routes[0]
+            reachable_agents.update(best.reachable)
+            lost_agents.update(set(best.former) - set(best.reachable))
+        elif assessed.needs_attention:
+            cause = explanations.explain_obstacle(assessed, survey.roster)
+            mentioned_agents.update(cause.leaving)
+            yield _Step(cause.remedy, "agents" if cause.leaving else None)
             if cause.is_final:
-                yield "Archive the keys that are still on their hosts again.", "archive"
-                variables = ("keyops_write_off=KEY_ID", "keyops_reason=REASON")
-                yield (
+                yield _Step("Archive the keys that are still on their hosts again.", "archive")
+                yield _Step(
                     "Write off the keys that are lost for good, by key ID (keyops_find shows it), owner or host.",
                     "agents",
-                    *variables,
+                    ("keyops_write_off=KEY_ID", "keyops_reason=REASON"),
                 )
-    if leaving - named:
-        yield explanations.explain_handover(sorted(leaving - named)), "agents"
-    if lost:
-        yield f"Have the other agents restore the shares of {', '.join(sorted(lost))} for the successors.", "agents"
+
+    unmentioned_agents = reachable_agents - mentioned_agents
+    if unmentioned_agents:
+        yield _Step(explanations.explain_handover(sorted(unmentioned_agents)), "agents")
+    if lost_agents:
+        names = ", ".join(sorted(lost_agents))
+        yield _Step(f"Have the other agents restore the shares of {names} for the successors.", "agents")
 
 
 def _for_alarms(status: Status) -> Iterator[_Step]:
     if status["alarms"]:
-        yield (
+        yield _Step(
             "Check the evidence of each alarm. If the key signs, revoke its certificates, replace it, and destroy its "
-            "archive (docs/reference/retention.md).",
+            "archive (docs/reference/retention.md)."
         )
 
 
@@ -91,72 +103,91 @@ def _for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]
     for row in status["retirements"]:
         if row["not_before"]:
             names = ", ".join(row["former_agents"])
-            yield (
-                f"After {row['not_before']}, run the playbook agents to retire {names}. Keep them in lost until then.",
+            yield _Step(
+                f"After {row['not_before']}, run the playbook agents to retire {names}. Keep them in lost until then."
             )
         else:
-            yield "Retire the former agents.", "agents"
-    for key_id, found in survey.keys.items():
-        if not found.former_quorum or not found.is_recoverable or key_id in waiting:
+            yield _Step("Retire the former agents.", "agents")
+
+    for key_id, assessed in survey.keys.items():
+        if not assessed.former_quorum or not assessed.is_recoverable or key_id in waiting:
             continue
-        groups = {route.group.name for route in found.routes if len(route.former) >= route.group.threshold}
+        groups = {route.group.name for route in assessed.routes if len(route.former) >= route.group.threshold}
         if groups & survey.roster.group_names:
-            yield "Retire the former agents.", "agents"
+            yield _Step("Retire the former agents.", "agents")
 
 
 def _for_approvals(status: Status) -> Iterator[_Step]:
-    for row in (row for row in status["requests"] if row["possible"]):
-        request = f"keyops_request_id={row['id']}"
-        host = f"keyops_host={row['host']}"
+    for row in status["requests"]:
+        if not row["possible"]:
+            continue
+
+        request_variable = f"keyops_request_id={row['id']}"
+        host_variable = f"keyops_host={row['host']}"
         if row["needed"]:
-            yield _ask(row, "request"), "agents"
+            yield _Step(_ask(row, "request"), "agents")
         elif row["drill"]:
-            yield "Complete the drill.", "drill", host
+            yield _Step("Complete the drill.", "drill", (host_variable,))
         else:
-            yield f"Complete request {row['id'][:8]} (for data, run recover_data again).", "recover", host, request
+            text = f"Complete request {row['id'][:8]} (for data, run recover_data again)."
+            yield _Step(text, "recover", (host_variable, request_variable))
 
 
 def _for_decisions(status: Status) -> Iterator[_Step]:
-    for row in (row for row in status["decisions"] if row["possible"]):
-        decision = f"keyops_decision_id={row['id']}"
+    for row in status["decisions"]:
+        if not row["possible"]:
+            continue
+
         if row["needed"]:
-            yield _ask(row, "decision"), "agents"
+            yield _Step(_ask(row, "decision"), "agents")
         elif row["purpose"] == "retire":
-            yield "Retire the former agents.", "agents"
+            yield _Step("Retire the former agents.", "agents")
         else:
-            yield f"Carry out decision {row['id'][:8]}.", "decide", f"keyops_purpose={row['purpose']}", decision
+            variables = (f"keyops_purpose={row['purpose']}", f"keyops_decision_id={row['id']}")
+            yield _Step(f"Carry out decision {row['id'][:8]}.", "decide", variables)
 
 
-def _ask(row: OpenRow, what: str) -> str:
+def _ask(row: OpenRow, kind: str) -> str:
     """Agents must get the code from the requester: anybody with a credential can put a request into the vault."""
     agents = f"{row['needed']} of {', '.join(row['awaited'])}"
-    return f"Have {agents} review {what} {row['id'][:8]}, with the code that the requester gives them."
+    return f"Have {agents} review {kind} {row['id'][:8]}, with the code that the requester gives them."
 
 
 def _for_agents(status: Status) -> Iterator[_Step]:
     agents = status["agents"]
-    soon = times.write_time(times.parse(status["time"]) + _RENEWAL)
-    if status["counts"]["recoverable"] and (
-        lost := [row["name"] for row in agents if row["state"] in ("lost", "failed")]
-    ):
+    renewal_limit = times.write_time(times.parse(status["time"]) + _RENEWAL)
+
+    lost = [row["name"] for row in agents if row["state"] in ("lost", "failed")]
+    if status["counts"]["recoverable"] and lost:
         text = (
             f"Unless their keys can be restored, replace {', '.join(lost)} in the inventory (docs/reference/agents.md)."
         )
-        yield text, "agents"
-    if due := [row["name"] for row in agents if row["state"] == "unproven" and row["key_count"]]:
-        yield f"Have {', '.join(due)} prove that their keys work.", "agents"
-    if expiring := [row["name"] for row in agents if row["expires"] <= soon and row["state"] != "lost"]:
-        yield (f"Have {', '.join(expiring)} run keyops-agent renew, and send you the new agent.yml.",)
+        yield _Step(text, "agents")
+
+    unproven = [row["name"] for row in agents if row["state"] == "unproven" and row["key_count"]]
+    if unproven:
+        yield _Step(f"Have {', '.join(unproven)} prove that their keys work.", "agents")
+
+    expiring = [row["name"] for row in agents if row["expires"] <= renewal_limit and row["state"] != "lost"]
+    if expiring:
+        yield _Step(f"Have {', '.join(expiring)} run keyops-agent renew, and send you the new agent.yml.")
+
     if any(not row["optional"] for row in status["letters"]):
-        yield "Collect the agents' replies.", "agents"
+        yield _Step("Collect the agents' replies.", "agents")
 
 
 def _for_deposits(status: Status) -> Iterator[_Step]:
     for row in status["deposits"]:
         if row["awaiting_receipt"]:
-            files = ("keyops_deposit_receipt=FILE", "keyops_deposit_receipt_certificate=FILE")
-            yield f"Have {row['group']} verify the new deposit, and store their receipt.", "deposit", *files
+            yield _Step(
+                f"Have {row['group']} verify the new deposit, and store their receipt.",
+                "deposit",
+                ("keyops_deposit_receipt=FILE", "keyops_deposit_receipt_certificate=FILE"),
+            )
         elif explanations.explain_deposit(row["counts"]):
-            files = ("keyops_deposit_file=FILE", "keyops_deposit_key=FILE")
-            text = f"Complete any handover in {row['group']}, then write a new deposit."
-            yield text, "deposit", f"keyops_deposit_group={shlex.quote(row['group'])}", *files
+            group_variable = f"keyops_deposit_group={shlex.quote(row['group'])}"
+            yield _Step(
+                f"Complete any handover in {row['group']}, then write a new deposit.",
+                "deposit",
+                (group_variable, "keyops_deposit_file=FILE", "keyops_deposit_key=FILE"),
+            )

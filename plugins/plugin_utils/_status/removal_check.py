@@ -58,7 +58,8 @@ def confirm(
     """
     refusals = list(find_refusals(vault, recovery_groups, removals).values())
     if refusals:
-        raise type(refusals[0])(join_refusals(refusals))
+        error_class = type(refusals[0])
+        raise error_class(join_refusals(refusals))
     return {removal.key_id: removal.sealed_key for removal in removals if removal.sealed_key}
 
 
@@ -83,26 +84,34 @@ def find_refusals(
         return {}
     if vault is None or isinstance(vault, EmptyVault):
         return {removal.key: _refuse_unarchived(removal, has_vault=False) for removal in removals}
-    if stale := _find_staleness(vault):  # 1
+
+    stale = _find_staleness(vault)  # 1
+    if stale:
         return {removal.key: _refuse(type(stale), removal, str(stale), "") for removal in removals}
+
     key_ids = {removal.key_id for removal in removals}
     archives = confirmed_archives.read(vault, key_ids)
     marked = destroyed_archives.find_marked(vault, key_ids)
     destroyed = _find_destroyed(vault, marked) if marked else frozenset()
     rosters = _Rosters(vault, recovery_groups)
+
     refusals = {}
     for removal in removals:
         refusal = _check_archive(removal, archives, removal.key_id in destroyed)  # 2
-        refusal = refusal or _check_agents(removal, archives, rosters)  # 3
+        if not refusal:
+            refusal = _check_agents(removal, archives, rosters)  # 3
         if refusal:
             refusals[removal.key] = refusal
     return refusals
 
 
 def _find_staleness(vault: Vault) -> KeyopsError | None:
-    if move := event_log.find_move(vault):
-        return VaultMoved(f"the vault was migrated to {move.destination}; set keyops_vault to that one")
-    if message := known_heads.explain_rollback(vault):
+    migration = event_log.find_move(vault)
+    if migration:
+        return VaultMoved(f"the vault was migrated to {migration.destination}; set keyops_vault to that one")
+
+    message = known_heads.explain_rollback(vault)
+    if message:
         return VaultRolledBack(message)
     return None
 
@@ -110,8 +119,9 @@ def _find_staleness(vault: Vault) -> KeyopsError | None:
 def _find_destroyed(vault: Vault, marked: frozenset[str]) -> frozenset[str]:
     """Return the marked keys whose archive is destroyed, or is about to be."""
     try:
-        return destroyed_archives.find(vault, marked).union(decisions.find_condemned(vault, marked))
-    except VaultForbidden:  # an archiver cannot read the approvals that would show whether a mark counts
+        destroyed = destroyed_archives.find(vault, marked)
+        return destroyed.union(decisions.find_condemned(vault, marked))
+    except VaultForbidden:  # an archiver cannot read the approvals that would show whether a destruction mark is valid
         return marked
 
 
@@ -125,13 +135,16 @@ class _Rosters:
 
     def read(self, key: ArchivedKey) -> Roster:
         """Return the agents of the task's groups or, without any, those of the key's latest revision."""
-        recorded = (
-            [] if self._recovery_groups else [agent for group in key.revisions[-1].groups for agent in group.agents]
-        )
-        identity = frozenset((agent.agent_id, agent.signing_certificate) for agent in recorded)
-        if identity not in self._known:
-            self._known[identity] = read_roster(self._vault, self._recovery_groups, [key.revisions])
-        return self._known[identity]
+        recorded_agents = set()
+        if not self._recovery_groups:
+            for group in key.revisions[-1].groups:
+                for agent in group.agents:
+                    recorded_agents.add((agent.agent_id, agent.signing_certificate))
+
+        cache_key = frozenset(recorded_agents)
+        if cache_key not in self._known:
+            self._known[cache_key] = read_roster(self._vault, self._recovery_groups, [key.revisions])
+        return self._known[cache_key]
 
 
 def _check_archive(removal: Removal, archives: ConfirmedArchives, is_destroyed: bool) -> KeyopsError | None:
@@ -151,20 +164,22 @@ def _check_archive(removal: Removal, archives: ConfirmedArchives, is_destroyed: 
 
 
 def _check_agents(removal: Removal, archives: ConfirmedArchives, rosters: _Rosters) -> KeyopsError | None:
-    # Anyone who can write records can name today's agents in one. Only the archive that the host sealed counts.
-    own = ArchivedKey(removal.key_id, tuple(archives.revisions[removal.key_id, removal.sealed_key]))
-    roster = rosters.read(own)
-    cautious = roster.exclude_absent()
-    found = assessment.assess(own, cautious)
-    if found.is_recoverable:
+    # Any writer of records can name the current agents in one, so only the archive that the host sealed counts.
+    revisions = archives.revisions[removal.key_id, removal.sealed_key]
+    key = ArchivedKey(removal.key_id, tuple(revisions))
+    roster = rosters.read(key)
+    available = roster.exclude_absent()
+    assessed = assessment.assess(key, available)
+    if assessed.is_recoverable:
         return None
+
     absent = [agent for agent in roster.agents if agent.absence]
-    if assessment.assess(own, roster).is_recoverable:
+    if assessment.assess(key, roster).is_recoverable:
         states = ", ".join(f"{agent.name} as {_ABSENCES[agent.absence or '']}" for agent in absent)
         cause = f"today's agents cannot recover it, because the vault records {states}"
         remedy = "If they are agents again, run the playbook agents, which asks for their proofs. Otherwise replace"
     else:
-        cause = f"today's agents cannot recover it: {explanations.explain_obstacle(found, cautious).text}"
+        cause = f"today's agents cannot recover it: {explanations.explain_obstacle(assessed, available).text}"
         remedy = "Replace"
     remedy += f" lost agents in the inventory, if it still lists any, and {_ARCHIVE}; or {_WAIVER}"
     return _refuse(NotArchivedRefused, removal, cause, remedy)
@@ -186,4 +201,6 @@ def _refuse(error_class: type[KeyopsError], removal: Removal, cause: str, remedy
         f"{show(removal.key)}: the key {removal.key_id[:16]}... is neither removed nor replaced, because this may be "
         f"its only usable copy. It may have encrypted data ({show(str(removal.reason))}), and {cause}"
     )
-    return error_class(f"{message}. {remedy}" if remedy else message)
+    if remedy:
+        message += f". {remedy}"
+    return error_class(message)

@@ -16,6 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     DecisionRow,
     DepositRow,
     DrillRow,
+    KeyCounts,
+    NextStepRow,
     OpenRow,
     RetirementRow,
     Row,
@@ -40,24 +42,17 @@ _WIDTH = 100
 _COMMAND = "  ansible-playbook "
 _LONG_ID = re.compile(r"\b([0-9a-f]{8})[0-9a-f]{56}\b")
 _PROOFS = {"proven": "proof {}", "unproven": "proof {} is too old", "failed": "proof FAILED {}", "lost": "LOST"}
+_AGENT_STATE_ORDER = ("lost", "failed", "unproven", "proven")
 
 
 def list_sections(status: Status) -> list[Section]:
     """The summary of a vault."""
-    counts = status["counts"]
     drill = status["drill"]
-    keys = "{recoverable} recoverable ({at_risk} of them at risk), {not_recoverable} not recoverable".format(**counts)
-    for name in ("written_off", "destroyed"):
-        if counts.get(name):
-            keys += f", {counts[name]} {name.replace('_', ' ')}"
-    agents = sorted(status["agents"], key=lambda row: ("lost", "failed", "unproven", "proven").index(row["state"]))
+    agents = sorted(status["agents"], key=lambda row: _AGENT_STATE_ORDER.index(row["state"]))
     letters = sorted(status.get("letters", ()), key=lambda row: (not row["reason"], row["agent"]))
-    steps = [
-        line for row in status["next"][:_STEPS] for line in (row["text"], row["command"] and f"  {row['command']}")
-    ]
     sections: _RawSections = {
         "Vault": [status["vault"], status["stale"]],
-        "Archived keys": [keys],
+        "Archived keys": [_format_key_counts(status["counts"])],
         "NOT RECOVERABLE": _write_tally(status["not_recoverable"], "{keys}: {text}: {examples}"),
         "ALARMS": _write_tally(status.get("alarms", ()), "evidence of signing for {examples}: {text}"),
         "Written off": _write_tally(status.get("written_off", ()), "{keys}: {text}: {examples}"),
@@ -68,15 +63,36 @@ def list_sections(status: Status) -> list[Section]:
         "Agents": _cut([_write_agent(row, status["time"]) for row in agents], _AGENTS),
         "Requests": _cut([_write_open(row, f"for {row['host']}") for row in status["requests"]]) or ["none open"],
         "Decisions": _cut([_write_decision(row) for row in status["decisions"]]) or ["none open"],
-        "Letters": _cut(list(map(mailbox.write_line, letters)), _AGENTS),
+        "Letters": _cut([mailbox.write_line(row) for row in letters], _AGENTS),
         "Holds": _write_tally(status["holds"], "{keys}: {text}") or ["none"],
         "Freezes": _write_tally(status["freezes"], "{keys}: {text}") or ["none"],
-        "Deposits": _cut(list(map(_write_deposit, status["deposits"]))) or ["none"],
+        "Deposits": _cut([_write_deposit(row) for row in status["deposits"]]) or ["none"],
         "Last drill": [_write_drill(drill) if drill else "never"],
         "Problems": _cut(status["problems"]),
-        "Next": [*steps, *_count_rest(status["next"], _STEPS)] or ["nothing to do"],
+        "Next": _format_next_steps(status["next"]),
     }
     return _clean(sections)
+
+
+def _format_key_counts(counts: KeyCounts) -> str:
+    text = "{recoverable} recoverable ({at_risk} of them at risk), {not_recoverable} not recoverable".format(**counts)
+    for name in ("written_off", "destroyed"):
+        if counts.get(name):
+            text += f", {counts[name]} {name.replace('_', ' ')}"
+    return text
+
+
+def _format_next_steps(steps: Sequence[NextStepRow]) -> list[str]:
+    """Return the lines for the first recommended actions, each followed by its command if it has one."""
+    if not steps:
+        return ["nothing to do"]
+
+    lines = []
+    for step in steps[:_STEPS]:
+        lines.append(step["text"])
+        if step["command"]:
+            lines.append(f"  {step['command']}")
+    return lines + _count_rest(steps, _STEPS)
 
 
 def write_summary(status: Status) -> list[str]:
@@ -86,80 +102,153 @@ def write_summary(status: Status) -> list[str]:
 
 def write_keys(rows: Sequence[Row]) -> list[str]:
     """The lines of keys that were looked up."""
-    lines = [line for row in rows[:_KEYS] for line in (*_lay_out(_describe_key(row)), "")]
-    return [*lines[:-1], *_count_rest(rows, _KEYS)]
+    lines: list[str] = []
+    for index, row in enumerate(rows[:_KEYS]):
+        if index > 0:
+            lines.append("")
+        lines.extend(_lay_out(_describe_key(row)))
+    return lines + _count_rest(rows, _KEYS)
 
 
 def _describe_key(row: Row) -> list[Section]:
-    state = "recoverable" + (", at risk" if row["risks"] else "") if row["recoverable"] else "NOT RECOVERABLE"
-    holders = [f"{name}{'' if name in row['proven'] else ' (no current proof)'}" for name in row["holders"]]
-    gone = " (the host is not in the inventory)" if row["without_host"] else ""
-    history = [
-        _LONG_ID.sub(r"\1", "{time} {action} ({outcome}, {actor}) {detail}".format(**event)) for event in row["history"]
-    ]
+    summary = None
+    location = None
+    if row["host"]:
+        summary = "{algorithm}, {usage}, of {key_owner}".format(**row)
+        location = f"{row['host']}:{row['place']}"
+        if row["without_host"]:
+            location += " (the host is not in the inventory)"
+
+    state = "NOT RECOVERABLE"
+    if row["recoverable"]:
+        state = "recoverable"
+        if row["risks"]:
+            state += ", at risk"
+
+    alarm = None
+    if row["alarm"]:
+        alarm = f"evidence of signing: {row['alarm']}"
+
+    former_agents = None
+    if row["former_quorum"]:
+        former_agents = f"{', '.join(row['former_quorum'])} still form a quorum"
+
+    certificates = ["{subject}, serial {serial}, expires {expires}".format(**item) for item in row["certificates"]]
     sections: _RawSections = {
-        "Key": [row["key_id"], row["host"] and "{algorithm}, {usage}, of {key_owner}".format(**row)],
-        "Location": [row["host"] and f"{row['host']}:{row['place']}{gone}"],
+        "Key": [row["key_id"], summary],
+        "Location": [location],
         "State": [state, *row["causes"]],
         "Written off": [row["written_off"]],
-        "ALARM": [row["alarm"] and f"evidence of signing: {row['alarm']}"],
-        "Agents": [row["group"] and f"{row['threshold']} needed of {row['group']}: {', '.join(holders) or 'nobody'}"],
-        "Former agents": [f"{', '.join(row['former_quorum'])} still form a quorum"] if row["former_quorum"] else [],
+        "ALARM": [alarm],
+        "Agents": [_format_share_holders(row)],
+        "Former agents": [former_agents],
         "Holds": row["holds"],
         "Freeze ID": [row["freeze_id"]],
         "Deposits": [f"{group}: {text}" for group, text in row["deposits"].items()],
-        "Certificates": [
-            "{subject}, serial {serial}, expires {expires}".format(**item) for item in row["certificates"]
-        ],
-        "History": [*_count_rest(history, _EVENTS), *history[-_EVENTS:]],
+        "Certificates": certificates,
+        "History": _format_history(row),
     }
     return _clean(sections)
 
 
+def _format_share_holders(row: Row) -> str | None:
+    """Return a line with a key's threshold and the agents who can approve, or None if it has no recovery group."""
+    if not row["group"]:
+        return None
+
+    holders = []
+    for name in row["holders"]:
+        if name in row["proven"]:
+            holders.append(name)
+        else:
+            holders.append(f"{name} (no current proof)")
+    names = ", ".join(holders) or "nobody"
+    return f"{row['threshold']} needed of {row['group']}: {names}"
+
+
+def _format_history(row: Row) -> list[str]:
+    """Return a line for each of a key's latest events, with IDs shortened to eight digits."""
+    lines = []
+    for event in row["history"]:
+        line = "{time} {action} ({outcome}, {actor}) {detail}".format(**event)
+        lines.append(_LONG_ID.sub(r"\1", line))
+    return _count_rest(lines, _EVENTS) + lines[-_EVENTS:]
+
+
 def _clean(sections: _RawSections) -> list[Section]:
     """Without empty lines and sections. Texts from the vault do nothing to a terminal."""
-    return [(label, [show(line) for line in lines if line]) for label, lines in sections.items() if any(lines)]
+    cleaned = []
+    for label, lines in sections.items():
+        escaped = [show(line) for line in lines if line]
+        if escaped:
+            cleaned.append((label, escaped))
+    return cleaned
 
 
 def _lay_out(sections: Iterable[Section]) -> Iterator[str]:
     wrapper = textwrap.TextWrapper(_WIDTH, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False)
     for label, lines in sections:
-        for part in (part for line in lines for part in ([line] if line.startswith(_COMMAND) else wrapper.wrap(line))):
-            yield f"{label:<{_LABEL}}{part}"
-            label = ""
+        parts = []
+        for line in lines:
+            if line.startswith(_COMMAND):
+                parts.append(line)
+            else:
+                parts.extend(wrapper.wrap(line))
+
+        left_column = label
+        for part in parts:
+            yield f"{left_column:<{_LABEL}}{part}"
+            left_column = ""
 
 
-def _cut(lines: Sequence[str], most: int = _ROWS) -> list[str]:
-    return [*lines[:most], *_count_rest(lines, most)]
+def _cut(lines: Sequence[str], limit: int = _ROWS) -> list[str]:
+    return list(lines[:limit]) + _count_rest(lines, limit)
 
 
 def _count_rest(rows: Sized, shown: int) -> list[str]:
-    return [f"({len(rows) - shown} more; keyops_status_file lists all)"] if len(rows) > shown else []
+    if len(rows) <= shown:
+        return []
+    return [f"({len(rows) - shown} more; keyops_status_file lists all)"]
 
 
 def _write_tally(rows: Sequence[TallyRow], pattern: str) -> list[str]:
-    def write(row: TallyRow) -> str:
-        examples = ", ".join(row["examples"]) + (", ..." if row["key_count"] > len(row["examples"]) else "")
-        return pattern.format(keys=count_keys(row["key_count"]), text=row["text"], examples=examples)
-
-    return _cut(list(map(write, rows)))
+    lines = []
+    for row in rows:
+        examples = ", ".join(row["examples"])
+        if row["key_count"] > len(row["examples"]):
+            examples += ", ..."
+        lines.append(pattern.format(keys=count_keys(row["key_count"]), text=row["text"], examples=examples))
+    return _cut(lines)
 
 
 def _write_agent(row: AgentRow, now: str) -> str:
-    is_new = row["state"] == "unproven" and not row["last_proof"]
-    proof = "no proof yet" if is_new else _PROOFS[row["state"]].format((row["last_proof"] or "")[:10])
-    expiry = f"certificate {'expires' if row['expires'] > now else 'EXPIRED'} {row['expires'][:10]}"
+    if row["state"] == "unproven" and not row["last_proof"]:
+        proof = "no proof yet"
+    else:
+        proof_time = row["last_proof"] or ""
+        proof = _PROOFS[row["state"]].format(proof_time[:10])
+
+    verb = "expires" if row["expires"] > now else "EXPIRED"
+    expiry = f"certificate {verb} {row['expires'][:10]}"
     return f"{row['name']} ({', '.join(row['groups'])}): {proof}, {expiry}, can approve {count_keys(row['key_count'])}"
 
 
-def _write_open(row: OpenRow, what: str, held: int = 0) -> str:
+def _write_open(row: OpenRow, subject: str, held: int = 0) -> str:
     if not row["possible"]:
         state = "cannot be completed"
+    elif row["needed"]:
+        state = f"waiting for {row['needed']} of {', '.join(row['awaited'])}"
     else:
-        state = f"waiting for {row['needed']} of {', '.join(row['awaited'])}" if row["needed"] else "ready"
-    approved = f"approved by {', '.join(row['approved'])}; " if row["approved"] else ""
-    keys = count_keys(row["key_count"]) + (f", {held} held since" if held else "")
-    return f"{row['id'][:8]} {what}, {keys} ({row['reason']}): {approved}{state}; expires {row['expires']}"
+        state = "ready"
+
+    approved = ""
+    if row["approved"]:
+        approved = f"approved by {', '.join(row['approved'])}; "
+
+    keys = count_keys(row["key_count"])
+    if held:
+        keys += f", {held} held since"
+    return f"{row['id'][:8]} {subject}, {keys} ({row['reason']}): {approved}{state}; expires {row['expires']}"
 
 
 def _write_decision(row: DecisionRow) -> str:
@@ -168,15 +257,18 @@ def _write_decision(row: DecisionRow) -> str:
 
 def _write_retirement(row: RetirementRow) -> str:
     when = f"after {row['not_before']}" if row["not_before"] else "by the playbook agents"
-    objection = f"; OBJECTION by {row['objection']}" if row["objection"] else ""
     names = ", ".join(row["former_agents"])
-    return f"{count_keys(row['key_count'])}: the revision of {names} is to be retired {when}{objection}"
+    line = f"{count_keys(row['key_count'])}: the revision of {names} is to be retired {when}"
+    if row["objection"]:
+        line += f"; OBJECTION by {row['objection']}"
+    return line
 
 
 def _write_deposit(row: DepositRow) -> str:
     parts = []
     if row["received"]:
-        parts.append(f"has the deposit of {row['received'][:10]} ({explain_deposit(row['counts']) or 'current'})")
+        state = explain_deposit(row["counts"]) or "current"
+        parts.append(f"has the deposit of {row['received'][:10]} ({state})")
     if row["awaiting_receipt"]:
         parts.append(f"has sent no receipt for the deposit of {row['awaiting_receipt'][:10]}")
     return f"{row['group']} {'; '.join(parts)}"
@@ -184,5 +276,8 @@ def _write_deposit(row: DepositRow) -> str:
 
 def _write_drill(drill: DrillRow) -> str:
     minutes, seconds = divmod(drill["seconds"], 60)
-    duration = f"{minutes // 60} h {minutes % 60} min" if minutes >= 60 else f"{minutes} min {seconds} s"
+    if minutes >= 60:
+        duration = f"{minutes // 60} h {minutes % 60} min"
+    else:
+        duration = f"{minutes} min {seconds} s"
     return f"{drill['completed'][:10]} on {drill['host']}, {duration} from request to recovery"

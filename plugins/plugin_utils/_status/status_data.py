@@ -54,51 +54,75 @@ def read_status(
         inventory: as ``-i`` takes it, for the commands.
     """
     activity = read_activity(vault, survey, events)
-    kept = [found for found in survey.keys.values() if not found.key.is_destroyed]
-    shares = Counter(agent_id for found in kept for agent_id in _list_holders(found))
-    hostless = [found for found in kept if found.key.is_without_host(hosts) and not found.is_written_off]
-    retirements = revision_retirement.read(vault, find_obsolete(vault, survey), survey.roster)
-    waiting = [each for each in retirements if each.is_waiting]
-    alarmed = read_alarms(vault, survey, events)
+    roster = survey.roster
+    archived = [item for item in survey.keys.values() if not item.key.is_destroyed]
+    keys_per_agent: Counter[str] = Counter()
+    for item in archived:
+        keys_per_agent.update(_list_holders(item))
+
+    unrecoverable = [item for item in archived if item.needs_attention]
+    at_risk = [item for item in archived if item.risks]
+    hostless = [item for item in archived if item.key.is_without_host(hosts) and not item.is_written_off]
+    retirements = revision_retirement.read(vault, find_obsolete(vault, survey), roster)
+    waiting = [retirement for retirement in retirements if retirement.is_waiting]
+    alarm_reasons = read_alarms(vault, survey, events)
+
     status: Status = {
         "format": FORMAT,
         "time": times.write_time(times.now()),
         "vault": vault.place,
         "stale": _explain_stale(vault),
-        "counts": _count(kept, len(survey.keys)),
-        "not_recoverable": _tally(
-            (text, found) for found in kept if found.needs_attention for text in list_causes(found, survey.roster)
-        ),
-        "written_off": _tally((str(found.key.write_off), found) for found in kept if found.is_written_off),
-        "alarms": _tally((reason, survey.keys[key_id]) for key_id, reason in alarmed.items()),
-        "at_risk": _tally((text, found) for found in kept if found.risks for text in list_causes(found, survey.roster)),
-        "without_host": _tally((found.key.revisions[-1].host, found) for found in hostless),
-        "former_agents": _tally((", ".join(found.former_quorum), found) for found in kept if found.former_quorum),
-        "holds": _tally((reason, found) for found in kept for reason in dict.fromkeys(found.key.holds)),
-        "freezes": _tally((found.key.freeze.reason, found) for found in kept if found.key.freeze),
-        "agents": [_describe_agent(agent, shares[agent.agent_id]) for agent in survey.roster.agents],
+        "counts": _count(archived, len(survey.keys)),
+        "not_recoverable": _tally(_pair_with_causes(unrecoverable, roster)),
+        "written_off": _tally((str(item.key.write_off), item) for item in archived if item.is_written_off),
+        "alarms": _tally((reason, survey.keys[key_id]) for key_id, reason in alarm_reasons.items()),
+        "at_risk": _tally(_pair_with_causes(at_risk, roster)),
+        "without_host": _tally((item.key.revisions[-1].host, item) for item in hostless),
+        "former_agents": _tally((", ".join(item.former_quorum), item) for item in archived if item.former_quorum),
+        "holds": _tally(_pair_with_hold_reasons(archived)),
+        "freezes": _tally((item.key.freeze.reason, item) for item in archived if item.key.freeze),
+        "agents": [_describe_agent(agent, keys_per_agent[agent.agent_id]) for agent in roster.agents],
         "requests": activity.requests,
         "decisions": activity.decisions,
-        "retirements": [_describe_retirement(each, survey.roster) for each in retirements],
+        "retirements": [_describe_retirement(retirement, roster) for retirement in retirements],
         "letters": _describe_letters(vault, waiting),
         "deposits": list(_describe_deposits(survey, activity)),
         "drill": activity.drill,
-        "problems": [*survey.roster.problems, *_describe_invalid(survey, activity)],
+        "problems": [*roster.problems, *_describe_invalid(survey, activity)],
         "next": [],
     }
-    waiting_keys = {key_id for each in waiting for key_id in each.key_ids}
-    status["next"] = next_steps.list_steps(status, survey, inventory, waiting_keys)
+
+    waiting_key_ids: set[str] = set()
+    for retirement in waiting:
+        waiting_key_ids.update(retirement.key_ids)
+    status["next"] = next_steps.list_steps(status, survey, inventory, waiting_key_ids)
     return status
+
+
+def _pair_with_causes(keys: Iterable[Recoverability], roster: Roster) -> Iterator[tuple[str, Recoverability]]:
+    """Yield each reason why a key is unrecoverable or at risk, together with that key."""
+    for assessed in keys:
+        for cause in list_causes(assessed, roster):
+            yield cause, assessed
+
+
+def _pair_with_hold_reasons(keys: Iterable[Recoverability]) -> Iterator[tuple[str, Recoverability]]:
+    """Yield each distinct reason for a legal hold on a key, together with that key."""
+    for assessed in keys:
+        for reason in dict.fromkeys(assessed.key.holds):
+            yield reason, assessed
 
 
 def read_alarms(vault: Vault, survey: Survey, events: Iterable[Event]) -> dict[str, str]:
     """Return the reason of the alarm of each key that has one and is still archived."""
-    reasons = {**alarms.find_in_events(events), **alarms.read_all(vault)}
-    return {
-        key_id: reason
-        for key_id, reason in reasons.items()
-        if key_id in survey.keys and not survey.keys[key_id].key.is_destroyed
-    }
+    all_reasons = dict(alarms.find_in_events(events))
+    all_reasons.update(alarms.read_all(vault))
+
+    reasons = {}
+    for key_id, reason in all_reasons.items():
+        if key_id in survey.keys and not survey.keys[key_id].key.is_destroyed:
+            reasons[key_id] = reason
+    return reasons
 
 
 def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> RetirementRow:
@@ -113,49 +137,58 @@ def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> Reti
 
 
 def _describe_letters(vault: Vault, waiting: Iterable[RevisionRetirement]) -> list[LetterRow]:
-    decision_ids = {each.decision_id for each in waiting}
-    return [
-        {**sent.describe(), "optional": sent.letter.step.subject_id in decision_ids}
-        for sent in mailbox.read_open(vault)
-    ]
+    decision_ids = {retirement.decision_id for retirement in waiting}
+    rows: list[LetterRow] = []
+    for sent in mailbox.read_open(vault):
+        is_optional = sent.letter.step.subject_id in decision_ids
+        rows.append({**sent.describe(), "optional": is_optional})
+    return rows
 
 
-def list_causes(found: Recoverability, roster: Roster) -> list[str]:
+def list_causes(assessed: Recoverability, roster: Roster) -> list[str]:
     """Why a key is not recoverable, or is at risk."""
-    if found.obstacle:
-        return [explanations.explain_obstacle(found, roster).text]
-    return [explanations.explain_risk(found.routes[0], risk) for risk in found.risks]
+    if assessed.obstacle:
+        return [explanations.explain_obstacle(assessed, roster).text]
+    return [explanations.explain_risk(assessed.routes[0], risk) for risk in assessed.risks]
 
 
 def _explain_stale(vault: Vault) -> str | None:
-    if move := event_log.find_move(vault):
-        return f"the vault was migrated to {move.destination}; set keyops_vault to that one"
-    return next(iter(known_heads.list_warnings(vault)), None)
+    migration = event_log.find_move(vault)
+    if migration:
+        return f"the vault was migrated to {migration.destination}; set keyops_vault to that one"
+
+    warnings = known_heads.list_warnings(vault)
+    return warnings[0] if warnings else None
 
 
-def _list_holders(found: Recoverability) -> set[str]:
-    return {agent.agent_id for route in found.routes for agent in route.holders}
+def _list_holders(assessed: Recoverability) -> set[str]:
+    agent_ids = set()
+    for route in assessed.routes:
+        for agent in route.holders:
+            agent_ids.add(agent.agent_id)
+    return agent_ids
 
 
-def _count(kept: Sequence[Recoverability], total: int) -> KeyCounts:
-    recoverable = sum(found.is_recoverable for found in kept)
+def _count(archived: Sequence[Recoverability], total: int) -> KeyCounts:
     return {
-        "recoverable": recoverable,
-        "at_risk": sum(bool(found.risks) for found in kept),
-        "not_recoverable": sum(found.needs_attention for found in kept),
-        "written_off": sum(found.is_written_off for found in kept),
-        "destroyed": total - len(kept),
+        "recoverable": sum(item.is_recoverable for item in archived),
+        "at_risk": sum(bool(item.risks) for item in archived),
+        "not_recoverable": sum(item.needs_attention for item in archived),
+        "written_off": sum(item.is_written_off for item in archived),
+        "destroyed": total - len(archived),
     }
 
 
 def _tally(pairs: Iterable[tuple[str, Recoverability]]) -> list[TallyRow]:
     """A row for each text, with the number of its keys and some of them; the most frequent first."""
     rows: dict[str, TallyRow] = {}
-    for text, found in pairs:
-        row = rows.get(text) or rows.setdefault(text, {"text": text, "key_count": 0, "examples": []})
+    for text, assessed in pairs:
+        if text not in rows:
+            rows[text] = {"text": text, "key_count": 0, "examples": []}
+        row = rows[text]
         row["key_count"] += 1
         if len(row["examples"]) < _EXAMPLES:
-            row["examples"].append(explanations.name_key(found.key))
+            row["examples"].append(explanations.name_key(assessed.key))
     return sorted(rows.values(), key=lambda row: (-row["key_count"], row["text"]))
 
 
@@ -177,8 +210,8 @@ def _describe_agent(agent: Agent, key_count: int) -> AgentRow:
 
 def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRow]:
     received = {deposit.group: deposit.created for deposit in survey.deposits}
-    for group in sorted({*received, *activity.unreceipted}):
-        states = Counter(found.deposits.get(group) for found in survey.keys.values())
+    for group in sorted(received.keys() | activity.unreceipted.keys()):
+        states = Counter(assessed.deposits.get(group) for assessed in survey.keys.values())
         yield {
             "group": group,
             "received": received.get(group),
@@ -188,5 +221,8 @@ def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRo
 
 
 def _describe_invalid(survey: Survey, activity: Activity) -> Iterator[str]:
-    if paths := [*(problem.path for problem in (*survey.invalid, *survey.hidden)), *activity.invalid]:
+    paths = [problem.path for problem in survey.invalid]
+    paths += [problem.path for problem in survey.hidden]
+    paths += activity.invalid
+    if paths:
         yield f"{len(paths)} invalid object(s) in the vault were skipped, such as {paths[0]}"

@@ -72,26 +72,44 @@ def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], host
     reader = _Reader(vault)
     keys = list(reader.read_all())
     if hosts and any(key.is_without_host(hosts) for key in keys):
-        noted = places.find_everywhere(vault, hosts)
-        moved = {key_id: host for host in sorted(hosts) for key_id in noted.get(host, {}).values()}
-        keys = [replace(key, new_host=moved.get(key.key_id)) if key.is_without_host(hosts) else key for key in keys]
-    roster = read_roster(vault, recovery_groups, (key.revisions for key in keys if not key.is_destroyed))
+        keys = _resolve_renamed_hosts(vault, keys, hosts)
+
+    archived_revisions = (key.revisions for key in keys if not key.is_destroyed)
+    roster = read_roster(vault, recovery_groups, archived_revisions)
     received = deposits.read_received(vault, roster.group_names)
-    assessed = {key.key_id: assess(key, roster, received) for key in keys}
-    return Survey(assessed, roster, received, reader.invalid, reader.hidden)
+    assessments = {key.key_id: assess(key, roster, received) for key in keys}
+    return Survey(assessments, roster, received, reader.invalid, reader.hidden)
+
+
+def _resolve_renamed_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Collection[str]) -> list[ArchivedKey]:
+    """Return the keys, with ``new_host`` set where the recorded host is unknown but one of ``hosts`` has the key."""
+    locations_by_host = places.find_everywhere(vault, hosts)
+    host_by_key_id = {}
+    for host in sorted(hosts):
+        for key_id in locations_by_host.get(host, {}).values():
+            host_by_key_id[key_id] = host
+
+    resolved = []
+    for key in keys:
+        if key.is_without_host(hosts):
+            resolved.append(replace(key, new_host=host_by_key_id.get(key.key_id)))
+        else:
+            resolved.append(key)
+    return resolved
 
 
 def find_obsolete(vault: Vault, survey: Survey) -> list[ObsoleteArchive]:
     """Return the archives whose group has lost its quorum, of keys that have been archived again."""
-    valid = {}
-    for key_id, found in survey.keys.items():
-        revisions = found.key.revisions
+    rearchived = {}
+    for key_id, assessed in survey.keys.items():
+        revisions = assessed.key.revisions
         is_archived_again = any(revision.sealed_key != revisions[0].sealed_key for revision in revisions[1:])
-        if is_archived_again and found.obstacle not in (DESTROYED, CONDEMNED):
-            valid[key_id] = revisions
-    superseded = current_revisions.find_superseded(vault, valid)
+        if is_archived_again and assessed.obstacle not in (DESTROYED, CONDEMNED):
+            rearchived[key_id] = revisions
+
+    superseded = current_revisions.find_superseded(vault, rearchived)
     archives: list[ObsoleteArchive] = []
-    for key_id, revisions in valid.items():
+    for key_id, revisions in rearchived.items():
         in_use = [revision for revision in revisions if revision.number not in superseded[key_id]]
         archives += obsolete_archives.find(revisions, in_use, survey.keys[key_id].key.missing, survey.roster)
     return archives
@@ -112,19 +130,18 @@ class _Reader:
     def _list_keys(self, prefix: str) -> Callable[[Collection[str]], Collection[str]]:
         """A filter for the few keys that have objects below a prefix: one listing saves a look-up for each key."""
         try:
-            return frozenset(
-                path.removeprefix(prefix).partition("/")[0] for path in self._vault.list(prefix)
-            ).intersection
+            key_ids = frozenset(path.removeprefix(prefix).partition("/")[0] for path in self._vault.list(prefix))
         except VaultForbidden:
             return frozenset
+        return key_ids.intersection
 
     def read_all(self) -> Iterator[ArchivedKey]:
         """Every key that has an object among the records."""
         listed = records.list_objects(self._vault)
-        while chunk := dict(islice(listed, _KEYS)):
-            walked = records.walk_listed(self._vault, chunk)
-            for key in self._describe(walked):
-                self._note_problems(key, walked[key.key_id], chunk[key.key_id])
+        while names_by_key_id := dict(islice(listed, _KEYS)):
+            entries = records.walk_listed(self._vault, names_by_key_id)
+            for key in self._describe(entries):
+                self._note_problems(key, entries[key.key_id], names_by_key_id[key.key_id])
                 yield key
 
     def _note_problems(self, key: ArchivedKey, series: Sequence[records.RevisionOrProblem], names: list[str]) -> None:
@@ -132,25 +149,36 @@ class _Reader:
             self.invalid += [item for item in series if not isinstance(item, Record)]
             self.hidden += records.find_problems_of_names(names, len(series))
 
-    def _describe(self, walked: Mapping[str, Sequence[records.RevisionOrProblem]]) -> Iterator[ArchivedKey]:
+    def _describe(self, entries: Mapping[str, Sequence[records.RevisionOrProblem]]) -> Iterator[ArchivedKey]:
         """Add to the revisions of each key what else the vault has about it."""
-        valid = {key_id: tuple(item for item in walked[key_id] if isinstance(item, Record)) for key_id in walked}
-        parts = {key_id: frozenset().union(*map(records.parts_of, valid[key_id])) for key_id in walked}
-        intact = self._find_intact(frozenset().union(*parts.values()))
-        frozen = freezes.find_frozen(self._vault, self._frozen(walked), walked)
-        held = self._find_held(self._held(walked))
-        destroyed = destroyed_archives.find(self._vault, self._marked(walked))
-        condemned = decisions.find_condemned(self._vault, set(self._marked(walked)) - destroyed)
-        written_off = write_offs.read(self._vault, {key_id: valid[key_id] for key_id in self._written_off(walked)})
-        for key_id in walked:
+        revisions = {}
+        parts = {}
+        for key_id, series in entries.items():
+            revisions[key_id] = tuple(item for item in series if isinstance(item, Record))
+            key_parts: set[str] = set()
+            for revision in revisions[key_id]:
+                key_parts.update(records.parts_of(revision))
+            parts[key_id] = frozenset(key_parts)
+
+        all_parts = frozenset().union(*parts.values())
+        intact = self._find_intact(all_parts)
+        frozen = freezes.find_frozen(self._vault, self._frozen(entries), entries)
+        held = self._find_held(self._held(entries))
+        marked = self._marked(entries)
+        destroyed = destroyed_archives.find(self._vault, marked)
+        destruction_decisions = decisions.find_condemned(self._vault, set(marked) - destroyed)
+        write_off_candidates = {key_id: revisions[key_id] for key_id in self._written_off(entries)}
+        written_off = write_offs.read(self._vault, write_off_candidates)
+
+        for key_id in entries:
             yield ArchivedKey(
                 key_id,
-                valid[key_id],
+                revisions[key_id],
                 missing=parts[key_id] - intact,
                 freeze=frozen.get(key_id),
                 holds=tuple(held.get(key_id, ())),
                 is_destroyed=key_id in destroyed,
-                condemned_by=condemned.get(key_id),
+                condemned_by=destruction_decisions.get(key_id),
                 write_off=written_off.get(key_id),
             )
 
@@ -158,7 +186,7 @@ class _Reader:
         try:
             return decisions.find_held(self._vault, key_ids)
         except VaultForbidden:
-            return {}  # a server whose policies are of an earlier release has no holds
+            return {}  # a server with the policies of an earlier release has no holds
 
     def _find_intact(self, parts: frozenset[str]) -> frozenset[str]:
         """Those that exist. In a file, which does not detect damage itself, they must also match their digests.

@@ -44,20 +44,27 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
                 "recovery_groups: today's agents are unknown; set keyops_recovery_groups in the inventory"
             )
         matches = key_lookup.find_keys(survey, find) if find else []
-        events = activity.read_events(task.vault, [found.key.key_id for found in matches])
+        events = activity.read_events(task.vault, [match.key.key_id for match in matches])
         status = status_data.read_status(task.vault, survey, events, hosts, task.inventory)
     except VaultForbidden as error:
         raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error
     task.log.remember_head(event_log.read_head(task.vault))
-    alarms = status_data.read_alarms(task.vault, survey, events) if matches or dest else {}
+
+    alarms = {}
+    if matches or dest:
+        alarms = status_data.read_alarms(task.vault, survey, events)
     rows = _describe_matches(matches, survey, hosts, events, alarms)
+
     if dest:
-        everything = (key_lookup.describe_key(found, survey.roster, hosts, alarms) for found in survey.keys.values())
-        _write(os.path.abspath(dest), {**status, "keys": rows or list(everything)}, task.check_mode)
-    lost = sum(found.needs_attention for found in matches or survey.keys.values())
+        key_rows: Sequence[protocol.KeyRow] = rows
+        if not rows:
+            key_rows = [key_lookup.describe_key(item, survey.roster, hosts, alarms) for item in survey.keys.values()]
+        _write(os.path.abspath(dest), {**status, "keys": key_rows}, task.check_mode)
+
+    reported_keys = matches or survey.keys.values()
     return {
         "changed": bool(dest),
-        "not_recoverable": lost,
+        "not_recoverable": sum(assessed.needs_attention for assessed in reported_keys),
         "status": status,
         "results": rows,
         "lines": screen.write_keys(rows) if rows else screen.write_summary(status),
@@ -71,27 +78,31 @@ def _describe_matches(
     events: Sequence[Event],
     alarms: Mapping[str, str],
 ) -> list[protocol.Row]:
-    histories = key_lookup.list_histories((found.key.key_id for found in matches), events)
-    return [
-        {
-            **key_lookup.describe_key(found, survey.roster, hosts, alarms),
-            "certificates": key_lookup.describe_certificates(found.key),
-            "history": histories[found.key.key_id],
+    key_ids = [match.key.key_id for match in matches]
+    histories = key_lookup.list_histories(key_ids, events)
+
+    rows = []
+    for match in matches:
+        row: protocol.Row = {
+            **key_lookup.describe_key(match, survey.roster, hosts, alarms),
+            "certificates": key_lookup.describe_certificates(match.key),
+            "history": histories[match.key.key_id],
         }
-        for found in matches
-    ]
+        rows.append(row)
+    return rows
 
 
 def _write(path: str, status: Mapping[str, object], check_mode: bool) -> None:
     """Only an earlier status is replaced: a mistyped path must not cost a vault or a key."""
     try:
         with open(path, "rb") as existing:
-            is_free = existing.read(len(_BEGINNING)) in (b"", _BEGINNING)
+            is_replaceable = existing.read(len(_BEGINNING)) in (b"", _BEGINNING)
     except FileNotFoundError:
-        is_free = True
+        is_replaceable = True
     except OSError as error:
         raise OptionError(f"dest: {path}: {error.strerror}; choose a writable path") from error
-    if not is_free:
+    if not is_replaceable:
         raise OptionError(f"dest: {path} exists and is not a status file; choose another path")
     if not check_mode:
-        safe_files.replace_all([NewFile(path, json.dumps(status).encode() + b"\n", 0o600)])
+        content = json.dumps(status).encode() + b"\n"
+        safe_files.replace_all([NewFile(path, content, 0o600)])

@@ -25,33 +25,47 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     certificate = read_depositor(task.params["certificate"], "certificate")
     content = safe_files.read_file(task.params["receipt"], 1024 * 1024)
     receipt = DepositReceipt.verify(content, certificate)
-    name = deposits.hash_group(receipt.group)
-    is_new = content not in numbered.read(task.vault, paths.deposit_receipt, [name])[name]
+
+    group_hash = deposits.hash_group(receipt.group)
+    stored_receipts = numbered.read(task.vault, paths.deposit_receipt, [group_hash])[group_hash]
+    is_new = content not in stored_receipts
     survey = read_survey(task.vault, task.params["recovery_groups"])
     if not survey.keys:
         raise OptionError("vault: contains no records; specify the vault that the deposit was written from")
+
     if is_new and not task.check_mode:
+        # Write the event first, as for an approval.
         detail = f"group {receipt.group}: {receipt.keys} keys, deposited {receipt.deposited}, digest {receipt.digest}"
-        task.log.write("deposit", "success", detail=f"receipt of {detail}")  # first, as with an approval
-        numbered.add(task.vault, paths.deposit_receipt, {name: lambda dummy: content})
-    about = {"group": receipt.group, "deposited": receipt.deposited, "key_count": receipt.keys}
-    return {"changed": is_new, **about, "results": list_lacking(survey, deposits.read(task.vault, receipt))}
+        task.log.write("deposit", "success", detail=f"receipt of {detail}")
+        numbered.add(task.vault, paths.deposit_receipt, {group_hash: lambda _number: content})
+
+    deposit = deposits.read(task.vault, receipt)
+    return {
+        "changed": is_new,
+        "group": receipt.group,
+        "deposited": receipt.deposited,
+        "key_count": receipt.keys,
+        "results": list_lacking(survey, deposit),
+    }
 
 
 def list_lacking(survey: Survey, deposit: deposits.Deposit) -> list[protocol.Row]:
     """A row for each key of the group that is not current in this deposit."""
     rows = []
-    for key_id, found in survey.keys.items():
-        state = assess(found.key, survey.roster, [deposit]).deposits.get(deposit.group, CURRENT)
-        if state != CURRENT:
-            latest = found.key.revisions[-1]
-            row = protocol.Row(
-                key_id=key_id,
-                key_owner=latest.key_owner,
-                host=latest.host,
-                key=latest.place,
-                archived=latest.created,
-                state=state,
-            )
-            rows.append(row)
+    for key_id, assessed in survey.keys.items():
+        states = assess(assessed.key, survey.roster, [deposit]).deposits
+        state = states.get(deposit.group, CURRENT)
+        if state == CURRENT:
+            continue
+
+        latest = assessed.key.revisions[-1]
+        row = protocol.Row(
+            key_id=key_id,
+            key_owner=latest.key_owner,
+            host=latest.host,
+            key=latest.place,
+            archived=latest.created,
+            state=state,
+        )
+        rows.append(row)
     return rows

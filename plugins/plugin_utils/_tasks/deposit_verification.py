@@ -36,13 +36,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import de
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Verify the deposit in the option ``vault``; write the receipt."""
-    params = task.params
-    certificate = read_depositor(params["depositor_certificate"], "depositor_certificate")
+    certificate = read_depositor(task.params["depositor_certificate"], "depositor_certificate")
     envelope = task.vault.read([paths.MANIFEST]).get(paths.MANIFEST)
     if envelope is None:
         raise ObjectNotFound(
             "vault: this is not a deposit; it has no manifest. Have the owner write it with escrow_deposit"
         )
+
     manifest = Manifest.verify(envelope, certificate)  # 1
     if deposits.digest_of(task.vault) != (manifest.objects, manifest.digest):  # 2
         raise DigestMismatch(
@@ -50,14 +50,17 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             "the owner send it again"
         )
     owners = _check_keys(task, manifest)
-    receipt = _write_receipt(task, manifest)
-    about = {
+
+    changed = _write_receipt(task, manifest)
+    return {
+        "changed": changed,
         "group": manifest.group,
         "created": manifest.created,
         "key_count": manifest.keys,
         "digest": manifest.digest,
+        "key_owners": sorted(owners),
+        "left_out": list(manifest.left_out),
     }
-    return {"changed": receipt, **about, "key_owners": sorted(owners), "left_out": list(manifest.left_out)}
 
 
 def read_depositor(pem: str, option: str) -> bytes:
@@ -75,14 +78,18 @@ def read_depositor(pem: str, option: str) -> bytes:
 def _check_keys(task: ControllerTask[protocol.Options], manifest: Manifest) -> set[str]:
     """The owners of all keys; raises ObjectNotFound when one of them could not be opened from here."""
     owners: set[str] = set()
-    for dummy, present in current_revisions.walk_present(task.vault):
+    for _valid, present in current_revisions.walk_present(task.vault):
         for key_id, revisions in present.items():
-            own = [item for item in revisions if any(group.name == manifest.group for group in item.groups)]
-            if not own or len(records.list_intact(task.vault, own)) != len(own):
+            group_revisions = []
+            for revision in revisions:
+                if any(group.name == manifest.group for group in revision.groups):
+                    group_revisions.append(revision)
+
+            if not group_revisions or len(records.list_intact(task.vault, group_revisions)) != len(group_revisions):
                 raise ObjectNotFound(
                     f"key {key_id[:16]}... is incomplete in this deposit; have the owner write a new deposit"
                 )
-            owners.update(item.key_owner for item in own if isinstance(item, Record))
+            owners.update(revision.key_owner for revision in group_revisions if isinstance(revision, Record))
     return owners
 
 
@@ -91,12 +98,14 @@ def _write_receipt(task: ControllerTask[protocol.Options], manifest: Manifest) -
     if not os.path.isabs(dest):
         raise OptionError("receipt: is not an absolute path")
     signing_key = read_private_key(task.params["signing_key"], task.params["signing_key_passphrase"], "signing_key")
+
     existing = safe_files.read_existing(dest, 1024 * 1024)
-    earlier = DepositReceipt.list_unverified([existing.content] if existing else [])
-    if any((each.digest, each.deposited) == (manifest.digest, manifest.created) for each in earlier):
-        return False
     if existing:
+        for earlier in DepositReceipt.list_unverified([existing.content]):
+            if earlier.digest == manifest.digest and earlier.deposited == manifest.created:
+                return False
         raise OptionError(f"receipt: {dest} exists and is not the receipt for this deposit; choose another path")
+
     if not task.check_mode:
         now = times.write_time(times.now())
         receipt = DepositReceipt(manifest.group, now, manifest.created, manifest.keys, manifest.digest)

@@ -60,11 +60,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     dest = task.params["dest"]
     if not os.path.isabs(dest):
         raise OptionError("dest: is not an absolute path")
+
     signing_key = read_private_key(task.params["signing_key"], task.params["signing_key_passphrase"], "signing_key")
-    before = _read_deposit(dest, group)
+    previous = _read_deposit(dest, group)
     head = event_log.read_head(task.vault)
     survey = read_survey(task.vault, task.params["recovery_groups"])
     keys, warnings = _choose_keys(survey, group)
+
     unfinished = f"{dest}.new"
     _remove(unfinished)
     try:
@@ -72,13 +74,17 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             for start in range(0, len(keys), _KEYS):
                 _copy(task.vault, deposit, keys[start : start + _KEYS], group)
             manifest = _make_manifest(deposit, group, len(keys), head)
-            is_new = not (before and before.digest == manifest.digest and _has_statements(dest, deposit))
+            is_new = True
+            if previous and previous.digest == manifest.digest:
+                is_new = not _has_statements(dest, deposit)
             _sign(task, deposit, manifest, signing_key)
+
         index = {key.key_id: key.revisions[-1].number for key in keys}
         pages = deposits.write_index(manifest.digest, index)
         changed = is_new or len(task.vault.exists(pages)) < len(pages)
         if changed and not task.check_mode:
             task.vault.create(pages)
+
         if is_new and not task.check_mode:
             # The event comes first: a killed run leaves no deposit that the owner's log does not have.
             detail = f"group {group}: {len(keys)} keys, digest {manifest.digest}"
@@ -86,18 +92,26 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             os.replace(unfinished, dest)
     finally:
         _remove(unfinished)
-    about = {"key_count": len(keys), "objects": manifest.objects, "digest": manifest.digest, "dest": dest}
+
     written = deposits.Deposit(group, manifest.created, manifest.digest, index)
-    return {"changed": changed, **about, "results": list_lacking(survey, written), "warnings": warnings}
+    return {
+        "changed": changed,
+        "key_count": len(keys),
+        "objects": manifest.objects,
+        "digest": manifest.digest,
+        "dest": dest,
+        "results": list_lacking(survey, written),
+        "warnings": warnings,
+    }
 
 
-def _make_manifest(deposit: Vault, group: str, keys: int, head: Head) -> Manifest:
-    objects, digest = deposits.digest_of(deposit)
+def _make_manifest(deposit: Vault, group: str, key_count: int, head: Head) -> Manifest:
+    object_count, digest = deposits.digest_of(deposit)
     return Manifest(
         group=group,
         created=times.write_time(times.now()),
-        keys=keys,
-        objects=objects,
+        keys=key_count,
+        objects=object_count,
         digest=digest,
         log_head=head,
         left_out=(f"shares of other recovery groups than {group}", "requests, approvals, events, places"),
@@ -107,6 +121,7 @@ def _make_manifest(deposit: Vault, group: str, keys: int, head: Head) -> Manifes
 def _sign(task: ControllerTask[protocol.Options], deposit: Vault, manifest: Manifest, signing_key: object) -> None:
     """Add the signed manifest, and the first event of the deposit's own log."""
     deposit.create({paths.MANIFEST: manifest.sign(signing_key)})
+
     head = f"event {manifest.log_head.number}, {manifest.log_head.digest}"
     detail = f"group {manifest.group}: {manifest.keys} keys; the owner's log had {head}"
     event_log.append(deposit, action="deposit", outcome="success", actor=task.actor, host=task.host, detail=detail)
@@ -120,9 +135,11 @@ def _read_deposit(dest: str, group: str) -> Manifest | None:
     """
     if not os.path.lexists(dest):
         return None
+
     try:
         with open_vault({"backend": "sqlite", "path": dest}, check_mode=True) as vault:
-            manifest = Manifest.read_unverified(vault.read([paths.MANIFEST])[paths.MANIFEST])
+            envelope = vault.read([paths.MANIFEST])[paths.MANIFEST]
+            manifest = Manifest.read_unverified(envelope)
     except (VaultError, FormatError, KeyError) as error:
         raise OptionError(f"dest: {dest} exists and is not a deposit; choose another path") from error
     if manifest.group != group:
@@ -132,20 +149,23 @@ def _read_deposit(dest: str, group: str) -> Manifest | None:
 
 def _has_statements(dest: str, deposit: Vault) -> bool:
     """Whether the deposit that is there has what agents have said in the new one; no digest is over that."""
-    names = [name for folder in ("approvals/", "lifts/") for name in deposit.list(folder)]
-    with open_vault({"backend": "sqlite", "path": dest}, check_mode=True) as before:
-        return len(before.exists(names)) == len(names)
+    statement_paths: list[str] = []
+    for prefix in ("approvals/", "lifts/"):
+        statement_paths.extend(deposit.list(prefix))
+
+    with open_vault({"backend": "sqlite", "path": dest}, check_mode=True) as previous:
+        return len(previous.exists(statement_paths)) == len(statement_paths)
 
 
 def _remove(path: str) -> None:
     """Remove an unfinished deposit, with what SQLite keeps beside it."""
-    for end in ("", "-wal", "-shm"):
+    for suffix in ("", "-wal", "-shm"):
         try:
-            os.unlink(path + end)
+            os.unlink(path + suffix)
         except FileNotFoundError:
             continue
         except OSError as error:
-            raise FileError(f"{path}{end} cannot be removed: {error.strerror}") from error
+            raise FileError(f"{path}{suffix} cannot be removed: {error.strerror}") from error
 
 
 def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[str]]:
@@ -153,70 +173,121 @@ def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[st
 
     Destroyed keys are neither, and nor are damaged ones that were written off.
     """
-    archived = [
-        found.key
-        for found in survey.keys.values()
-        if found.key.revisions
-        and found.obstacle not in (DESTROYED, CONDEMNED)
-        and not (found.is_written_off and found.key.missing)
-    ]
-    keys = [key for key in archived if _list_revisions(key, group)]
+    keys = []
+    other_keys = []
+    for assessed in survey.keys.values():
+        key = assessed.key
+        if not key.revisions or assessed.obstacle in (DESTROYED, CONDEMNED):
+            continue
+        if assessed.is_written_off and key.missing:
+            continue
+        if _list_revisions(key, group):
+            keys.append(key)
+        else:
+            other_keys.append(key)
+
     if not keys:
-        names = {each.name for key in archived for item in key.revisions for each in item.groups}
+        names = _collect_group_names(other_keys)
         raise OptionError(f"group: no record in this vault names a recovery group {group!r}{suggest(group, names)}")
-    others = [name_key(key) for key in archived if not _list_revisions(key, group)]
-    if not others:
+    if not other_keys:
         return keys, []
-    return keys, [
-        f"the group {group!r} cannot decrypt {len(others)} keys, so they are not in the deposit: "
-        f"{', '.join(others[:20])}. Run archive on their hosts with this group in keyops_recovery_groups"
-    ]
+
+    examples = ", ".join(name_key(key) for key in other_keys[:20])
+    warning = (
+        f"the group {group!r} cannot decrypt {len(other_keys)} keys, so they are not in the deposit: "
+        f"{examples}. Run archive on their hosts with this group in keyops_recovery_groups"
+    )
+    return keys, [warning]
+
+
+def _collect_group_names(keys: Sequence[ArchivedKey]) -> set[str]:
+    """Return the names of all recovery groups in the archive records of these keys."""
+    names = set()
+    for key in keys:
+        for revision in key.revisions:
+            for group in revision.groups:
+                names.add(group.name)
+    return names
 
 
 def _list_revisions(key: ArchivedKey, group: str) -> list[Record]:
-    return [item for item in key.revisions if any(each.name == group for each in item.groups)]
+    revisions = []
+    for revision in key.revisions:
+        if any(recorded.name == group for recorded in revision.groups):
+            revisions.append(revision)
+    return revisions
 
 
 def _copy(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group: str) -> None:
     """Copy what the group needs of these keys."""
-    own = {key.key_id: _list_revisions(key, group) for key in keys}
-    parts = {path for revisions in own.values() for item in revisions for path in records.parts_of(item, group)}
-    objects = source.read({*stored_shares.list_names(parts), *(paths.signing_key(key_id) for key_id in own)})
-    pairs = {pair for revisions in own.values() for pair in successions.list_pairs(revisions)}
+    group_revisions = {key.key_id: _list_revisions(key, group) for key in keys}
+    objects = _read_key_material(source, group_revisions, group)
+
+    pairs: set[tuple[str, str]] = set()
+    for revisions in group_revisions.values():
+        pairs.update(successions.list_pairs(revisions))
     statements = current_revisions.read_statements(source, pairs)
     for pair, envelopes in statements.items():
-        objects.update({paths.succession(*pair, number): each for number, each in enumerate(envelopes, start=1)})
-    held = [key.key_id for key in keys if key.holds]  # the decisions that released other holds are not copied
-    for path_of, copied in ((paths.record, own), (paths.freeze, own), (paths.hold, held)):
-        for key_id, contents in numbered.read(source, path_of, copied).items():
-            objects.update({path_of(key_id, number): content for number, content in enumerate(contents, start=1)})
+        for number, envelope in enumerate(envelopes, start=1):
+            objects[paths.succession(*pair, number)] = envelope
+
+    # Copy the holds only of keys that are on hold now, because the decisions that released holds are not copied.
+    held = [key.key_id for key in keys if key.holds]
+    for build_path, key_ids in ((paths.record, group_revisions), (paths.freeze, group_revisions), (paths.hold, held)):
+        for key_id, contents in numbered.read(source, build_path, key_ids).items():
+            for number, content in enumerate(contents, start=1):
+                objects[build_path(key_id, number)] = content
     frozen = {path.split("/")[1] for path in objects if path.startswith("freezes/")}
+
     retired = retired_revisions.find(source, {key.key_id: key.revisions for key in keys})
-    objects.update(
-        source.read(paths.retired_revision(key_id, number) for key_id in retired for number in retired[key_id])
-    )
-    objects.update(source.read(map(paths.alarm, own)))
+    retirement_paths = []
     for key_id, numbers in retired.items():
-        own[key_id] = [revision for revision in own[key_id] if revision.number not in numbers]
-    objects.update(source.read(path for key_id in frozen for path in source.list(f"lifts/{key_id}/")))
-    intact = {stored_shares.name_plainly(path) for path in objects}.difference(*(key.missing for key in keys))
-    if lost := sorted(_list_needed(own, group, statements) - intact):
+        for number in numbers:
+            retirement_paths.append(paths.retired_revision(key_id, number))
+        group_revisions[key_id] = [revision for revision in group_revisions[key_id] if revision.number not in numbers]
+    objects.update(source.read(retirement_paths))
+    objects.update(source.read(paths.alarm(key_id) for key_id in group_revisions))
+
+    unfreeze_paths: list[str] = []
+    for key_id in frozen:
+        unfreeze_paths.extend(source.list(f"lifts/{key_id}/"))
+    objects.update(source.read(unfreeze_paths))
+
+    intact = {stored_shares.name_plainly(path) for path in objects}
+    for key in keys:
+        intact -= key.missing
+    lost = sorted(_list_needed(group_revisions, group, statements) - intact)
+    if lost:
         raise VaultError(
             f"the vault lacks {lost[0]} and {len(lost) - 1} more object(s), so the deposit would be incomplete; run "
             "the audit"
         )
+
     # Records come last: without its parts a record is no archive.
     deposit.create({path: content for path, content in objects.items() if not path.startswith("records/")})
     deposit.create({path: content for path, content in objects.items() if path.startswith("records/")})
 
 
-def _list_needed(own: Mapping[str, Sequence[Record]], group: str, statements: successions.Statements) -> set[str]:
+def _read_key_material(source: Vault, group_revisions: Mapping[str, Sequence[Record]], group: str) -> dict[str, bytes]:
+    """Return, by path, the sealed keys, one recovery group's shares and the signing register entries of some keys."""
+    parts: set[str] = set()
+    for revisions in group_revisions.values():
+        for revision in revisions:
+            parts.update(records.parts_of(revision, group))
+
+    object_paths = set(stored_shares.list_names(parts))
+    object_paths.update(paths.signing_key(key_id) for key_id in group_revisions)
+    return source.read(object_paths)
+
+
+def _list_needed(
+    group_revisions: Mapping[str, Sequence[Record]], group: str, statements: successions.Statements
+) -> set[str]:
     """What makes these keys whole. Old shares of superseded revisions may have been destroyed."""
-    return {
-        path
-        for revisions in own.values()
-        for superseded in [successions.find_superseded(revisions, statements)]
-        for item in revisions
-        if item.number not in superseded
-        for path in records.parts_of(item, group)
-    }
+    needed: set[str] = set()
+    for revisions in group_revisions.values():
+        superseded = successions.find_superseded(revisions, statements)
+        for revision in revisions:
+            if revision.number not in superseded:
+                needed.update(records.parts_of(revision, group))
+    return needed

@@ -19,6 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import Problem
 
+_MAX_PROBLEMS_IN_MESSAGE = 5
+
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """The result of lifecycle_log_info.
@@ -29,24 +31,28 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     since = task.params["since"]
     if since < 1:
         raise OptionError("since: the first event has the number 1")
+
     certificates = read_certificates(task.params["signing_certificates"], "signing_certificates")
     report = event_log.verify(task.vault, _read_heads(task.params["expected_heads"]), certificates, since)
     task.log.remember_head(report.head)
-    known = {mark.lower() for mark in task.params["known_problems"]}
-    problems = [_describe_problem(problem, known) for problem in report.problems]
-    new = [problem for problem in problems if not problem["known"]]
+
+    known_marks = {mark.lower() for mark in task.params["known_problems"]}
+    problems = [_describe_problem(problem, known_marks) for problem in report.problems]
+    new_problems = [problem for problem in problems if not problem["known"]]
     result: TaskResult = {
         "changed": False,
-        "valid": not new,
+        "valid": not new_problems,
         "head": asdict(report.head),
         "problems": problems,
         "events": [_describe_event(event) for event in report.events],
     }
-    if new and task.params["fail_on_problems"]:
-        texts = "; ".join(problem["text"] for problem in new[:5])
-        more = len(new) - 5
-        ending = f"; and {more} more" if more > 0 else ""
-        result.update(failed=True, error_class=EventLogError.__name__, msg=f"The log does not verify: {texts}{ending}")
+
+    if new_problems and task.params["fail_on_problems"]:
+        summary = "; ".join(problem["text"] for problem in new_problems[:_MAX_PROBLEMS_IN_MESSAGE])
+        omitted = len(new_problems) - _MAX_PROBLEMS_IN_MESSAGE
+        if omitted > 0:
+            summary += f"; and {omitted} more"
+        result.update(failed=True, error_class=EventLogError.__name__, msg=f"The log does not verify: {summary}")
     return result
 
 
