@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the owner's vault knows of deposits: the revisions in each one, and the escrow agencies' receipts."""
+"""Track escrow deposits in the owner's vault: the revisions in each deposit, and the escrow agencies' receipts."""
 
 from __future__ import annotations
 
@@ -19,20 +19,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import num
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _VERSION = "keyops-deposit-index/1"
-#: Keys in one page of an index: it fits any vault.
+#: The number of keys in one page of an index, which keeps the page small enough for every vault backend.
 _KEYS = 5000
-#: Folders that the escrow agency writes to itself.
+#: The prefixes that the escrow agency itself writes to, and that the deposit's digest therefore excludes.
 _LIVING = ("requests", "approvals", "lifts", "deliveries", "events", "deposits")
-#: Objects whose contents are in memory at once.
+#: The number of objects whose contents are in memory at once.
 _PAGE = 200
 
 
 @dataclass(frozen=True)
 class Deposit:
-    """One deposit.
+    """The owner's information about one escrow deposit.
 
     Attributes:
-        index: by key ID, the number of its last revision in the deposit; None if the vault has no index of it.
+        index: By key ID, the number of the key's last revision in the deposit. None if the vault has no such index.
     """
 
     group: str
@@ -41,7 +41,7 @@ class Deposit:
     index: Mapping[str, int] | None = field(repr=False)
 
     def find_last_revision(self, revisions: Sequence[Record]) -> int:
-        """The number up to which the revisions of one key are known to be in the deposit; 0 if none is."""
+        """Return the number up to which one key's revisions are known to be in the deposit, or 0 if none is."""
         if self.index is not None:
             return self.index.get(revisions[0].key_id, 0)
 
@@ -54,7 +54,7 @@ class Deposit:
 
 
 def write_index(digest: str, index: Mapping[str, int]) -> dict[str, bytes]:
-    """The objects that hold the index of the deposit with this digest."""
+    """Encode an escrow deposit's index, the last revision number by key ID, as vault objects by path."""
     items = sorted(index.items())
     pages = {}
     for number, start in enumerate(range(0, len(items), _KEYS), start=1):
@@ -65,7 +65,7 @@ def write_index(digest: str, index: Mapping[str, int]) -> dict[str, bytes]:
 
 
 def read(vault: Vault, receipt: DepositReceipt) -> Deposit:
-    """The deposit that a receipt acknowledges."""
+    """Return the escrow deposit that a receipt acknowledges, with its index of revisions if the vault has one."""
     pages = numbered.read(vault, paths.deposit_index, [receipt.digest])[receipt.digest]
     index: dict[str, int] = {}
     for page in pages:
@@ -78,7 +78,10 @@ def read(vault: Vault, receipt: DepositReceipt) -> Deposit:
 
 
 def read_received(vault: Vault, groups: Iterable[str]) -> list[Deposit]:
-    """The newest deposit for which each group has sent a receipt. ``deposit_receipt`` has verified the signatures."""
+    """Return the newest deposit for which each escrow group has sent a receipt.
+
+    Signatures are not checked here, because the module deposit_receipt verified them before storing the receipts.
+    """
     try:
         group_hashes = [hash_group(name) for name in sorted(groups)]
         stored = numbered.read(vault, paths.deposit_receipt, group_hashes)
@@ -94,12 +97,15 @@ def read_received(vault: Vault, groups: Iterable[str]) -> list[Deposit]:
 
 
 def hash_group(name: str) -> str:
-    """What stands for a group in the paths of its receipts."""
+    """Return the hash that identifies an escrow group in the vault paths of its receipts."""
     return canonical.hash_bytes(name.encode())
 
 
 def digest_of(vault: Vault) -> tuple[int, str]:
-    """How many objects a deposit holds, and one digest over all their names and contents."""
+    """Return the number of objects in an escrow deposit, and one digest over their paths and contents.
+
+    Objects that the escrow agency may add, such as recovery requests and events, are excluded.
+    """
     lines = []
     listed = _walk_immutable_paths(vault)
     while page := list(islice(listed, _PAGE)):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The events with which an operator accepts that a vault lacks events that hosts or controllers have seen."""
+"""Find the events with which an operator has accepted that a vault lacks events that hosts or controllers saw."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 ROLLBACK = "accept_rollback"
 NEW_VAULT = "accept_new_vault"
-#: Members are sorted, so an unsigned event begins with its action. A signed one must be parsed.
+#: JSON members are sorted, so an unsigned event begins with its action. A signed event must be parsed.
 _BEGINNINGS = (b'{"action":"accept_', b'{"payload":')
 _PAGE = 200
 
 
 def is_recorded(vault: Vault, actions: Collection[str] = (ROLLBACK, NEW_VAULT)) -> bool:
-    """Return whether the log has an event with one of these actions. This may read the whole log."""
+    """Return whether the event log has an event with one of these actions. This may read the whole log."""
     objects = paging.walk_objects(vault, paths.EVENTS, _PAGE)
     candidates = (content for _path, content in objects if content.startswith(_BEGINNINGS))
     return any(event.action in actions for event in event_statement.parse_all(candidates))

@@ -2,9 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Checking the event log: one walk over everything under ``events/``, in the order of the names.
+"""Verify the event log in one pass over all objects under ``events/``, in the order of their names.
 
-Nothing in the log is fatal here: what does not verify is reported, and the next event must chain over its bytes.
+No problem is fatal here. An object that does not verify is reported, and the next event must still chain to its bytes.
 """
 
 from __future__ import annotations
@@ -24,17 +24,22 @@ PAGE = 1000
 
 @dataclass(frozen=True)
 class Problem:
-    """Something in the log that does not verify.
+    """A part of the event log that does not verify.
 
     Attributes:
-        kind: ``unparsable`` (edited, or never an event), ``misplaced`` (reordered, or no event's name), ``stranger``
-            (no object's name at all), ``signature``, ``broken_chain``, ``removed`` (a gap with events behind it),
-            ``claimed_ahead`` (a gap with something else behind it), ``cut_off`` (a head that was seen before is gone
-            or another one).
-        number: of the event, 0 where there is none.
-        text: for the user.
-        mark: SHA-256 hex of what it is about: the same for as long as the same bytes lie in the same place. None for
-            what was cut off, which nothing can excuse.
+        kind: One of these values:
+            ``unparsable``: The object was edited, or never was an event.
+            ``misplaced``: The event was reordered, or its name is not an event number.
+            ``stranger``: The name is not valid for any vault object.
+            ``signature``: The event's signature does not verify.
+            ``broken_chain``: The event does not contain the digest of its predecessor.
+            ``removed``: A gap in the numbers is followed by a valid event.
+            ``claimed_ahead``: A gap in the numbers is followed by something else.
+            ``cut_off``: An event that was once the head of the log is missing or has changed.
+        number: The event number, or 0 if there is none.
+        text: The message for the user.
+        mark: A hexadecimal SHA-256 digest that identifies the problem while the same bytes are stored at the same path.
+            It is None for ``cut_off``, which cannot be accepted as a known problem.
     """
 
     kind: str
@@ -45,12 +50,12 @@ class Problem:
 
 @dataclass(frozen=True)
 class LogReport:
-    """What ``verify`` found.
+    """The result of verifying the event log.
 
     Attributes:
-        events: that parse, in the order of their numbers, also those beyond a gap.
-        head: the last event of the walk from 1.
-        problems: empty when the log verifies.
+        events: The events that could be parsed, in the order of their numbers, including those after a gap.
+        head: The last event of the unbroken sequence of numbers that starts at 1.
+        problems: Empty if the log verifies.
     """
 
     events: tuple[Event, ...]
@@ -59,9 +64,16 @@ class LogReport:
 
 
 class Check:
-    """The state of one walk over everything under ``events/``, in the order of the names."""
+    """The state of one verification pass over the event log, whose objects must be added in the order of names."""
 
     def __init__(self, signing_certificates: Sequence[bytes], since: int, expected_numbers: set[int]) -> None:
+        """Start the verification of an event log.
+
+        Args:
+            signing_certificates: The DER certificates that may have signed events.
+            since: The number of the first event to collect in ``events``.
+            expected_numbers: The event numbers of the heads that will be passed to ``cut_off``.
+        """
         self.events: list[Event] = []
         self.problems: list[Problem] = []
         self.head = Head(0, ZEROS)
@@ -74,6 +86,7 @@ class Check:
         self._about = ""  # identifies the object that is being checked
 
     def take(self, path: str, content: bytes) -> None:
+        """Check the name, format, signature and hash chain link of the next object in the event log."""
         digest = canonical.hash_bytes(content)
         self._about = f"{path} {digest}"
         name = path[len(paths.EVENTS) :]
@@ -102,13 +115,14 @@ class Check:
             self._seen[number] = digest
 
     def stranger(self, path: str) -> None:
-        """Something that is no object of a vault lies among the events."""
+        """Report an entry among the events whose name is not valid for any vault object."""
         self._about = path
         self._report(
             "stranger", 0, f"{path[:100]!r} is not a valid vault object name; this collection did not write it"
         )
 
     def cut_off(self, expected: Iterable[Head]) -> Iterator[Problem]:
+        """Yield a problem for each event that was once the last in the log, and is now missing or different."""
         for head in expected:
             if head.number not in self._seen:
                 yield Problem(
@@ -126,6 +140,7 @@ class Check:
                 )
 
     def _parse(self, number: int, content: bytes) -> Event | None:
+        """Parse and verify the event stored under this number. If it is invalid, report a problem and return None."""
         try:
             event = event_statement.parse(content, self._signing_certificates)
         except SignatureInvalid as error:
@@ -143,6 +158,7 @@ class Check:
         return event
 
     def _check_gap(self, number: int, event: Event | None) -> None:
+        """Report a problem if event numbers are missing between the previous object and this one."""
         first = self._last.number + 1
         if number == first:
             return
@@ -167,5 +183,6 @@ class Check:
         self._linked = False
 
     def _report(self, kind: str, number: int, text: str, context: str = "") -> None:
+        """Record a problem, identified by a digest of its kind, the current object and ``context``."""
         mark = canonical.hash_bytes(f"{kind} {self._about} {context}".encode())
         self.problems.append(Problem(kind, number, text, mark))

@@ -2,11 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Finding the end of the event log with O(log n) names.
+"""Find the last event of the log by probing O(log n) names.
 
-The end is the last number of the walk from 1. Numbers claimed far ahead can mislead a search that looks at single
-numbers, so what lies right before the end that was found must be complete, or the search goes on below. Whoever claims
-that many numbers in a row, far ahead, does mislead writers: ``verify`` reports that as a gap, and nothing is lost.
+The end is the last number of the unbroken sequence that starts at 1. Numbers that were claimed far ahead can mislead a
+search that probes single numbers. The numbers just before a candidate must therefore all exist, or the search continues
+below it. An attacker who claims that many consecutive numbers far ahead does mislead writers, but verification reports
+the gap, and nothing is lost.
 """
 
 from __future__ import annotations
@@ -17,15 +18,18 @@ from collections.abc import Iterable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: How many numbers right before the end must exist.
+#: How many numbers just before the end must exist.
 _COMPLETE = 16
 
-#: Event numbers have 12 digits (docs/formats.md); no name beyond is ever asked for.
+#: Event numbers have 12 digits (docs/formats.md), so higher numbers are never probed.
 _LIMIT = 10**12
 
 
 def find_end(vault: Vault, start: int) -> int:
-    """The last number of the walk that goes on behind ``start``: gallop, then search between, 8 to 16 names at once."""
+    """Return the last number of the unbroken sequence of events that continues after the number ``start``.
+
+    An exponential search finds an upper bound, and the interval is then narrowed. Each query probes 8 to 16 names.
+    """
     low, high = _gallop(vault, start)
     while True:
         low, high = _search(vault, low, high)
@@ -35,13 +39,13 @@ def find_end(vault: Vault, start: int) -> int:
         if not gap:
             return low
 
-        # Something was claimed ahead, or removed: the walk ends below.
+        # A number was claimed ahead, or an event was removed, so the sequence ends before the gap.
         low = start
         high = gap[0]
 
 
 def _gallop(vault: Vault, start: int) -> tuple[int, int]:
-    """Two numbers: ``start`` or one that exists, and a higher one that does not."""
+    """Return an event number that exists (or ``start``) and a higher one that does not, by exponential search."""
     low = start
     for power in itertools.count(step=8):
         probes = [start + 2**exponent for exponent in range(power, power + 8)]
@@ -52,6 +56,7 @@ def _gallop(vault: Vault, start: int) -> tuple[int, int]:
 
 
 def _search(vault: Vault, low: int, high: int) -> tuple[int, int]:
+    """Narrow the interval between an existing and a missing event number until the two are adjacent."""
     while high - low > 1:
         step = max(1, (high - low) // 16)
         probes = list(range(low + step, high, step))
@@ -62,7 +67,11 @@ def _search(vault: Vault, low: int, high: int) -> tuple[int, int]:
 
 
 def _narrow(vault: Vault, low: int, probes: list[int]) -> tuple[int, int | None]:
-    """The last of ``low`` and ``probes`` before the first that does not exist, and that one or None."""
+    """Probe ascending event numbers above ``low``, and find the first that does not exist.
+
+    Returns:
+        The preceding probe (or ``low``), and the missing number. If all exist, the last probe and None.
+    """
     present = _present(vault, probes)
     for number in probes:
         if number not in present:
@@ -72,5 +81,6 @@ def _narrow(vault: Vault, low: int, probes: list[int]) -> tuple[int, int | None]
 
 
 def _present(vault: Vault, numbers: Iterable[int]) -> frozenset[int]:
+    """Return the given event numbers that exist in the vault, using one query."""
     numbers_by_path = {paths.event(number): number for number in numbers if number < _LIMIT}
     return frozenset(numbers_by_path[path] for path in vault.exists(numbers_by_path))

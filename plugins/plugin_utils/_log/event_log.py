@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The event log: append-only, hash-chained, one object per event.
+"""Append to and verify the event log, which is append-only and hash-chained, with one vault object per event.
 
-- A number is claimed by creating it, so the chain cannot fork, whoever writes at the same time and wherever.
-- Every event holds the digest of the bytes of the one before, whatever those are: an entry that does not verify is
-  reported by ``verify`` and chained over. Nothing that anybody puts under ``events/`` stops the others from writing.
-- A vault that went on elsewhere takes no event of new keys (moved_vault.py).
-- A vault that cuts off the tail is found out by heads that were kept elsewhere (receipts, approvals, exports).
+- A writer claims an event number by creating its object, so concurrent writers cannot fork the chain.
+- Every event contains the digest of the previous object's bytes, whatever they are. An entry that does not verify is
+  reported by ``verify``, and the chain continues over it. No object under ``events/`` can block other writers.
+- A vault that was migrated accepts no events about new keys (moved_vault.py).
+- Truncation is detected with log heads that were kept outside the vault, in receipts, approvals and exports.
 """
 
 from __future__ import annotations
@@ -30,15 +30,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_end im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Seconds to try for a number before giving up.
+#: How many seconds a writer tries to claim an event number.
 PATIENCE = 120.0
 
-#: Seconds between the questions for an event that exists and cannot be read. It was destroyed, unless the server that
-#: answers was the leader until just now: it may still answer from its past, and the chain would break over that.
+#: The pauses, in seconds, between attempts to read an event that exists but cannot be read. Such an event was
+#: destroyed, unless the server has just lost its leadership and returns stale data, which would break the chain.
 _STALE_PAUSES = (0, 0.1, 0.4, 1, 3)
 
-#: Keys in one event, characters of a key's detail and of the event's own: an event then fits any vault. More keys make
-#: more events.
+#: The maximum number of keys in one event; more keys are split over several events. Together with the next two limits,
+#: this keeps an event small enough for every vault backend.
 KEYS_PER_EVENT = 500
 #: The maximum number of characters in the detail of one key.
 DETAIL_LIMIT = 300
@@ -48,26 +48,26 @@ TEXT_LIMIT = 2000
 
 @dataclass(frozen=True)
 class _End:
-    """The last event: its head and its bytes; None where there is none, or the vault does not have it."""
+    """The last event of a log. ``content`` is None if the log is empty or the vault no longer has the event's bytes."""
 
     head: Head
     content: bytes | None = field(repr=False)
 
 
-#: The end of a vault's log as this process saw it last: the next event is tried behind it at once.
+#: By vault, the last event that this process has observed. A writer tries the next number without searching.
 _seen: WeakKeyDictionary[Vault, _End] = WeakKeyDictionary()
 
 
 def find_move(vault: Vault) -> moved_vault.Move | None:
-    """Where the vault was migrated to, if it was."""
+    """Return where the vault was migrated to according to its event log, or None if it was not migrated."""
     end = _find_end(vault, Head(0, ZEROS))
     return moved_vault.move_of(vault, end.content)
 
 
 def require_open(vault: Vault) -> None:
-    """Raise VaultMoved when the vault takes no new keys.
+    """Raise VaultMoved if the vault was migrated and therefore accepts no new keys.
 
-    For who is about to write a key and then its event: the event needs the end of the log, which is looked for here.
+    Call this before storing a key. It caches the end of the log, which the key's event will need.
     """
     end = _catch_up(vault, _seen.get(vault))
     _require_here(moved_vault.move_of(vault, end.content))
@@ -75,6 +75,7 @@ def require_open(vault: Vault) -> None:
 
 
 def _require_here(migration: moved_vault.Move | None) -> None:
+    """Raise VaultMoved, naming the new vault, unless ``migration`` is None."""
     if migration:
         raise VaultMoved(
             f"vault: it was migrated to {migration.destination} (event {migration.number} of its log), and accepts no "
@@ -95,21 +96,22 @@ def append(
     signing_key: object = None,
     new_keys: bool = False,
 ) -> Head:
-    """Append what happened, durably; returns the head that then holds it.
+    """Durably append an event, or several if there are many keys, and return the last one's number and digest.
 
     Args:
         outcome: ``success``, ``refused``, ``failed`` or ``alarm``.
-        actor, host: who did it, and the host it was done for.
-        keys: pairs of key ID and detail; details are cut after DETAIL_LIMIT characters.
-        detail: cut after TEXT_LIMIT characters.
-        time: as the formats write it; now without it.
-        signing_key: a cryptography private key object that signs the event.
-        new_keys: the event is about keys that the vault did not have, or a request for keys.
+        actor: The user who performed the action.
+        host: The host for which the action was performed.
+        keys: Pairs of key ID and detail. Each detail is truncated to ``DETAIL_LIMIT`` characters.
+        detail: A description, which is truncated to ``TEXT_LIMIT`` characters.
+        time: A timestamp in the stored format. The default is the current time.
+        signing_key: A cryptography private key object that signs the event.
+        new_keys: Whether the event is about keys that the vault did not have, or about a request for keys.
 
     Raises:
-        VaultMoved: with ``new_keys``, when the vault went on elsewhere.
-        FormatError: when it would be no event.
-        VaultError: when the vault cannot take it.
+        VaultMoved: ``new_keys`` is true and the vault was migrated.
+        FormatError: The arguments do not form a valid event.
+        VaultError: The vault cannot store the event.
     """
     key_details = [(key_id, text[:DETAIL_LIMIT]) for key_id, text in keys]
     timestamp = time or times.write_time(times.now())
@@ -139,14 +141,14 @@ def append(
 
 
 def read_head(vault: Vault) -> Head:
-    """The head of the log, as a writer sees it."""
+    """Return the number and digest of the last event, as a writer would find it, without verifying the log."""
     end = _find_end(vault, Head(0, ZEROS))
     _seen[vault] = end
     return end.head
 
 
 def find_lost(vault: Vault, heads: Iterable[Head]) -> list[Head]:
-    """Those of the heads, seen before, that the log does not have any more; one question to the vault for all."""
+    """Return the earlier log heads whose events are now missing or different, in ascending order, using one query."""
     distinct = {head for head in heads if head.number}
     expected = sorted(distinct, key=lambda head: (head.number, head.digest))
     objects = vault.read(paths.event(head.number) for head in expected)
@@ -165,12 +167,12 @@ def verify(
     signing_certificates: Sequence[bytes] = (),
     since: int = 1,
 ) -> event_check.LogReport:
-    """Read and check the whole log.
+    """Read the whole event log, and verify its numbering, hash chain and signatures.
 
     Args:
-        expected_heads: heads that were seen before (receipts, approvals, exports); the log must hold each of them.
-        signing_certificates: DER; signed events must verify with one of them.
-        since: return events from this number on; all are checked.
+        expected_heads: Earlier log heads, from receipts, approvals or exports. The log must contain each of them.
+        signing_certificates: DER certificates. A signed event must verify with one of them.
+        since: The number of the first event to return. All events are checked.
     """
     expected = tuple(expected_heads)
     expected_numbers = {head.number for head in expected}
@@ -186,6 +188,11 @@ def verify(
 
 
 def _claim(vault: Vault, encode_event: Callable[[_End], bytes]) -> Head:
+    """Store an event under the next free number, encoding it again whenever another writer takes that number first.
+
+    Raises:
+        VaultUnavailable: No number could be claimed within ``PATIENCE`` seconds.
+    """
     deadline = clock.monotonic() + PATIENCE
     cached = _seen.pop(vault, None)
     if cached and cached.head.number >= vault.recall_end(paths.EVENTS):
@@ -212,12 +219,13 @@ def _claim(vault: Vault, encode_event: Callable[[_End], bytes]) -> Head:
 
 
 def _keep(vault: Vault, end: _End) -> None:
+    """Cache the log's last event in this process, and share its number with the other workers."""
     _seen[vault] = end
     vault.share_end(paths.EVENTS, end.head.number)
 
 
 def _catch_up(vault: Vault, cached: _End | None) -> _End:
-    """The end, searched from the last event that this task or another worker has seen, if the vault still has that."""
+    """Find the log's last event, starting at the latest one that any worker has observed if the vault still has it."""
     number = vault.recall_end(paths.EVENTS)
     if cached:
         number = max(number, cached.head.number)
@@ -237,10 +245,13 @@ def _catch_up(vault: Vault, cached: _End | None) -> _End:
 
 
 def _find_behind(vault: Vault, taken: Head, attempt: int) -> _End:
-    """The end to follow when the number of ``taken`` was claimed by another writer; its digest is of the one before.
+    """Return the event to append to after another writer has claimed an event number first.
 
-    Mostly that writer's event is the last one, so it is followed at once; whoever loses again and again looks for the
-    end. If the object was destroyed, the chain goes over it.
+    That writer's event is usually the last one, so it is used directly. Every fourth attempt searches for the end of
+    the log instead. If the event's object was destroyed, the hash chain skips it.
+
+    Args:
+        taken: The number that the other writer claimed, with the digest of the event before it.
     """
     if attempt % 4 != 3:
         content = _read_content(vault, taken.number)
@@ -250,7 +261,10 @@ def _find_behind(vault: Vault, taken: Head, attempt: int) -> _End:
 
 
 def _find_end(vault: Vault, start: Head) -> _End:
-    """The end of the walk that goes on behind ``start``, whose digest holds unless the vault has its bytes."""
+    """Find and read the last event of the unbroken sequence that continues after ``start``.
+
+    If the vault does not have that event's bytes, the result has the digest of ``start``.
+    """
     number = find_end(vault, start.number)
     content = _read_content(vault, number) if number else None
     if content is None:
@@ -259,7 +273,7 @@ def _find_end(vault: Vault, start: Head) -> _End:
 
 
 def _read_content(vault: Vault, number: int) -> bytes | None:
-    """The bytes of an event whose number is taken; None when it was destroyed."""
+    """Read an event that is known to exist, retrying in case of stale data. Return None if it was destroyed."""
     path = paths.event(number)
     for pause in _STALE_PAUSES:
         clock.sleep(pause)

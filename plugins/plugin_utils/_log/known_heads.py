@@ -2,13 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The heads of a vault's event log that this controller has seen, kept outside the vault (docs/formats.md).
+"""Detect the rollback of a vault with the event log heads that this controller has stored (docs/formats.md).
 
-A restored backup lacks some of them, also after its log has grown past their numbers. A log is identified by its first
-event, so a new vault at an old path starts afresh. A head binds the location where it was seen: agents' copies and
-restore exercises have their own events. The head of a hold or a destruction binds every copy of the vault.
+A restored backup lacks some of these heads, even after its log has grown past their numbers. A log is identified by its
+first event, so a new vault at an old path starts afresh. A head normally applies only to the vault address at which it
+was observed, because agents' copies and restore exercises have their own events. The head of a hold or a destruction
+applies to every copy of the vault.
 
-Each head is an empty file, so parallel workers need no lock and a killed run leaves nothing half-written.
+Each head is an empty file, so parallel workers need no lock, and a killed run leaves no partly written file.
 """
 
 from __future__ import annotations
@@ -28,21 +29,24 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _EVERYWHERE = "all"
 #: The name of a head file: the scope, the event number and the digest.
 _NAME = re.compile(r"([0-9a-z]+)-([0-9]{1,12})-([0-9a-f]{64})")
-#: Files of one scope at which the older ones are compared with the vault and removed.
+#: When a scope has this many older head files, those whose events the vault still has are removed.
 _MOST = 32
 
 
 def locate_state() -> Path:
-    """The controller's state directory."""
+    """Return the path of the controller's state directory."""
     state_home = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
     return Path(state_home, "keyops-controller")
 
 
 def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
-    """Keep a head that the vault has now.
+    """Store the number and digest of one of the vault's events on the controller, to detect a later rollback.
+
+    Args:
+        binds_copies: Whether every copy of the vault must have the event, and not only the vault at this address.
 
     Raises:
-        StateError: the state directory cannot be written.
+        StateError: The state directory cannot be written.
     """
     directory = _locate(vault)
     if directory is None:
@@ -67,10 +71,10 @@ def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
 
 
 def find_lost(vault: Vault, expected: Iterable[Head] = ()) -> list[Head]:
-    """The known and the expected heads that the vault's log does not have, the highest last.
+    """Return the stored and the expected event log heads that the vault's log lacks, in ascending order.
 
     Raises:
-        StateError: the state directory cannot be read.
+        StateError: The state directory cannot be read.
     """
     heads = list(_read(vault).values())
     heads.extend(expected)
@@ -78,7 +82,7 @@ def find_lost(vault: Vault, expected: Iterable[Head] = ()) -> list[Head]:
 
 
 def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
-    """A message if the vault is behind a known head."""
+    """Return a message for the user if the vault's log lacks an event that it is known to have had, or else None."""
     lost = find_lost(vault, expected)
     if not lost:
         return None
@@ -90,7 +94,7 @@ def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
 
 
 def list_warnings(vault: Vault) -> list[str]:
-    """For a recovery, which nothing here may stop."""
+    """Return a warning if the vault was rolled back or the state directory is unreadable; neither stops a recovery."""
     try:
         message = explain_rollback(vault)
     except StateError as error:
@@ -99,14 +103,14 @@ def list_warnings(vault: Vault) -> list[str]:
 
 
 def require_current(vault: Vault, expected: Iterable[Head] = ()) -> None:
-    """Raise VaultRolledBack if the vault is behind a known head."""
+    """Raise VaultRolledBack if the vault's log lacks an event that it is known to have had."""
     message = explain_rollback(vault, expected)
     if message:
         raise VaultRolledBack(f"nothing was destroyed, because {message}")
 
 
 def forget(vault: Vault, heads: Iterable[Head]) -> None:
-    """Stop expecting heads whose loss was accepted."""
+    """Remove stored event log heads after an operator has accepted the loss of their events."""
     accepted = set(heads)
     try:
         _remove(path for path, known in _read(vault).items() if known in accepted)
@@ -115,7 +119,7 @@ def forget(vault: Vault, heads: Iterable[Head]) -> None:
 
 
 def _locate(vault: Vault) -> Path | None:
-    """None for a vault without events, and for a request that is carried in a file."""
+    """Return the directory for a vault's event log heads, or None if it has no events or is a recovery request file."""
     if not vault.place or vault.place.startswith("request_file "):
         return None
 
@@ -126,10 +130,12 @@ def _locate(vault: Vault) -> Path | None:
 
 
 def _name_scope(vault: Vault) -> str:
+    """Return a short hash of the vault's address, which prefixes the files that apply only to that address."""
     return canonical.hash_bytes(os.fsencode(vault.place))[:16]
 
 
 def _read(vault: Vault) -> Mapping[Path, Head]:
+    """Return, by file, the event log heads that this controller has stored and that apply to this vault."""
     directory = _locate(vault)
     if directory is None:
         return {}
@@ -143,6 +149,7 @@ def _read(vault: Vault) -> Mapping[Path, Head]:
 
 
 def _list(directory: Path, scopes: list[str]) -> dict[Path, Head]:
+    """Parse the file names that begin with one of ``scopes``, and return the event log heads by file."""
     heads = {}
     for name in os.listdir(directory):
         match = _NAME.fullmatch(name)
@@ -168,6 +175,7 @@ def _sync(directory: Path) -> None:
 
 
 def _explain_failure(error: OSError) -> StateError:
+    """Convert a failure to access the controller's state directory into an error with a remedy."""
     return StateError(
         f"the controller cannot keep the head of the event log in {locate_state()} ({error.strerror}), so it would "
         "not detect a restored backup; set XDG_STATE_HOME to a writable directory that persists"

@@ -2,12 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A vault that went on elsewhere takes no new keys; what it has can still be read.
+"""Detect that a vault was migrated. Such a vault accepts no new keys, but can still be read.
 
-Its last event says where it went (plugin_utils/_tasks/vault_migration.py). The vault there has the same last event, so
-the place
-decides. Approving and recovering leave events, in an old vault too: each of them begins with the number of the event
-that says where the vault went. So the last event alone tells, whoever writes at the same time.
+Its last event names the destination (plugin_utils/_tasks/vault_migration.py). The new vault has the same last event, so
+the vault's address decides which of the two it is. Approvals and recoveries still write events to an old vault, and the
+detail of each begins with the number of the migration event. The last event alone therefore reveals a migration, even
+with concurrent writers.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: The action of the event.
+#: The action of the migration event.
 ACTION = "migrate"
 
 _MOVE = re.compile(r"to (?P<destination>.+): \d+ objects, compared; from (?P<source>.+)")
@@ -29,24 +29,24 @@ _LATER = re.compile(r"after event (\d{1,12}): ")
 
 @dataclass(frozen=True)
 class Move:
-    """Where a vault went, and the number of the event that says so."""
+    """The migration of a vault: the number of the event that records it, and the address of the new vault."""
 
     number: int
     destination: str
 
 
 def write_detail(destination: str, source: str, objects: int) -> str:
-    """The event's detail."""
+    """Return the detail text of the event that records a vault migration."""
     return f"to {destination}: {objects} objects, compared; from {source}"
 
 
 def write_detail_after(migration: Move, text: str) -> str:
-    """The detail of an event that comes later."""
+    """Prefix the detail text of an event in a migrated vault with the number of the migration event."""
     return f"after event {migration.number}: {text}"
 
 
 def move_of(vault: Vault, last_event: bytes | None) -> Move | None:
-    """Where the vault went, by its last event; None where it did not go."""
+    """Return where the vault was migrated to according to its last event, or None if it was not migrated."""
     event = _find_event(last_event)
     if event is None:
         return None
@@ -65,10 +65,10 @@ def move_of(vault: Vault, last_event: bytes | None) -> Move | None:
 
 
 def _is_left(address: str, destination: str, source: str) -> bool:
-    """Whether the vault at this place is the old one.
+    """Return whether the vault at this address is the old vault of a migration from ``source`` to ``destination``.
 
-    A server can have several names. So a vault of the destination's kind under a third name counts as the new one: it
-    is better to take a key into an old vault than to refuse all in the new one.
+    A server can have several names, so a third address with the destination's backend counts as the new vault. Storing
+    a key in the old vault is less harmful than refusing all keys in the new one.
     """
     if not address or address == destination:
         return False
@@ -81,4 +81,5 @@ def _is_left(address: str, destination: str, source: str) -> bool:
 
 
 def _find_event(content: bytes | None) -> Event | None:
+    """Parse an event without verifying it. Return None if it is missing or malformed."""
     return next(event_statement.parse_all([content]), None)

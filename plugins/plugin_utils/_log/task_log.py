@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Writes the events of one task: what succeeded, and what was refused or failed, before the error goes on."""
+"""Write the events of one task: its successes, and its refusals and failures before their errors propagate."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass(frozen=True)
 class TaskLog:
-    """The event log, with the author of this task's events."""
+    """A writer for the event log that adds the actor, host and signature of one task to each event."""
 
     vault: Vault
     actor: str
@@ -43,13 +43,13 @@ class TaskLog:
         detail: str = "",
         new_keys: bool = False,
     ) -> Head:
-        """Append one event.
+        """Append an event to the vault's log, and store the new log head on the controller.
 
         Args:
-            action: for example ``archive``.
+            action: For example, ``archive``.
             outcome: ``success``, ``refused``, ``failed`` or ``alarm``.
-            keys: pairs of key ID (or the empty string) and a detail. Control characters are escaped.
-            new_keys: a vault that went on elsewhere refuses the event (``VaultMoved``).
+            keys: Pairs of key ID (or the empty string) and detail. Control characters are escaped.
+            new_keys: Whether a migrated vault must refuse the event with ``VaultMoved``.
         """
         head = event_log.append(
             self.vault,
@@ -66,7 +66,10 @@ class TaskLog:
         return head
 
     def remember_head(self, head: Head, binds_copies: bool = False) -> None:
-        """Keep a head outside the vault. Work that is done does not fail for want of a state directory."""
+        """Store an event's number and digest on the controller to detect a later rollback, except in check mode.
+
+        An unusable state directory causes only a warning, so that completed work does not fail.
+        """
         if self.check_mode:
             return
 
@@ -77,7 +80,7 @@ class TaskLog:
 
     @contextmanager
     def refusals_recorded(self, action: str, key_ids: Iterable[str]) -> Iterator[None]:
-        """Log an error of the block, and re-raise it. Nothing is written in check mode or without a vault."""
+        """Log a KeyopsError from the block as an event, except in check mode or without a vault, and re-raise it."""
         try:
             yield
         except KeyopsError as error:
@@ -89,11 +92,12 @@ class TaskLog:
 
 
 def _name_class(error: KeyopsError) -> str:
-    """Of a failure on a host, the class that the host reported."""
+    """Return the name of an error's class or, for a failure on a host, the class name that the host reported."""
     host_result = getattr(error, "result", {})
     return str(host_result.get("error_class", type(error).__name__))
 
 
 def _is_refusal(error: KeyopsError) -> bool:
+    """Return whether an error is a deliberate refusal or a recovery error, rather than a technical failure."""
     error_class = getattr(_errors, _name_class(error), None)
     return isinstance(error_class, type) and issubclass(error_class, (Refusal, RecoveryError))

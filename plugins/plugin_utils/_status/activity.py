@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What is under way in a vault: open recovery requests and decisions, deposits without a receipt, and the last drill.
+"""Find the open recovery requests and decisions of a vault, its deposits without a receipt, and its last drill.
 
-Statements are verified before they count. The event log, which says what was completed, is taken as it is: the audit
-and ``verify_log`` verify it.
+Signed statements are verified before they count. The event log, which shows what was completed, is not verified here;
+the audit and ``verify_log`` do that.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: The events that ``read_activity`` needs.
+#: The actions of the events that ``read_activity`` needs.
 ACTIONS = ("recover", "recover_data", "protect", "retire", "lift_hold", "deposit")
 _SUBJECT = re.compile(r"(?:request|decision) ([0-9a-f]{64})")
 _DEPOSIT = re.compile(r"group (.+): \d+ keys, digest ([0-9a-f]{64})")
@@ -65,11 +65,12 @@ _PAGE = 200
 
 @dataclass(frozen=True)
 class Activity:
-    """The rows are those of the status (docs/reference/status.md).
+    """The unfinished work in a vault, as rows of the status (docs/reference/status.md).
 
     Attributes:
-        unreceipted: by group, when its last deposit was written, if there is no receipt for that one.
-        invalid: paths of requests and decisions that do not verify.
+        drill: The last completed drill.
+        unreceipted: By escrow group, the time of its last deposit, if that deposit has no receipt.
+        invalid: The paths of recovery requests and decisions that do not verify.
     """
 
     requests: list[RequestRow]
@@ -80,7 +81,7 @@ class Activity:
 
 
 def read_events(vault: Vault, key_ids: Collection[str] = ()) -> list[Event]:
-    """The events of ``ACTIONS``, and the alarms; with key IDs, all events."""
+    """Read at least the events with one of ``ACTIONS`` and the alarms. If key IDs are given, read all events."""
     return list(event_statement.parse_all(_walk_event_contents(vault, include_all=bool(key_ids))))
 
 
@@ -95,7 +96,7 @@ def _walk_event_contents(vault: Vault, include_all: bool) -> Iterator[bytes]:
 
 
 def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:
-    """Everything that somebody has begun and nobody has completed."""
+    """Return the open recovery requests and decisions, the escrow deposits without a receipt, and the last drill."""
     now = times.write_time(times.now())
     completed = _list_completed(events)
     request_rows: list[RequestRow] = []
@@ -137,6 +138,7 @@ def _walk_request_and_decision_paths(vault: Vault) -> Iterator[str]:
 
 
 def _is_void(vault: Vault, envelope: bytes) -> bool:
+    """Return whether a recovery request's host is out of service or was rebuilt, or a banned key signed the request."""
     try:
         stored_requests.require_standing(vault, envelope)
     except (BannedRefused, HostRefused):
@@ -145,7 +147,7 @@ def _is_void(vault: Vault, envelope: bytes) -> bool:
 
 
 def _list_completed(events: Iterable[Event]) -> dict[str, dict[str, str]]:
-    """By the ID of a request or decision and by key ID, when it was carried out."""
+    """Return when each recovery request or decision was first carried out, by its ID and then by key ID."""
     completed: dict[str, dict[str, str]] = {}
     for event in events:
         if event.action not in ACTIONS or event.outcome != "success":
@@ -162,6 +164,7 @@ def _list_completed(events: Iterable[Event]) -> dict[str, dict[str, str]]:
 
 
 def _find_unreceipted(survey: Survey, events: Iterable[Event]) -> dict[str, str]:
+    """Return, by current escrow group, the time of its last deposit if the group has sent no receipt for it."""
     last_deposits = {}
     for event in events:
         if event.action != "deposit":
@@ -181,12 +184,17 @@ def _find_unreceipted(survey: Survey, events: Iterable[Event]) -> dict[str, str]
 
 
 def _describe_drill(request: RecoveryRequest, completed: str) -> DrillRow:
+    """Return the status row of a recovery drill, with its duration from the request to the time ``completed``."""
     duration = times.parse(completed) - times.parse(request.created)
     seconds = max(int(duration.total_seconds()), 0)
     return {"host": request.host, "completed": completed, "seconds": seconds}
 
 
 def _list_remaining(survey: Survey, key_ids: Iterable[str], completed: Collection[str]) -> list[Recoverability]:
+    """Return the archived keys for which a recovery request or decision has yet to be carried out.
+
+    Keys that are destroyed, approved for destruction or written off are omitted.
+    """
     remaining = []
     for key_id in key_ids:
         if key_id not in survey.keys or key_id in completed:
@@ -200,6 +208,7 @@ def _list_remaining(survey: Survey, key_ids: Iterable[str], completed: Collectio
 def _describe_request(
     vault: Vault, survey: Survey, request_id: str, request: RecoveryRequest, completed: Collection[str]
 ) -> Iterator[RequestRow]:
+    """Yield the status row of a recovery request, or nothing if none of its keys remains to be recovered."""
     remaining = _list_remaining(survey, request.key_ids, completed)
     if not remaining:
         return
@@ -238,6 +247,7 @@ def _read_approvals(vault: Vault, request_id: str) -> dict[str, dict[str, list[b
 def _describe_decision(
     vault: Vault, survey: Survey, decision_id: str, decision: Decision, completed: Collection[str]
 ) -> Iterator[DecisionRow]:
+    """Yield the status row of a quorum's decision, or nothing if no key remains for which to carry it out."""
     hold_counts = {}
     for page in decisions.read_targets(vault, decision):
         for target in page:
@@ -284,7 +294,10 @@ class _GroupProgress(NamedTuple):
 
 
 class _Votes:
-    """Who has approved one request or decision, and who is awaited. For display: it authorizes nothing."""
+    """The agents who have approved one recovery request or decision, and those whose approval is awaited.
+
+    This is only for display, and authorizes nothing.
+    """
 
     def __init__(self, roster: Roster) -> None:
         self._roster = roster
@@ -294,7 +307,10 @@ class _Votes:
         self._is_possible = True
 
     def count(self, revisions: Iterable[Record], poll: Poll) -> None:
-        """Add a key for which any group of these revisions will do; the one that is closest to a quorum is shown."""
+        """Count the approvals for one key, for which a quorum of any recovery group in ``revisions`` is sufficient.
+
+        The awaited agents are taken from the group that is closest to its quorum.
+        """
         groups = []
         for revision in revisions:
             for group in revision.groups:
@@ -315,7 +331,7 @@ class _Votes:
             self._awaited.update(closest.awaited)
 
     def describe(self) -> VoteSummary:
-        """Members of a row."""
+        """Return the progress towards a quorum, as members of a status row."""
         return {
             "approved": sorted(self._approved),
             "awaited": sorted(self._awaited),

@@ -2,11 +2,12 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Would this key come back today? ``assess`` is the only answer; it reads nothing and has no clock.
+"""Decide whether an archived key can be recovered today. Only ``assess`` decides this; it uses no I/O and no clock.
 
-A key is recoverable when one revision is not frozen, its sealed key is in the vault, and ``threshold`` agents of one of
-its groups can approve. An agent can approve when their share is in the vault, today's inventory lists the same
-encryption and signing keys, they are not reported lost, and their last proof did not fail. Names are never compared.
+A key is recoverable if it has a revision that is not frozen, whose sealed key is in the vault, and in one of whose
+groups ``threshold`` agents can approve. An agent can approve if their share is in the vault, the current inventory
+lists the same encryption and signing keys, they are not reported lost, and their last proof did not fail. Names of
+agents are never compared.
 
 These are the conditions of a real recovery (_statements/quorum.py), which accepts superseded revisions and expired
 certificates.
@@ -43,15 +44,15 @@ ABSENT = "absent"  # the deposit does not have the key
 
 @dataclass(frozen=True, slots=True)
 class ArchivedKey:
-    """What the vault has about one key.
+    """The state of one key in the vault.
 
     Attributes:
-        revisions: the valid ones, oldest first; empty if there is none.
-        missing: paths of sealed keys and shares that these name, and that are absent or damaged.
-        holds: reasons of the holds that are in force.
-        condemned_by: the decision by which its destruction has begun, if that is not finished.
-        new_host: the host that has it now, if that of its records was renamed.
-        write_off: the reason of its write-off, which counts only while nobody can recover it.
+        revisions: The valid revisions, oldest first. There may be none.
+        missing: The paths of the revisions' sealed keys and shares that are absent or damaged.
+        holds: The reasons of the holds that are in force.
+        condemned_by: The ID of the decision under which the key's destruction has begun, if that is unfinished.
+        new_host: The host that has the key now, if the host in its records was renamed.
+        write_off: The reason of the key's write-off, which counts only while the key cannot be recovered.
     """
 
     key_id: str
@@ -65,7 +66,7 @@ class ArchivedKey:
     write_off: str | None = None
 
     def is_without_host(self, hosts: Collection[str]) -> bool:
-        """Whether it is still archived, and from none of these hosts."""
+        """Return whether the key is still archived but belongs to none of these hosts."""
         if self.is_destroyed or self.new_host or not self.revisions:
             return False
         return all(revision.host not in hosts for revision in self.revisions)
@@ -73,14 +74,14 @@ class ArchivedKey:
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """One way to recover a key: one group of one revision.
+    """One way to recover a key: one recovery group of one revision.
 
     Attributes:
-        holders: today's agents who can approve.
-        proven: those of them with a current proof.
-        former: names of agents who are no longer in the inventory, and whose shares are in the vault.
-        reachable: those of ``former`` who are not reported lost, and so could still hand their shares over.
-        stored: number of the group's shares in the vault.
+        holders: The current agents who can approve.
+        proven: The holders who have a current proof.
+        former: The names of agents who are no longer in the inventory, and whose shares are in the vault.
+        reachable: The former agents who are not reported lost, and so could still hand over their shares.
+        stored: The number of the group's shares in the vault.
     """
 
     revision: Record = field(repr=False)
@@ -93,17 +94,17 @@ class Route:
 
     @property
     def margin(self) -> int:
-        """How many more agents can be lost; negative if there is no quorum."""
+        """The number of agents that can be lost without losing the quorum; negative if there is no quorum."""
         return len(self.holders) - self.group.threshold
 
     @property
     def can_reach_quorum(self) -> bool:
-        """Return whether today's agents have a quorum, or would have one after a handover."""
+        """Whether the current agents have a quorum, or would have one if former agents handed over their shares."""
         return self.margin + len(self.reachable) >= 0
 
     @property
     def risks(self) -> tuple[str, ...]:
-        """NO_MARGIN and UNPROVEN, where they apply."""
+        """The risks to the quorum: ``NO_MARGIN`` if no agent is spare, ``UNPROVEN`` if too few have a current proof."""
         risks = []
         if self.margin <= 0:
             risks.append(NO_MARGIN)
@@ -114,14 +115,14 @@ class Route:
 
 @dataclass(frozen=True, slots=True)
 class Recoverability:
-    """The answer for one key.
+    """The assessment of one archived key.
 
     Attributes:
-        obstacle: why it is not recoverable, or None.
-        routes: those that no freeze blocks, the best first.
-        former_quorum: names of former agents who can decrypt it without any of today's.
-        deposits: by escrow group, its state in the last deposit for which that group has sent a receipt.
-        is_written_off: nobody can recover it, and an operator has accepted that.
+        obstacle: The reason why the key is not recoverable, or None.
+        routes: The ways to recover the key that no freeze blocks, best first.
+        former_quorum: The names of former agents who can decrypt the key without any current agent.
+        deposits: By escrow group, the key's state in the last deposit for which that group has sent a receipt.
+        is_written_off: Whether the key cannot be recovered and an operator has accepted that.
     """
 
     key: ArchivedKey
@@ -133,22 +134,22 @@ class Recoverability:
 
     @property
     def is_recoverable(self) -> bool:
-        """Whether today's agents can recover it."""
+        """Whether the current recovery agents can recover the key."""
         return self.obstacle is None
 
     @property
     def needs_attention(self) -> bool:
-        """Return whether it should be recoverable and is not."""
+        """Whether the key is unrecoverable although it was neither destroyed nor written off."""
         return not (self.is_recoverable or self.key.is_destroyed or self.is_written_off)
 
     @property
     def risks(self) -> tuple[str, ...]:
-        """Why a recoverable key is at risk."""
+        """The reasons why a recoverable key is at risk; empty for an unrecoverable key."""
         return () if self.obstacle else self.routes[0].risks
 
 
 def assess(key: ArchivedKey, roster: Roster, deposits: Sequence[Deposit] = ()) -> Recoverability:
-    """Evaluate one key against today's agents."""
+    """Evaluate whether the current recovery agents can recover an archived key, and its state in escrow deposits."""
     if key.is_destroyed:
         return Recoverability(key, DESTROYED, (), (), {})
     if key.condemned_by:
@@ -177,13 +178,17 @@ def assess(key: ArchivedKey, roster: Roster, deposits: Sequence[Deposit] = ()) -
 
 
 def is_beyond_recovery(key: ArchivedKey, roster: Roster) -> bool:
-    """Return whether neither unfreezing nor a handover could make an archived key recoverable."""
+    """Return whether an archived key would stay unrecoverable even after unfreezing it and handing over shares.
+
+    A key that is destroyed or approved for destruction does not count.
+    """
     if key.is_destroyed or key.condemned_by:
         return False
     return not any(route.can_reach_quorum for route in _list_routes(key, roster))
 
 
 def _list_routes(key: ArchivedKey, roster: Roster) -> Iterator[Route]:
+    """Yield the available agents and shares of each recovery group, in each revision whose sealed key is intact."""
     for revision in key.revisions:
         if paths.sealed_key(revision.sealed_key) in key.missing:
             continue
@@ -211,6 +216,7 @@ def _list_routes(key: ArchivedKey, roster: Roster) -> Iterator[Route]:
 
 
 def _rank(route: Route) -> tuple[int, ...]:
+    """Return a sort key that is greatest for the most reliable way to recover a key."""
     has_quorum = route.margin >= 0
     has_enough_shares = route.stored >= route.group.threshold
     return (
@@ -224,6 +230,7 @@ def _rank(route: Route) -> tuple[int, ...]:
 
 
 def _find_obstacle(key: ArchivedKey, routes: Sequence[Route], usable: Sequence[Route]) -> str | None:
+    """Return why a key is not recoverable, or None. ``usable`` are the ``routes`` that are not frozen, best first."""
     if usable and usable[0].margin >= 0:
         return None
     if all(route.stored < route.group.threshold for route in routes):
@@ -232,7 +239,11 @@ def _find_obstacle(key: ArchivedKey, routes: Sequence[Route], usable: Sequence[R
 
 
 def _compare_deposit(deposit: Deposit, routes: Sequence[Route], roster: Roster) -> str:
-    """The state of a key in a deposit; ``routes`` are those of the escrow group, oldest first."""
+    """Return whether a key is current, outdated, unusable or absent in an escrow deposit.
+
+    Args:
+        routes: The ways in which the escrow group can recover the key, oldest revision first.
+    """
     last_number = deposit.find_last_revision([route.revision for route in routes])
     deposited = [route for route in routes if route.revision.number <= last_number]
     if not deposited:

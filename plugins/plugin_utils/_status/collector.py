@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Python's search for garbage, paused where millions of objects are made that stay.
+"""Pause the garbage collector while millions of long-lived objects are created.
 
-Each time their number has grown by a quarter, Python looks through all of them for cycles that nothing refers to. An
-audit makes none, and this took a fifth of its time. What is in no cycle is still given back at once.
+Each time the number of objects has grown by a quarter, Python scans them all for unreachable cycles. An audit creates
+no such cycles, yet the scans took a fifth of its time. Objects outside cycles are still freed immediately.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from contextlib import contextmanager
 
 @contextmanager
 def pause_collector() -> Iterator[None]:
-    """Also a decorator."""
+    """Disable the garbage collector temporarily. Use this as a context manager or as a decorator."""
     was_enabled = gc.isenabled()
     gc.disable()
     try:

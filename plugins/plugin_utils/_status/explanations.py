@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An assessment in words: what is wrong, and who must do what next."""
+"""Explain the assessment of an archived key to the user: what is wrong, and who must do what next."""
 
 from __future__ import annotations
 
@@ -29,9 +29,11 @@ _DEPOSIT_STATES = {
 
 
 class Cause(NamedTuple):
-    """Why a key is not recoverable, and the next step; ``leaving`` are the former agents whose handover would do.
+    """The reason why a key is not recoverable, and the next step.
 
-    ``is_final`` means that only a backup or a copy on a host can help.
+    Attributes:
+        leaving: The former agents who can make the key recoverable by handing over their shares.
+        is_final: Whether only a backup, or a copy of the key on a host, can help.
     """
 
     text: str
@@ -41,7 +43,7 @@ class Cause(NamedTuple):
 
 
 def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
-    """Of a key that is not recoverable. Keys with the same problem get the same words."""
+    """Explain why an archived key is not recoverable, and what to do. Keys with the same problem get the same text."""
     key = assessed.key
     if assessed.obstacle == assessment.DESTROYED:
         return Cause("destroyed by a decision of its agents", "")
@@ -87,6 +89,7 @@ def _explain_missing_quorum(route: Route, key: ArchivedKey, roster: Roster) -> C
 
 
 def _explain_absence(group_name: str, recorded: RecordedAgent, key: ArchivedKey, roster: Roster) -> str:
+    """Return why an agent in a key's record cannot approve its recovery, or an empty string if the agent can."""
     agent = roster.find(recorded)
     if agent is None:
         if roster.is_lost(group_name, recorded):
@@ -103,14 +106,14 @@ def _explain_absence(group_name: str, recorded: RecordedAgent, key: ArchivedKey,
 
 
 def explain_handover(former: Iterable[str]) -> str:
-    """The steps that move the shares of former agents to today's."""
+    """Return the instruction for transferring the shares of these former agents to the current agents."""
     return (
         f"Run the playbook agents, which asks {', '.join(former)} to hand over their shares (docs/reference/agents.md)."
     )
 
 
 def explain_risk(route: Route, risk: str) -> str:
-    """Why a key with this best route is at risk."""
+    """Explain a risk to a key's best recovery group: it has no spare agent, or too few agents with a current proof."""
     group = route.group
     if risk == assessment.NO_MARGIN:
         return f"group {group.name} cannot lose any of {', '.join(agent.name for agent in route.holders)}"
@@ -118,7 +121,7 @@ def explain_risk(route: Route, risk: str) -> str:
 
 
 def explain_deposit(key_counts: Mapping[str, int]) -> str:
-    """What a deposit lacks, from the number of keys in each state; empty if it is current."""
+    """Describe what an escrow deposit lacks, given the number of keys in each state. Return "" if it is current."""
     parts = []
     for state, description in _DEPOSIT_STATES.items():
         if key_counts.get(state):
@@ -127,13 +130,13 @@ def explain_deposit(key_counts: Mapping[str, int]) -> str:
 
 
 def count_keys(number: int) -> str:
-    """``1 key``, ``2 keys``."""
+    """Return a number of keys as text, such as "1 key" or "2 keys"."""
     suffix = "" if number == 1 else "s"
     return f"{number} key{suffix}"
 
 
 def name_key(key: ArchivedKey) -> str:
-    """Host and location, as its newest revision has them."""
+    """Return a key's current host and location for display, or the start of its key ID if it has no valid record."""
     if not key.revisions:
         return key.key_id[:16]
 

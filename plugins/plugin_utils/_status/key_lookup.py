@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Finds archived keys by what people know of them, and describes single keys."""
+"""Search for archived keys by owner, host, certificate or key ID, and describe individual keys."""
 
 from __future__ import annotations
 
@@ -30,17 +30,17 @@ try:
 except ImportError as error:
     note_missing_library(error)
 
-#: Digits of the shortest key ID prefix: a shorter one would match many keys by chance.
+#: The minimum number of digits in a key ID prefix. A shorter prefix would match many keys by chance.
 _PREFIX = 6
-#: Around hexadecimal digits: the label that openssl prints, separators, and the invisible mark that Windows copies.
+#: What may surround pasted hexadecimal digits: openssl's label, separators, and Windows' invisible direction marks.
 _DECORATION = re.compile(r"^[a-z0-9 ]*=|^0x|[\s:\u200e\u200f.-]")
 
 
 def find_keys(survey: Survey, text: str) -> list[Recoverability]:
-    """The keys with this owner, host, e-mail address, serial number, thumbprint or key ID prefix, oldest first.
+    """Return the keys with this owner, host, e-mail address, serial number, thumbprint or key ID prefix, oldest first.
 
     Raises:
-        ObjectNotFound: there is none.
+        ObjectNotFound: No archived key matches.
     """
     query = _fold(text)
     digits = _DECORATION.sub("", query)
@@ -86,10 +86,12 @@ def _collect_names(key: ArchivedKey, certificates: Sequence[CertificateRow]) -> 
 
 
 def _fold(text: str) -> str:
+    """Normalize text for a comparison that ignores case, Unicode composition and surrounding white space."""
     return unicodedata.normalize("NFC", text).casefold().strip()
 
 
 def _has_number(key: ArchivedKey, certificates: Sequence[CertificateRow], digits: str) -> bool:
+    """Return whether the digits are a key ID prefix, or a certificate's thumbprint or hexadecimal or decimal serial."""
     serials = [int(row["serial"], 16) for row in certificates if row["serial"]]
     if len(digits) >= _PREFIX and key.key_id.startswith(digits):
         return True
@@ -101,7 +103,7 @@ def _has_number(key: ArchivedKey, certificates: Sequence[CertificateRow], digits
 
 
 def describe_certificates(key: ArchivedKey) -> list[CertificateRow]:
-    """A row for each certificate of any revision."""
+    """Return a result row for each distinct certificate in the revisions of an archived key."""
     rows: dict[bytes, CertificateRow] = {}
     for revision in key.revisions:
         for der in revision.certificates:
@@ -111,6 +113,7 @@ def describe_certificates(key: ArchivedKey) -> list[CertificateRow]:
 
 
 def _describe_certificate(der: bytes) -> CertificateRow:
+    """Return the result row of a certificate. If it cannot be parsed, the row has only its thumbprints."""
     sha1 = hashlib.sha1(der, usedforsecurity=False).hexdigest()
     sha256 = hashlib.sha256(der).hexdigest()
     try:
@@ -136,7 +139,12 @@ def _describe_certificate(der: bytes) -> CertificateRow:
 
 
 def describe_key(assessed: Recoverability, roster: Roster, hosts: Collection[str], alarms: Mapping[str, str]) -> KeyRow:
-    """The row of one key; its agents are those of the best route. ``alarms`` has reasons by key ID."""
+    """Return the result row of an archived key, with the agents of the recovery group that is best able to recover it.
+
+    Args:
+        hosts: All hosts in the inventory.
+        alarms: By key ID, the evidence that the key signs.
+    """
     key = assessed.key
     row: KeyRow = {
         "key_id": key.key_id,
@@ -184,7 +192,7 @@ def describe_key(assessed: Recoverability, roster: Roster, hosts: Collection[str
 
 
 def list_histories(key_ids: Iterable[str], events: Iterable[Event]) -> dict[str, list[HistoryRow]]:
-    """By key ID, the events that name the key."""
+    """Return, by key ID, a result row for each event that names the key."""
     histories: dict[str, list[HistoryRow]] = {key_id: [] for key_id in key_ids}
     for event in events:
         for key_id, detail in event.keys:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What to do about a status, the most urgent first. A step is a sentence and, where there is one, a command."""
+"""Recommend what to do about the status of a vault, most urgent first."""
 
 from __future__ import annotations
 
@@ -34,10 +34,11 @@ class _Step(NamedTuple):
 
 
 def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting: Collection[str]) -> list[NextStepRow]:
-    """``text`` and ``command`` of each step. Words in capitals in a command are for the user to replace.
+    """Return the actions that the operator should take next. Upper-case values in their commands are placeholders.
 
     Args:
-        waiting: the IDs of the keys whose former quorum is retired after a waiting period.
+        inventory: The inventory sources, as ``-i`` takes them.
+        waiting: The IDs of the keys whose former quorum will be retired after a waiting period.
     """
     if status["stale"]:  # any other advice would rest on data that may be incomplete
         return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
@@ -62,6 +63,7 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
 
 
 def _for_keys(survey: Survey) -> Iterator[_Step]:
+    """Recommend actions for unrecoverable keys, and for shares that still belong to former agents."""
     reachable_agents: set[str] = set()
     lost_agents: set[str] = set()
     mentioned_agents: set[str] = set()
@@ -91,6 +93,7 @@ def _for_keys(survey: Survey) -> Iterator[_Step]:
 
 
 def _for_alarms(status: Status) -> Iterator[_Step]:
+    """Recommend an investigation if there is evidence that an archived key signs."""
     if status["alarms"]:
         yield _Step(
             "Check the evidence of each alarm. If the key signs, revoke its certificates, replace it, and destroy its "
@@ -99,7 +102,7 @@ def _for_alarms(status: Status) -> Iterator[_Step]:
 
 
 def _for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:
-    """Recommend the playbook agents only where it can remove a former quorum now."""
+    """Recommend retiring former agents who still form a quorum, with a command only if that is possible now."""
     for row in status["retirements"]:
         if row["not_before"]:
             names = ", ".join(row["former_agents"])
@@ -118,6 +121,7 @@ def _for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]
 
 
 def _for_approvals(status: Status) -> Iterator[_Step]:
+    """Recommend the next action for each open recovery request that can still be completed."""
     for row in status["requests"]:
         if not row["possible"]:
             continue
@@ -134,6 +138,7 @@ def _for_approvals(status: Status) -> Iterator[_Step]:
 
 
 def _for_decisions(status: Status) -> Iterator[_Step]:
+    """Recommend the next action for each open quorum decision that can still be carried out."""
     for row in status["decisions"]:
         if not row["possible"]:
             continue
@@ -148,12 +153,16 @@ def _for_decisions(status: Status) -> Iterator[_Step]:
 
 
 def _ask(row: OpenRow, kind: str) -> str:
-    """Agents must get the code from the requester: anybody with a credential can put a request into the vault."""
+    """Return the instruction to have the awaited agents review a recovery request or decision.
+
+    Agents must get its authentication code from the requester, because any holder of a credential can store a request.
+    """
     agents = f"{row['needed']} of {', '.join(row['awaited'])}"
     return f"Have {agents} review {kind} {row['id'][:8]}, with the code that the requester gives them."
 
 
 def _for_agents(status: Status) -> Iterator[_Step]:
+    """Recommend replacing lost agents, collecting overdue proofs and replies, and renewing agents' certificates."""
     agents = status["agents"]
     renewal_limit = times.write_time(times.parse(status["time"]) + _RENEWAL)
 
@@ -177,6 +186,7 @@ def _for_agents(status: Status) -> Iterator[_Step]:
 
 
 def _for_deposits(status: Status) -> Iterator[_Step]:
+    """Recommend collecting the missing receipts of escrow deposits, and replacing deposits that are not current."""
     for row in status["deposits"]:
         if row["awaiting_receipt"]:
             yield _Step(

@@ -2,15 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Decides whether the vault lets a host give up a key that may have encrypted data.
+"""Decide whether a host may remove a key that may have encrypted data.
 
 This is the controller side of module_utils/_key_access/key_removal.py. It confirms an archive only if all of this is
 true:
 
 1. The vault is not known to be rolled back or migrated.
 2. The vault has the archive that the host's receipt names, complete and not frozen (confirmed_archives.py).
-3. Today's agents can recover that archive (assessment.py, as for the status). Agents whom the vault records as absent
-   do not count (absences.py).
+3. The current agents can recover that archive (assessment.py, as for the status). Agents whom the vault records as
+   absent do not count (absences.py).
 
 Signing keys and keys with ``destroy_unarchived`` never come here.
 """
@@ -44,17 +44,19 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 _WAIVER = "set destroy_unarchived: true in its item to lose it permanently"
 _ARCHIVE = "run the playbook archive (or key_archive) with an item for this key, or for its successor, that is present"
 _ABSENCES = {absences.LOST: "lost", absences.LEFT: "no longer an agent", absences.FAILED: "having failed a proof"}
-#: Keys that one error describes.
+#: The maximum number of keys that one error describes.
 _SHOWN = 10
 
 
 def confirm(
     vault: Vault | None, recovery_groups: Sequence[Mapping[str, Any]], removals: Sequence[Removal]
 ) -> dict[str, str]:
-    """Return what ``key_removal.authorize`` needs on the host: the confirmed sealed key by key ID.
+    """Confirm that keys to be removed from a host are recoverable, and return their sealed keys' digests by key ID.
+
+    The host passes the result to ``key_removal.authorize``.
 
     Raises:
-        KeyopsError: of the class of the first refusal, with the refusals of the first keys.
+        KeyopsError: A removal is refused. The error has the first refusal's class and the first refusals' messages.
     """
     refusals = list(find_refusals(vault, recovery_groups, removals).values())
     if refusals:
@@ -64,7 +66,7 @@ def confirm(
 
 
 def join_refusals(refusals: Sequence[KeyopsError]) -> str:
-    """Return one message for several refusals."""
+    """Combine the errors for several keys that may not be removed into one message of limited length."""
     messages = [str(refusal) for refusal in refusals[:_SHOWN]]
     if len(refusals) > _SHOWN:
         messages.append(f"{len(refusals) - _SHOWN} more keys are kept")
@@ -74,10 +76,10 @@ def join_refusals(refusals: Sequence[KeyopsError]) -> str:
 def find_refusals(
     vault: Vault | None, recovery_groups: Sequence[Mapping[str, Any]], removals: Sequence[Removal]
 ) -> dict[str, KeyopsError]:
-    """Return, by key reference, why each key that must stay on its host may not be removed.
+    """Return, by key location, an error for each key that must stay on its host because it may not be recoverable.
 
     Args:
-        recovery_groups: today's agents. If empty, they are taken from each archive.
+        recovery_groups: The current recovery groups. If empty, the agents are taken from each key's archive record.
     """
     removals = [removal for removal in removals if removal.needs_archive]
     if not removals:
@@ -106,6 +108,7 @@ def find_refusals(
 
 
 def _find_staleness(vault: Vault) -> KeyopsError | None:
+    """Return an error if the vault was migrated or rolled back, or else None."""
     migration = event_log.find_move(vault)
     if migration:
         return VaultMoved(f"the vault was migrated to {migration.destination}; set keyops_vault to that one")
@@ -117,7 +120,7 @@ def _find_staleness(vault: Vault) -> KeyopsError | None:
 
 
 def _find_destroyed(vault: Vault, marked: frozenset[str]) -> frozenset[str]:
-    """Return the marked keys whose archive is destroyed, or is about to be."""
+    """Return which of the keys that are marked as destroyed really are destroyed, or are approved for destruction."""
     try:
         destroyed = destroyed_archives.find(vault, marked)
         return destroyed.union(decisions.find_condemned(vault, marked))
@@ -126,7 +129,7 @@ def _find_destroyed(vault: Vault, marked: frozenset[str]) -> frozenset[str]:
 
 
 class _Rosters:
-    """Today's agents for each archive. Each distinct set of agents is read once."""
+    """A cache of the current recovery agents of each archived key, which reads each distinct set of agents once."""
 
     def __init__(self, vault: Vault, recovery_groups: Sequence[Mapping[str, Any]]) -> None:
         self._vault = vault
@@ -134,7 +137,7 @@ class _Rosters:
         self._known: dict[frozenset[tuple[str, bytes]], Roster] = {}
 
     def read(self, key: ArchivedKey) -> Roster:
-        """Return the agents of the task's groups or, without any, those of the key's latest revision."""
+        """Return the agents of the task's recovery groups or, if it has none, of the key's latest revision."""
         recorded_agents = set()
         if not self._recovery_groups:
             for group in key.revisions[-1].groups:
@@ -148,6 +151,7 @@ class _Rosters:
 
 
 def _check_archive(removal: Removal, archives: ConfirmedArchives, is_destroyed: bool) -> KeyopsError | None:
+    """Return an error if the archive of a key to be removed is destroyed, frozen or incomplete, or else None."""
     if is_destroyed:
         cause = "the vault has no recoverable archive of it: its agents decided to destroy that"
         return _refuse(NotArchivedRefused, removal, cause, f"To remove this copy too, {_WAIVER}")
@@ -164,6 +168,7 @@ def _check_archive(removal: Removal, archives: ConfirmedArchives, is_destroyed: 
 
 
 def _check_agents(removal: Removal, archives: ConfirmedArchives, rosters: _Rosters) -> KeyopsError | None:
+    """Return an error if the available recovery agents cannot recover a key to be removed, or else None."""
     # Any writer of records can name the current agents in one, so only the archive that the host sealed counts.
     revisions = archives.revisions[removal.key_id, removal.sealed_key]
     key = ArchivedKey(removal.key_id, tuple(revisions))
@@ -186,6 +191,7 @@ def _check_agents(removal: Removal, archives: ConfirmedArchives, rosters: _Roste
 
 
 def _refuse_unarchived(removal: Removal, has_vault: bool) -> KeyopsError:
+    """Return the error that refuses to remove a key for which no archive can be confirmed."""
     if removal.is_signing_key and removal.sealed_key is None:
         remedy = f"Keep it until its data is decrypted, then {_WAIVER}"
         return _refuse(NotArchivedRefused, removal, "a signing key is never archived", remedy)
@@ -197,6 +203,7 @@ def _refuse_unarchived(removal: Removal, has_vault: bool) -> KeyopsError:
 
 
 def _refuse(error_class: type[KeyopsError], removal: Removal, cause: str, remedy: str) -> KeyopsError:
+    """Return the error that refuses to remove a key, with the cause and an optional remedy."""
     message = (
         f"{show(removal.key)}: the key {removal.key_id[:16]}... is neither removed nor replaced, because this may be "
         f"its only usable copy. It may have encrypted data ({show(str(removal.reason))}), and {cause}"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The status as text, for a terminal and for the audit's page. Every list is cut, and says how much was left out."""
+"""Format the status as text, for a terminal and for the audit's page. Long lists are cut, with a count of the rest."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ _AGENT_STATE_ORDER = ("lost", "failed", "unproven", "proven")
 
 
 def list_sections(status: Status) -> list[Section]:
-    """The summary of a vault."""
+    """Return the summary of a vault's status as labelled sections of text."""
     drill = status["drill"]
     agents = sorted(status["agents"], key=lambda row: _AGENT_STATE_ORDER.index(row["state"]))
     letters = sorted(status.get("letters", ()), key=lambda row: (not row["reason"], row["agent"]))
@@ -96,12 +96,12 @@ def _format_next_steps(steps: Sequence[NextStepRow]) -> list[str]:
 
 
 def write_summary(status: Status) -> list[str]:
-    """The lines of the summary."""
+    """Return the summary of a vault's status as lines for a terminal."""
     return list(_lay_out(list_sections(status)))
 
 
 def write_keys(rows: Sequence[Row]) -> list[str]:
-    """The lines of keys that were looked up."""
+    """Return the details of the archived keys that a search found, as lines for a terminal."""
     lines: list[str] = []
     for index, row in enumerate(rows[:_KEYS]):
         if index > 0:
@@ -111,6 +111,7 @@ def write_keys(rows: Sequence[Row]) -> list[str]:
 
 
 def _describe_key(row: Row) -> list[Section]:
+    """Return the details of one archived key as labelled sections of text."""
     summary = None
     location = None
     if row["host"]:
@@ -176,7 +177,7 @@ def _format_history(row: Row) -> list[str]:
 
 
 def _clean(sections: _RawSections) -> list[Section]:
-    """Without empty lines and sections. Texts from the vault do nothing to a terminal."""
+    """Drop empty lines and sections, and escape control characters so that vault data cannot affect a terminal."""
     cleaned = []
     for label, lines in sections.items():
         escaped = [show(line) for line in lines if line]
@@ -186,6 +187,7 @@ def _clean(sections: _RawSections) -> list[Section]:
 
 
 def _lay_out(sections: Iterable[Section]) -> Iterator[str]:
+    """Yield lines in two columns: each section's label, and its wrapped text. Commands are never wrapped."""
     wrapper = textwrap.TextWrapper(_WIDTH, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False)
     for label, lines in sections:
         parts = []
@@ -202,16 +204,19 @@ def _lay_out(sections: Iterable[Section]) -> Iterator[str]:
 
 
 def _cut(lines: Sequence[str], limit: int = _ROWS) -> list[str]:
+    """Return the first ``limit`` lines, followed by a count of any omitted lines."""
     return list(lines[:limit]) + _count_rest(lines, limit)
 
 
 def _count_rest(rows: Sized, shown: int) -> list[str]:
+    """Return a line that states how many rows are not shown, or no line if all are shown."""
     if len(rows) <= shown:
         return []
     return [f"({len(rows) - shown} more; keyops_status_file lists all)"]
 
 
 def _write_tally(rows: Sequence[TallyRow], pattern: str) -> list[str]:
+    """Format the first rows of key counts with a pattern that may contain {keys}, {text} and {examples}."""
     lines = []
     for row in rows:
         examples = ", ".join(row["examples"])
@@ -222,6 +227,7 @@ def _write_tally(rows: Sequence[TallyRow], pattern: str) -> list[str]:
 
 
 def _write_agent(row: AgentRow, now: str) -> str:
+    """Return a line with a recovery agent's groups, last proof, certificate expiry and number of keys."""
     if row["state"] == "unproven" and not row["last_proof"]:
         proof = "no proof yet"
     else:
@@ -234,6 +240,12 @@ def _write_agent(row: AgentRow, now: str) -> str:
 
 
 def _write_open(row: OpenRow, subject: str, held: int = 0) -> str:
+    """Return a line with the progress of an open recovery request or decision.
+
+    Args:
+        subject: The host of the request or the purpose of the decision, with a preposition.
+        held: The number of keys that were put on hold after the decision was created.
+    """
     if not row["possible"]:
         state = "cannot be completed"
     elif row["needed"]:
@@ -252,10 +264,12 @@ def _write_open(row: OpenRow, subject: str, held: int = 0) -> str:
 
 
 def _write_decision(row: DecisionRow) -> str:
+    """Return a line with the progress of a decision that awaits a quorum or has yet to be carried out."""
     return _write_open(row, f"to {row['purpose']}", row.get("held", 0))
 
 
 def _write_retirement(row: RetirementRow) -> str:
+    """Return a line that states when the old record revisions of former agents will be retired."""
     when = f"after {row['not_before']}" if row["not_before"] else "by the playbook agents"
     names = ", ".join(row["former_agents"])
     line = f"{count_keys(row['key_count'])}: the revision of {names} is to be retired {when}"
@@ -265,6 +279,7 @@ def _write_retirement(row: RetirementRow) -> str:
 
 
 def _write_deposit(row: DepositRow) -> str:
+    """Return a line that states which deposit an escrow group has, and whether a receipt is outstanding."""
     parts = []
     if row["received"]:
         state = explain_deposit(row["counts"]) or "current"
@@ -275,6 +290,7 @@ def _write_deposit(row: DepositRow) -> str:
 
 
 def _write_drill(drill: DrillRow) -> str:
+    """Return a line with the date, host and duration of a recovery drill."""
     minutes, seconds = divmod(drill["seconds"], 60)
     if minutes >= 60:
         duration = f"{minutes // 60} h {minutes % 60} min"

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The status as data (``keyops-status/1``, status.md). Its size does not grow with the number of keys."""
+"""Build the status as data (``keyops-status/1``, status.md). Its size does not grow with the number of keys."""
 
 from __future__ import annotations
 
@@ -39,19 +39,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 FORMAT = "keyops-status/1"
-#: Keys that are named for each cause.
+#: The maximum number of keys that are named for each cause.
 _EXAMPLES = 3
 
 
 def read_status(
     vault: Vault, survey: Survey, events: Sequence[Event], hosts: Collection[str], inventory: Sequence[str]
 ) -> Status:
-    """The status of a vault that was surveyed.
+    """Return a vault's status: the recoverability of its keys, its agents, unfinished work and recommended actions.
 
     Args:
-        events: at least those of ``activity.ACTIONS``.
-        hosts: all hosts of the inventory.
-        inventory: as ``-i`` takes it, for the commands.
+        survey: The assessment of every archived key.
+        events: At least the events whose action is in ``activity.ACTIONS``.
+        hosts: All hosts in the inventory.
+        inventory: The inventory sources, as ``-i`` takes them, for the recommended commands.
     """
     activity = read_activity(vault, survey, events)
     roster = survey.roster
@@ -114,7 +115,7 @@ def _pair_with_hold_reasons(keys: Iterable[Recoverability]) -> Iterator[tuple[st
 
 
 def read_alarms(vault: Vault, survey: Survey, events: Iterable[Event]) -> dict[str, str]:
-    """Return the reason of the alarm of each key that has one and is still archived."""
+    """Return, by key ID, the recorded evidence of signing (the alarm) for keys that are still archived."""
     all_reasons = dict(alarms.find_in_events(events))
     all_reasons.update(alarms.read_all(vault))
 
@@ -126,6 +127,7 @@ def read_alarms(vault: Vault, survey: Survey, events: Iterable[Event]) -> dict[s
 
 
 def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> RetirementRow:
+    """Return the status row of a pending retirement of old record revisions."""
     end = retirement.wait.end if retirement.is_waiting else None
     return {
         "id": retirement.decision_id,
@@ -137,6 +139,7 @@ def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> Reti
 
 
 def _describe_letters(vault: Vault, waiting: Iterable[RevisionRetirement]) -> list[LetterRow]:
+    """Return a status row for each open letter to an agent. Letters about the ``waiting`` retirements are optional."""
     decision_ids = {retirement.decision_id for retirement in waiting}
     rows: list[LetterRow] = []
     for sent in mailbox.read_open(vault):
@@ -146,13 +149,14 @@ def _describe_letters(vault: Vault, waiting: Iterable[RevisionRetirement]) -> li
 
 
 def list_causes(assessed: Recoverability, roster: Roster) -> list[str]:
-    """Why a key is not recoverable, or is at risk."""
+    """Return the reasons why an archived key is not recoverable or is at risk, as text for the user."""
     if assessed.obstacle:
         return [explanations.explain_obstacle(assessed, roster).text]
     return [explanations.explain_risk(assessed.routes[0], risk) for risk in assessed.risks]
 
 
 def _explain_stale(vault: Vault) -> str | None:
+    """Return a warning if the vault was migrated or rolled back, or if a rollback cannot be detected."""
     migration = event_log.find_move(vault)
     if migration:
         return f"the vault was migrated to {migration.destination}; set keyops_vault to that one"
@@ -162,6 +166,7 @@ def _explain_stale(vault: Vault) -> str | None:
 
 
 def _list_holders(assessed: Recoverability) -> set[str]:
+    """Return the IDs of the agents who can approve the recovery of an archived key."""
     agent_ids = set()
     for route in assessed.routes:
         for agent in route.holders:
@@ -170,6 +175,7 @@ def _list_holders(assessed: Recoverability) -> set[str]:
 
 
 def _count(archived: Sequence[Recoverability], total: int) -> KeyCounts:
+    """Count the keys in each state. ``total`` includes the destroyed keys, which ``archived`` omits."""
     return {
         "recoverable": sum(item.is_recoverable for item in archived),
         "at_risk": sum(bool(item.risks) for item in archived),
@@ -180,7 +186,7 @@ def _count(archived: Sequence[Recoverability], total: int) -> KeyCounts:
 
 
 def _tally(pairs: Iterable[tuple[str, Recoverability]]) -> list[TallyRow]:
-    """A row for each text, with the number of its keys and some of them; the most frequent first."""
+    """Group keys by their text, and return each text with its number of keys and some examples, most frequent first."""
     rows: dict[str, TallyRow] = {}
     for text, assessed in pairs:
         if text not in rows:
@@ -193,6 +199,7 @@ def _tally(pairs: Iterable[tuple[str, Recoverability]]) -> list[TallyRow]:
 
 
 def _describe_agent(agent: Agent, key_count: int) -> AgentRow:
+    """Return the status row of a recovery agent who can approve the recovery of ``key_count`` keys."""
     if agent.can_approve:
         state = "proven" if agent.is_proven else "unproven"
     else:
@@ -209,6 +216,7 @@ def _describe_agent(agent: Agent, key_count: int) -> AgentRow:
 
 
 def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRow]:
+    """Yield a status row for each escrow group that has a deposit, with or without a receipt."""
     received = {deposit.group: deposit.created for deposit in survey.deposits}
     for group in sorted(received.keys() | activity.unreceipted.keys()):
         states = Counter(assessed.deposits.get(group) for assessed in survey.keys.values())
@@ -221,6 +229,7 @@ def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRo
 
 
 def _describe_invalid(survey: Survey, activity: Activity) -> Iterator[str]:
+    """Yield one message about the invalid records, recovery requests and decisions in the vault, if there are any."""
     paths = [problem.path for problem in survey.invalid]
     paths += [problem.path for problem in survey.hidden]
     paths += activity.invalid

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Reads what ``assess`` needs from a vault, in bulk, and assesses every key. It writes nothing."""
+"""Read the state of all archived keys from a vault in bulk, and assess their recoverability. Nothing is written."""
 
 from __future__ import annotations
 
@@ -38,18 +38,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessmen
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Keys that are read at once.
+#: The number of keys that are read at once.
 _KEYS = 500
 
 
 @dataclass(frozen=True)
 class Survey:
-    """The recoverability of a whole vault.
+    """The recoverability of all keys in a vault.
 
     Attributes:
-        keys: by key ID.
-        deposits: the last one for which each of today's groups has sent a receipt.
-        invalid: objects among the records that are not valid revisions; hidden: those that no reader reaches.
+        keys: The assessments, by key ID.
+        roster: The current recovery agents.
+        deposits: For each current escrow group, the last deposit for which it has sent a receipt.
+        invalid: The objects among the records that are not valid revisions.
+        hidden: The objects among the records that no reader reaches.
     """
 
     keys: Mapping[str, Recoverability] = field(default_factory=dict)
@@ -61,13 +63,13 @@ class Survey:
 
 @pause_collector()
 def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], hosts: Collection[str] = ()) -> Survey:
-    """Assess every archived key against the option ``recovery_groups``.
+    """Assess whether the agents in the option ``recovery_groups`` can recover each key in the vault.
 
     Args:
-        hosts: those of the inventory, to recognize renamed ones.
+        hosts: The hosts in the inventory, which are needed to recognize renamed hosts.
 
     Raises:
-        RecoveryGroupError: as ``read_roster``.
+        RecoveryGroupError: ``read_roster`` rejects the recovery groups.
     """
     reader = _Reader(vault)
     keys = list(reader.read_all())
@@ -99,7 +101,7 @@ def _resolve_renamed_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Col
 
 
 def find_obsolete(vault: Vault, survey: Survey) -> list[ObsoleteArchive]:
-    """Return the archives whose group has lost its quorum, of keys that have been archived again."""
+    """Return the old archives whose recovery group has lost its quorum, for keys that have been archived again."""
     rearchived = {}
     for key_id, assessed in survey.keys.items():
         revisions = assessed.key.revisions
@@ -116,7 +118,7 @@ def find_obsolete(vault: Vault, survey: Survey) -> list[ObsoleteArchive]:
 
 
 class _Reader:
-    """One pass over the records."""
+    """One pass over all archive records, which also collects the invalid objects among them."""
 
     def __init__(self, vault: Vault) -> None:
         self._vault = vault
@@ -128,7 +130,10 @@ class _Reader:
         self.hidden: list[records.RecordProblem] = []
 
     def _list_keys(self, prefix: str) -> Callable[[Collection[str]], Collection[str]]:
-        """A filter for the few keys that have objects below a prefix: one listing saves a look-up for each key."""
+        """Return a function that filters key IDs down to the few that have vault objects under a prefix.
+
+        One listing saves a look-up for each key. If the credential may not list the prefix, the filter keeps all IDs.
+        """
         try:
             key_ids = frozenset(path.removeprefix(prefix).partition("/")[0] for path in self._vault.list(prefix))
         except VaultForbidden:
@@ -136,7 +141,7 @@ class _Reader:
         return key_ids.intersection
 
     def read_all(self) -> Iterator[ArchivedKey]:
-        """Every key that has an object among the records."""
+        """Yield the state of every key that has an object, valid or not, among the vault's archive records."""
         listed = records.list_objects(self._vault)
         while names_by_key_id := dict(islice(listed, _KEYS)):
             entries = records.walk_listed(self._vault, names_by_key_id)
@@ -145,12 +150,13 @@ class _Reader:
                 yield key
 
     def _note_problems(self, key: ArchivedKey, series: Sequence[records.RevisionOrProblem], names: list[str]) -> None:
+        """Collect the invalid and unreachable objects of a key that has fewer valid revisions than record objects."""
         if len(key.revisions) < len(names):
             self.invalid += [item for item in series if not isinstance(item, Record)]
             self.hidden += records.find_problems_of_names(names, len(series))
 
     def _describe(self, entries: Mapping[str, Sequence[records.RevisionOrProblem]]) -> Iterator[ArchivedKey]:
-        """Add to the revisions of each key what else the vault has about it."""
+        """Yield each key with its valid revisions, missing objects, freeze, holds, destruction state and write-off."""
         revisions = {}
         parts = {}
         for key_id, series in entries.items():
@@ -183,15 +189,17 @@ class _Reader:
             )
 
     def _find_held(self, key_ids: Collection[str]) -> Mapping[str, list[str]]:
+        """Return, by key ID, the reasons of the legal holds that are in force."""
         try:
             return decisions.find_held(self._vault, key_ids)
         except VaultForbidden:
             return {}  # a server with the policies of an earlier release has no holds
 
     def _find_intact(self, parts: frozenset[str]) -> frozenset[str]:
-        """Those that exist. In a file, which does not detect damage itself, they must also match their digests.
+        """Return which of these paths of sealed keys and shares exist and, in an SQLite vault, match their digests.
 
-        A server does not let an auditor read ciphertext. Only its agent can verify a share with a post-quantum layer.
+        A file does not detect damage by itself, and a server does not let an auditor read ciphertext. A share with a
+        post-quantum layer can be verified only by its agent.
         """
         if not self._vault.place.startswith("sqlite "):
             return stored_shares.find(self._vault, parts)

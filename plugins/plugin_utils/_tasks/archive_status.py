@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The status of an archive: it reads the vault and the inventory, contacts no host, and does not change the vault."""
+"""Report the status of an archive from the vault and the inventory, without contacting hosts or changing the vault."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ _BEGINNING = f'{{"format": "{status_data.FORMAT}"'.encode()
 
 @pause_collector()
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of archive_status.
+    """Report which archived keys are recoverable and what to do next, or describe the keys that match ``find``.
 
     Raises:
-        OptionError: there are archived keys and no recovery groups, or ``dest`` is another file.
-        ObjectNotFound: no key matches ``find``.
+        OptionError: There are archived keys but no recovery groups, or ``dest`` exists and is not a status file.
+        ObjectNotFound: No key matches ``find``.
     """
     find = task.params["find"]
     dest = task.params["dest"]
@@ -78,6 +78,7 @@ def _describe_matches(
     events: Sequence[Event],
     alarms: Mapping[str, str],
 ) -> list[protocol.Row]:
+    """Return a result row, including certificates and event history, for each archived key that a search found."""
     key_ids = [match.key.key_id for match in matches]
     histories = key_lookup.list_histories(key_ids, events)
 
@@ -93,7 +94,10 @@ def _describe_matches(
 
 
 def _write(path: str, status: Mapping[str, object], check_mode: bool) -> None:
-    """Only an earlier status is replaced: a mistyped path must not cost a vault or a key."""
+    """Write the status as JSON, except in check mode.
+
+    Only an empty file or an earlier status is replaced, so that a mistyped path cannot destroy a vault or a key.
+    """
     try:
         with open(path, "rb") as existing:
             is_replaceable = existing.read(len(_BEGINNING)) in (b"", _BEGINNING)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The owner keeps the receipt of a deposit, and learns which keys the escrow agency does not have yet."""
+"""Store the receipt of a deposit in the owner's vault, and report which keys the escrow agency does not have yet."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import num
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Store the receipt; list the group's keys that are not current in its deposit."""
+    """Verify and store an escrow agency's receipt, and list the group's keys that are not current in its deposit."""
     certificate = read_depositor(task.params["certificate"], "certificate")
     content = safe_files.read_file(task.params["receipt"], 1024 * 1024)
     receipt = DepositReceipt.verify(content, certificate)
@@ -50,7 +50,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def list_lacking(survey: Survey, deposit: deposits.Deposit) -> list[protocol.Row]:
-    """A row for each key of the group that is not current in this deposit."""
+    """Return a result row for each key of the escrow group that is absent, outdated or unusable in this deposit."""
     rows = []
     for key_id, assessed in survey.keys.items():
         states = assess(assessed.key, survey.roster, [deposit]).deposits

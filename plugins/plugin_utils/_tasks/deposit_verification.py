@@ -2,10 +2,10 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""An escrow agency verifies a deposit on its own machine, without the owner's vault, and signs a receipt for it.
+"""Verify a deposit on the escrow agency's own machine, without the owner's vault, and sign a receipt for it.
 
-1. The manifest is signed with the certificate that the owner has handed over in person.
-2. Every object is what the manifest says, and every key has its sealed key and all shares of the group.
+1. The manifest's signature verifies with the certificate that the owner has handed over in person.
+2. The objects match the manifest's digest, and every key has its sealed key and all shares of the group.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import de
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Verify the deposit in the option ``vault``; write the receipt."""
+    """Verify the escrow deposit that the option ``vault`` names, and write a signed receipt for it."""
     certificate = read_depositor(task.params["depositor_certificate"], "depositor_certificate")
     envelope = task.vault.read([paths.MANIFEST]).get(paths.MANIFEST)
     if envelope is None:
@@ -64,10 +64,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def read_depositor(pem: str, option: str) -> bytes:
-    """DER of a certificate in an option. It may have expired: deposits outlive certificates.
+    """Convert the PEM certificate in an option to DER. It may have expired, because deposits outlive certificates.
 
     Raises:
-        OptionError: it is none.
+        OptionError: The value is not a valid certificate.
     """
     try:
         return read_certificate(pem, option, None)
@@ -76,7 +76,11 @@ def read_depositor(pem: str, option: str) -> bytes:
 
 
 def _check_keys(task: ControllerTask[protocol.Options], manifest: Manifest) -> set[str]:
-    """The owners of all keys; raises ObjectNotFound when one of them could not be opened from here."""
+    """Check that the escrow deposit has the sealed key and the group's shares of every key, and return the key owners.
+
+    Raises:
+        ObjectNotFound: A key could not be recovered from this deposit.
+    """
     owners: set[str] = set()
     for _valid, present in current_revisions.walk_present(task.vault):
         for key_id, revisions in present.items():
@@ -94,6 +98,11 @@ def _check_keys(task: ControllerTask[protocol.Options], manifest: Manifest) -> s
 
 
 def _write_receipt(task: ControllerTask[protocol.Options], manifest: Manifest) -> bool:
+    """Write a signed receipt for an escrow deposit, except in check mode. Return False if the receipt already exists.
+
+    Raises:
+        OptionError: The path is relative, or another file exists there.
+    """
     dest = task.params["receipt"]
     if not os.path.isabs(dest):
         raise OptionError("receipt: is not an absolute path")

@@ -4,9 +4,10 @@
 
 """Write a deposit for an escrow agency: a vault with everything that one recovery group needs, and nothing else.
 
-The deposit is written beside its place and takes it when it is whole: a killed run leaves the deposit of before. It has
-all revisions of the group's keys, their sealed keys, the group's shares, freezes with their lifts, holds, entries in
-the signing register and the successions of agents. Its own event log begins with the head of the owner's.
+The deposit is written to a temporary file next to its destination, and renamed when it is complete, so a killed run
+leaves the previous deposit intact. It contains all revisions of the group's keys, their sealed keys, the group's
+shares, freezes with the approvals to unfreeze, holds, entries in the signing register and the successions of agents.
+The first event of its own log records the head of the owner's log.
 """
 
 from __future__ import annotations
@@ -50,12 +51,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
-#: Keys that are copied at once.
+#: The number of keys that are copied at once.
 _KEYS = 100
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Write the deposit of one recovery group."""
+    """Write the escrow deposit of one recovery group, unless the destination already has the same content."""
     group = task.params["group"]
     dest = task.params["dest"]
     if not os.path.isabs(dest):
@@ -86,7 +87,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             task.vault.create(pages)
 
         if is_new and not task.check_mode:
-            # The event comes first: a killed run leaves no deposit that the owner's log does not have.
+            # Write the event first, so that a killed run leaves no deposit that is missing from the owner's log.
             detail = f"group {group}: {len(keys)} keys, digest {manifest.digest}"
             task.log.write("deposit", "success", detail=detail)
             os.replace(unfinished, dest)
@@ -106,6 +107,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _make_manifest(deposit: Vault, group: str, key_count: int, head: Head) -> Manifest:
+    """Build the unsigned manifest of an escrow deposit. ``head`` identifies the last event in the owner's log."""
     object_count, digest = deposits.digest_of(deposit)
     return Manifest(
         group=group,
@@ -119,7 +121,7 @@ def _make_manifest(deposit: Vault, group: str, key_count: int, head: Head) -> Ma
 
 
 def _sign(task: ControllerTask[protocol.Options], deposit: Vault, manifest: Manifest, signing_key: object) -> None:
-    """Add the signed manifest, and the first event of the deposit's own log."""
+    """Add the signed manifest to an escrow deposit, and write the first event of the deposit's own log."""
     deposit.create({paths.MANIFEST: manifest.sign(signing_key)})
 
     head = f"event {manifest.log_head.number}, {manifest.log_head.digest}"
@@ -128,10 +130,10 @@ def _sign(task: ControllerTask[protocol.Options], deposit: Vault, manifest: Mani
 
 
 def _read_deposit(dest: str, group: str) -> Manifest | None:
-    """What is in the place of the deposit; None when that is free.
+    """Return the unverified manifest of the escrow deposit at ``dest``, or None if the path does not exist.
 
     Raises:
-        OptionError: something else than a deposit of this group is there.
+        OptionError: The path exists but is not a deposit of this group.
     """
     if not os.path.lexists(dest):
         return None
@@ -148,7 +150,10 @@ def _read_deposit(dest: str, group: str) -> Manifest | None:
 
 
 def _has_statements(dest: str, deposit: Vault) -> bool:
-    """Whether the deposit that is there has what agents have said in the new one; no digest is over that."""
+    """Return whether the deposit at ``dest`` has all agents' approvals in the new ``deposit``.
+
+    The manifest's digest does not cover approvals, including those to unfreeze a key.
+    """
     statement_paths: list[str] = []
     for prefix in ("approvals/", "lifts/"):
         statement_paths.extend(deposit.list(prefix))
@@ -158,7 +163,7 @@ def _has_statements(dest: str, deposit: Vault) -> bool:
 
 
 def _remove(path: str) -> None:
-    """Remove an unfinished deposit, with what SQLite keeps beside it."""
+    """Remove an unfinished deposit file and its SQLite auxiliary files, if they exist."""
     for suffix in ("", "-wal", "-shm"):
         try:
             os.unlink(path + suffix)
@@ -169,9 +174,12 @@ def _remove(path: str) -> None:
 
 
 def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[str]]:
-    """The keys that were archived to the group, and a warning about the others.
+    """Return the keys that were archived to a recovery group, and a warning about any other archived keys.
 
-    Destroyed keys are neither, and nor are damaged ones that were written off.
+    Keys that are destroyed or approved for destruction, and damaged keys that were written off, are ignored.
+
+    Raises:
+        OptionError: No key was archived to the group.
     """
     keys = []
     other_keys = []
@@ -211,6 +219,7 @@ def _collect_group_names(keys: Sequence[ArchivedKey]) -> set[str]:
 
 
 def _list_revisions(key: ArchivedKey, group: str) -> list[Record]:
+    """Return the revisions of a key's archive record that include this recovery group."""
     revisions = []
     for revision in key.revisions:
         if any(recorded.name == group for recorded in revision.groups):
@@ -219,7 +228,11 @@ def _list_revisions(key: ArchivedKey, group: str) -> list[Record]:
 
 
 def _copy(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group: str) -> None:
-    """Copy what the group needs of these keys."""
+    """Copy everything that a recovery group needs to recover these keys from the owner's vault into the deposit.
+
+    Raises:
+        VaultError: A sealed key or share that the group needs is missing or damaged.
+    """
     group_revisions = {key.key_id: _list_revisions(key, group) for key in keys}
     objects = _read_key_material(source, group_revisions, group)
 
@@ -263,7 +276,7 @@ def _copy(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group: str
             "the audit"
         )
 
-    # Records come last: without its parts a record is no archive.
+    # Store the records last, because a record without its sealed key and shares is not an archive.
     deposit.create({path: content for path, content in objects.items() if not path.startswith("records/")})
     deposit.create({path: content for path, content in objects.items() if path.startswith("records/")})
 
@@ -283,7 +296,10 @@ def _read_key_material(source: Vault, group_revisions: Mapping[str, Sequence[Rec
 def _list_needed(
     group_revisions: Mapping[str, Sequence[Record]], group: str, statements: successions.Statements
 ) -> set[str]:
-    """What makes these keys whole. Old shares of superseded revisions may have been destroyed."""
+    """Return the paths of the sealed keys and shares that a recovery group needs for these revisions.
+
+    Superseded revisions are skipped, because their old shares may have been destroyed.
+    """
     needed: set[str] = set()
     for revisions in group_revisions.values():
         superseded = successions.find_superseded(revisions, statements)

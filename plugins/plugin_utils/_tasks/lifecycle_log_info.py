@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Reading and verifying the event log for the user."""
+"""Read and verify the event log for the user."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ _MAX_PROBLEMS_IN_MESSAGE = 5
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """The result of lifecycle_log_info.
+    """Verify the vault's event log, and return its events and problems.
 
     Raises:
-        OptionError: when a head, a number or a certificate cannot be.
+        OptionError: An expected head, the number ``since`` or a certificate is invalid.
     """
     since = task.params["since"]
     if since < 1:
@@ -57,6 +57,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _read_heads(options: list[protocol.HeadOption]) -> list[Head]:
+    """Parse the option ``expected_heads``: the numbers and digests of events that the log must contain."""
     try:
         return [Head(item["number"], check_digest(item["digest"])) for item in options]
     except FormatError as error:
@@ -64,6 +65,7 @@ def _read_heads(options: list[protocol.HeadOption]) -> list[Head]:
 
 
 def _describe_problem(problem: Problem, known_marks: set[str]) -> protocol.ProblemRow:
+    """Return the result row of an event log problem. ``known_marks`` identify the problems that the user accepts."""
     return {
         "kind": problem.kind,
         "number": problem.number,
