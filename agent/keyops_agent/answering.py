@@ -74,10 +74,10 @@ def _read_message(files: Sequence[str]) -> armour.Message:
     parts = []
     for path in files:
         parts.extend(armour.read_parts(armour.LETTER, path))
-    return armour.join(parts)
+    return armour.join_parts(parts)
 
 
-def open_server(path: Path) -> Vault:
+def connect_to_vault(path: Path) -> Vault:
     """Connect to the vault that the variable ``keyops_vault`` in this YAML file describes."""
     # Imported here, so that an agent who answers letter files does not load the optional HTTP client hvac.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -95,10 +95,10 @@ def open_server(path: Path) -> Vault:
     for name, value in options.items():
         if spec[name]["type"] == "path":
             expanded[name] = os.path.expanduser(str(value))
-    return open_vault(fill_defaults(spec, expanded), make=False)
+    return open_vault(fill_defaults(spec, expanded), may_create=False)
 
 
-def carry_out(vault: Vault, question: Question, options: AgentOptions, on_rows: Callable[[int], None]) -> TaskResult:
+def perform_step(vault: Vault, question: Question, options: AgentOptions, on_rows: Callable[[int], None]) -> TaskResult:
     """Run the module that performs a letter's step, with both of its sides in this process, and return its result.
 
     Args:
@@ -160,8 +160,8 @@ def sign_answer(
         signed: By path, the statements that the reply carries. The answer contains their digest.
     """
     one_line = " ".join(reason.split())
-    short_reason = names.show(one_line)[:500].strip()
-    now = times.write_time(times.now())
+    short_reason = names.escape_controls(one_line)[:500].strip()
+    now = times.format_time(times.now())
     certificate = agent_dir.read_certificate("signing")
-    answer = LetterAnswer(letter.make_id(), outcome, short_reason, now, hash_contents(signed), certificate)
+    answer = LetterAnswer(letter.compute_id(), outcome, short_reason, now, hash_contents(signed), certificate)
     return answer.sign(key)

@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name, show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name, escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
@@ -41,12 +41,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import a
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from keyops_agent import answering, dialogue, directory, listings, passphrases
-from keyops_agent.dialogue import say
-from keyops_agent.directory import KINDS, AgentDirectory
+from keyops_agent.dialogue import print_lines
+from keyops_agent.directory import KEY_KINDS, AgentDirectory
 from keyops_agent.questions import read_question
 
 _PATH = click.Path(resolve_path=True, path_type=Path)
-_ALGORITHMS = {"encryption": "rsa-3072", "signing": "ec-p256", "wrapping": "rsa-3072"}
+_DEFAULT_ALGORITHMS = {"encryption": "rsa-3072", "signing": "ec-p256", "wrapping": "rsa-3072"}
 _directory_option = click.option(
     "--dir", "chosen", type=_PATH, envvar="KEYOPS_AGENT_DIR", help="Your agent directory. [default: ~/keyops/NAME]"
 )
@@ -73,7 +73,7 @@ class _Commands(click.Group):
         try:
             return super().invoke(ctx)
         except (KeyopsError, OSError) as error:
-            raise click.ClickException(show(str(error))) from None
+            raise click.ClickException(escape_controls(str(error))) from None
 
 
 @click.group(cls=_Commands)
@@ -84,11 +84,13 @@ def main() -> None:
 
 def _list_directories(chosen: Path | None) -> list[AgentDirectory]:
     """Return the agent's key directories, after finishing or discarding any interrupted change of a passphrase."""
-    directories = directory.list_own(chosen)
+    directories = directory.list_agent_directories(chosen)
     for agent_dir in directories:
-        was_finished = passphrases.settle(agent_dir)
+        was_finished = passphrases.finish_pending_change(agent_dir)
         if was_finished:
-            say(f"An interrupted change of the passphrase in {agent_dir.path} is now complete: use the new one.")
+            print_lines(
+                f"An interrupted change of the passphrase in {agent_dir.path} is now complete: use the new one."
+            )
     return directories
 
 
@@ -126,7 +128,7 @@ def answer(
 
     if not letter or _is_letter_id(letter[0]):
         agent_dir = _choose_directory(chosen)
-        with answering.open_server(login or agent_dir.path / "vault.yml") as vault:
+        with answering.connect_to_vault(login or agent_dir.path / "vault.yml") as vault:
             failure = _answer_on_server(agent_dir, vault, "".join(letter), login, options)
     else:
         files = [os.path.realpath(path) for path in letter]
@@ -135,7 +137,7 @@ def answer(
         failure = _answer_file(directories, files, reply_directory, options)
 
     if failure:
-        raise click.ClickException(show(f"the step is incomplete, and your reply says so: {failure}"))
+        raise click.ClickException(escape_controls(f"the step is incomplete, and your reply says so: {failure}"))
 
 
 @main.command("show")
@@ -149,7 +151,7 @@ def show_letter(letter: tuple[str, ...], chosen: Path | None, login: Path | None
     """
     if _is_letter_id(letter[0]):
         agent_dir = _choose_directory(chosen)
-        with answering.open_server(login or agent_dir.path / "vault.yml") as vault:
+        with answering.connect_to_vault(login or agent_dir.path / "vault.yml") as vault:
             parsed = _find_letter(agent_dir, vault, "".join(letter))
             _print_letter(vault, parsed)
     else:
@@ -162,27 +164,27 @@ def show_letter(letter: tuple[str, ...], chosen: Path | None, login: Path | None
 
 def _print_letter(vault: Vault, letter: Letter) -> None:
     """Print everything that a letter asks the agent to agree to, without shortening any list."""
-    _say_heading(letter)
+    _print_heading(letter)
     question = read_question(vault, letter)
-    dialogue.say_in_full(listings.expand(question.lines))
+    dialogue.print_in_full(listings.expand(question.lines))
 
 
-def _say_heading(letter: Letter) -> None:
+def _print_heading(letter: Letter) -> None:
     """Print a letter's date and addressee."""
-    say(f"Letter of {letter.created[:10]} for {letter.to.name}.")
+    print_lines(f"Letter of {letter.created[:10]} for {letter.to.name}.")
 
 
-def _say_summary(agent_dir: AgentDirectory, lines: Sequence[listings.Line], letter_arguments: Sequence[str]) -> None:
+def _print_summary(agent_dir: AgentDirectory, lines: Sequence[listings.Line], letter_arguments: Sequence[str]) -> None:
     """Print a summary of what a letter asks and, if anything is omitted, the command that lists it all.
 
     Args:
         letter_arguments: The command-line arguments that select the letter.
     """
     summary = listings.summarize(lines)
-    say(*summary.lines)
+    print_lines(*summary.lines)
     if summary.is_cut:
         command = dialogue.format_command(["keyops-agent", "show", *letter_arguments, "--dir", str(agent_dir.path)])
-        dialogue.say_in_full([f"Not everything is shown. To list it all without signing, run: {command}"])
+        dialogue.print_in_full([f"Not everything is shown. To list it all without signing, run: {command}"])
 
 
 def _is_letter_id(argument: str) -> bool:
@@ -193,7 +195,7 @@ def _is_letter_id(argument: str) -> bool:
 def _find_addressee(directories: list[AgentDirectory], letter: Letter) -> AgentDirectory:
     """Return the agent directory with the keys that the letter is addressed to, or raise AgentUnknown."""
     for agent_dir in directories:
-        if agent_dir.ids == (letter.to.agent_id, letter.to.signer_id):
+        if agent_dir.key_ids == (letter.to.agent_id, letter.to.signer_id):
             return agent_dir
 
     local_agents = ", ".join(f"{agent_dir.name} in {agent_dir.path}" for agent_dir in directories)
@@ -202,11 +204,11 @@ def _find_addressee(directories: list[AgentDirectory], letter: Letter) -> AgentD
     )
 
 
-def _list_waiting(agent_dir: AgentDirectory, vault: Vault) -> list[mailbox.SentLetter]:
+def _list_waiting_letters(agent_dir: AgentDirectory, vault: Vault) -> list[mailbox.SentLetter]:
     """Return the unanswered letters for this agent on a vault server."""
-    own_ids = agent_dir.ids
+    own_ids = agent_dir.key_ids
     waiting = []
-    for sent in mailbox.read_open(vault):
+    for sent in mailbox.read_outstanding(vault):
         addressee = sent.letter.to
         if (addressee.agent_id, addressee.signer_id) == own_ids:
             waiting.append(sent)
@@ -215,7 +217,7 @@ def _list_waiting(agent_dir: AgentDirectory, vault: Vault) -> list[mailbox.SentL
 
 def _find_letter(agent_dir: AgentDirectory, vault: Vault, letter_id: str) -> Letter:
     """Return the agent's unanswered letter on a vault server whose ID begins with these 12 digits."""
-    for sent in _list_waiting(agent_dir, vault):
+    for sent in _list_waiting_letters(agent_dir, vault):
         if sent.letter_id[:12] == letter_id:
             return sent.letter
     raise ObjectNotFound("no such letter is waiting: it is answered or stale. Run keyops-agent answer for the list")
@@ -231,19 +233,19 @@ def _answer_file(directories: list[AgentDirectory], files: list[str], output: Pa
     letter, vault = answering.read_letter(files, signed)
     agent_dir = _find_addressee(directories, letter)
 
-    reply_name = f"{letter.make_file_name()}.reply"
+    reply_name = f"{letter.build_file_name()}.reply"
     if not os.access(output, os.W_OK) or not output.is_dir():
         raise FileError(f"the reply cannot be written to {output}; name a directory with --output")
     if any(output.glob(f"{reply_name}*.txt")):
-        say("You have answered this letter before. A new reply replaces that file.")
+        print_lines("You have answered this letter before. A new reply replaces that file.")
 
-    envelope, failure = _converse(agent_dir, vault, letter, files, signed, **options)
+    envelope, failure = _answer_interactively(agent_dir, vault, letter, files, signed, **options)
 
     greeting = f"Reply of {agent_dir.name}. Save this text in the inbox, and run the playbook agents."
     reply_files = armour.write(armour.REPLY, armour.Message(envelope, signed), str(output / reply_name), greeting)
     for path in reply_files:
-        say(f"Send to the officer: {path}")
-    say("Delete the letter and the reply once it has arrived.")
+        print_lines(f"Send to the officer: {path}")
+    print_lines("Delete the letter and the reply once it has arrived.")
     return failure
 
 
@@ -263,26 +265,26 @@ def _answer_on_server(
     letter_arguments = [letter_id]
     if login:
         letter_arguments += ["--vault", str(login)]
-    envelope, failure = _converse(agent_dir, vault, letter, letter_arguments, {}, **options)
+    envelope, failure = _answer_interactively(agent_dir, vault, letter, letter_arguments, {}, **options)
 
     mailbox.add_answer(vault, letter, envelope)
-    say("Your reply is on the vault server. Tell the officer.")
+    print_lines("Your reply is on the vault server. Tell the officer.")
     return failure
 
 
 def _print_waiting_letters(agent_dir: AgentDirectory, vault: Vault) -> None:
     """Print the ID and purpose of each unanswered letter for this agent on a vault server."""
-    waiting = _list_waiting(agent_dir, vault)
+    waiting = _list_waiting_letters(agent_dir, vault)
     if not waiting:
-        say("No letter is waiting for you.")
+        print_lines("No letter is waiting for you.")
         return
 
     for sent in waiting:
-        say(f"{sent.letter_id[:12]}  {mailbox.write_line(sent.describe())}")
-    say("Answer one with: keyops-agent answer ID")
+        print_lines(f"{sent.letter_id[:12]}  {mailbox.format_status_line(sent.describe())}")
+    print_lines("Answer one with: keyops-agent answer ID")
 
 
-def _converse(
+def _answer_interactively(
     agent_dir: AgentDirectory,
     vault: Vault,
     letter: Letter,
@@ -301,35 +303,39 @@ def _converse(
     Returns:
         The signed answer, and a description of what the step has left undone ("" if there is nothing).
     """
-    _say_heading(letter)
+    _print_heading(letter)
     with KeyRing() as ring:
         if decline:
-            say(f"You decline to {STEPS[letter.step.name].replace('their', 'your')}.")
-            say("This does not withdraw an approval that you have sent. If you have sent one, call the officer.")
-            dialogue.unlock(agent_dir, ring)
+            print_lines(f"You decline to {STEPS[letter.step.name].replace('their', 'your')}.")
+            print_lines(
+                "This does not withdraw an approval that you have sent. If you have sent one, call the officer."
+            )
+            dialogue.unlock_keys(agent_dir, ring)
             envelope = answering.sign_answer(agent_dir, ring.keys["signing_key"], letter, DECLINED, decline, {})
             return envelope, ""
 
         question = read_question(vault, letter)
-        _say_summary(agent_dir, question.lines, letter_arguments)
+        _print_summary(agent_dir, question.lines, letter_arguments)
         if question.codes:
-            say("To agree, get each code by telephone or in person, never from a message. To refuse: --decline REASON")
+            print_lines(
+                "To agree, get each code by telephone or in person, never from a message. To refuse: --decline REASON"
+            )
         for caller, digest in question.codes:
             dialogue.require_code(caller, digest)
 
-        key_options = dialogue.unlock(agent_dir, ring)
+        key_options = dialogue.unlock_keys(agent_dir, ring)
         options = answering.AgentOptions(**key_options, allow_file=allow_file)
         options["agent"] = letter.to.name
         try:
-            with dialogue.counting() as report_progress:
-                result = answering.carry_out(vault, question, options, report_progress)
+            with dialogue.show_progress() as report_progress:
+                result = answering.perform_step(vault, question, options, report_progress)
         except HostFailed as error:
             if not signed:  # otherwise the reply must carry the failed proof to the officer
                 raise
             result = error.result
 
         for warning in result.get("warnings", ()):
-            say(f"Warning: {warning}")
+            print_lines(f"Warning: {warning}")
         failure = answering.explain_failure(result)
         outcome = FAILED if failure else DONE
         envelope = answering.sign_answer(agent_dir, ring.keys["signing_key"], letter, outcome, failure, signed)
@@ -343,15 +349,15 @@ def _converse(
 @click.option(
     "--key",
     "keys",
-    type=(click.Choice(list(KINDS)), str),
+    type=(click.Choice(list(KEY_KINDS)), str),
     multiple=True,
     metavar="KIND URI",
-    help=f"A key on a smart card, or '' for none. KIND is one of {', '.join(KINDS)}.",
+    help=f"A key on a smart card, or '' for none. KIND is one of {', '.join(KEY_KINDS)}.",
 )
 @click.option(
     "--algorithm",
     "algorithms",
-    type=(click.Choice(list(_ALGORITHMS)), click.Choice(_options.ALGORITHMS)),
+    type=(click.Choice(list(_DEFAULT_ALGORITHMS)), click.Choice(_options.ALGORITHMS)),
     multiple=True,
     metavar="KIND NAME",
     help="For example: encryption ec-p256.",
@@ -368,7 +374,7 @@ def enrol(
     """Generate your keys, and the public file for the officer. Existing keys are kept."""
     from keyops_agent import enrolment  # lazy: with its post-quantum modules, it would add about 140 ms to each answer
 
-    check_name(name, "NAME", longest=50)
+    check_name(name, "NAME", max_length=50)
     path = chosen or Path.home().resolve() / "keyops" / re.sub(r"^\.|/", "_", name)
     settings = _read_key_settings(path)
     agent_dir = AgentDirectory(path, name, _choose_key_locations(path, settings, keys))
@@ -383,19 +389,21 @@ def enrol(
         key_passphrase: str | None = dialogue.ask_new_passphrase()
     else:
         key_passphrase = dialogue.ask_passphrase(agent_dir)
-    options = agent_dir.make_key_options(key_passphrase, pin)
+    options = agent_dir.build_key_options(key_passphrase, pin)
 
-    certificates = [agent_dir.locate(kind, "pem") for kind in agent_dir.keys if kind != "post_quantum"]
+    certificates = [agent_dir.get_file_path(kind, "pem") for kind in agent_dir.keys if kind != "post_quantum"]
     if not all(os.path.exists(certificate) for certificate in certificates):
-        key_algorithms = {kind: settings.get(f"{kind}_algorithm", default) for kind, default in _ALGORITHMS.items()}
+        key_algorithms = {
+            kind: settings.get(f"{kind}_algorithm", default) for kind, default in _DEFAULT_ALGORITHMS.items()
+        }
         key_algorithms.update(algorithms)
         enrolment.generate_keys(agent_dir, options, key_algorithms, findings)
     with KeyRing() as ring:
         enrolment.certify(agent_dir, dialogue.UnlockedKeyOptions(**options, key_ring=ring), days)
 
     public_file = enrolment.write_public_file(agent_dir)
-    say(f"Send to the officer: {public_file}", "Keep the other files secret, and back them up.")
-    _say_code(agent_dir)
+    print_lines(f"Send to the officer: {public_file}", "Keep the other files secret, and back them up.")
+    _print_agent_code(agent_dir)
 
 
 def _read_key_settings(path: Path) -> dict[str, str]:
@@ -410,7 +418,7 @@ def _choose_key_locations(path: Path, settings: dict[str, str], requested: Seque
     The option ``--key`` overrides the saved settings, which override the default files in the directory ``path``.
     """
     locations = {}
-    for kind, stem in KINDS.items():
+    for kind, stem in KEY_KINDS.items():
         locations[kind] = settings.get(f"{kind}_key", str(path / f"{stem}.key"))
     locations.update(requested)
 
@@ -428,12 +436,12 @@ def renew(chosen: Path | None, days: int) -> None:
 
     agent_dir = _choose_directory(chosen)
     with KeyRing() as ring:
-        options = dialogue.unlock(agent_dir, ring)
+        options = dialogue.unlock_keys(agent_dir, ring)
         enrolment.check_keys(agent_dir, options)
         enrolment.renew(agent_dir, options, days)
 
     public_file = enrolment.write_public_file(agent_dir)
-    say(f"Send to the officer: {public_file}", "Your keys and your code are the same.")
+    print_lines(f"Send to the officer: {public_file}", "Your keys and your code are the same.")
 
 
 @main.command()
@@ -444,10 +452,10 @@ def passphrase(chosen: Path | None) -> None:
     if not agent_dir.key_files:
         raise OptionError("all your keys are on a card; change its PIN with the card's own tool")
 
-    old_passphrase = dialogue.ask_right_passphrase(agent_dir)
+    old_passphrase = dialogue.ask_verified_passphrase(agent_dir)
     new_passphrase = dialogue.ask_new_passphrase()
     passphrases.change(agent_dir, old_passphrase, new_passphrase)
-    say(f"The passphrase of {len(agent_dir.key_files)} key file(s) is changed. Backups keep the old one.")
+    print_lines(f"The passphrase of {len(agent_dir.key_files)} key file(s) is changed. Backups keep the old one.")
 
 
 @main.command()
@@ -458,22 +466,22 @@ def check(chosen: Path | None) -> None:
 
     agent_dir = _choose_directory(chosen)
     with KeyRing() as ring:
-        options = dialogue.unlock(agent_dir, ring)
+        options = dialogue.unlock_keys(agent_dir, ring)
         enrolment.check_keys(agent_dir, options)
 
     expires = min(read_not_after(agent_dir.read_certificate(kind)) for kind in agent_dir.keys)
-    agent_id, _signer_id = agent_dir.ids
-    say(
+    agent_id, _signer_id = agent_dir.key_ids
+    print_lines(
         f"The {len(agent_dir.keys)} keys of {agent_dir.name} work. Agent ID: {agent_id}",
         f"Certificates: valid until {expires:%Y-%m-%d}",
     )
-    _say_code(agent_dir)
+    _print_agent_code(agent_dir)
     if expires <= times.now():
         raise click.ClickException("your certificates have expired; run keyops-agent renew")
 
 
-def _say_code(agent_dir: AgentDirectory) -> None:
+def _print_agent_code(agent_dir: AgentDirectory) -> None:
     """Print the code with which other agents confirm this agent's public keys by telephone."""
-    agent_id, signer_id = agent_dir.ids
+    agent_id, signer_id = agent_dir.key_ids
     digest = spoken_code.hash_agent(agent_id, signer_id)
-    say(f"Your code, for agents who call you: {spoken_code.write(digest)}")
+    print_lines(f"Your code, for agents who call you: {spoken_code.format_code(digest)}")

@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
@@ -35,10 +35,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
 from keyops_agent.directory import AgentDirectory, needs_pin
 
-_TRIES = 3
-_SHORTEST = 8
-_LONGEST_LINE = 1000
-_FORGOTTEN = "the passphrase is wrong. If you have forgotten it, the officer must report you as lost"
+_MAX_ATTEMPTS = 3
+_MIN_PASSPHRASE_LENGTH = 8
+_MAX_LINE_LENGTH = 1000
+_DECRYPTION_FAILED_MESSAGE = "the passphrase is wrong. If you have forgotten it, the officer must report you as lost"
 
 
 class UnlockedKeyOptions(AgentKeyOptions):
@@ -47,16 +47,16 @@ class UnlockedKeyOptions(AgentKeyOptions):
     key_ring: KeyRing
 
 
-def say(*lines: str) -> None:
+def print_lines(*lines: str) -> None:
     """Print lines with their control characters escaped, and cut overlong lines."""
     for line in lines:
-        click.echo(show(line[:_LONGEST_LINE]))
+        click.echo(escape_controls(line[:_MAX_LINE_LENGTH]))
 
 
-def say_in_full(lines: Iterable[str]) -> None:
+def print_in_full(lines: Iterable[str]) -> None:
     """Print lines with their control characters escaped, without cutting them."""
     for line in lines:
-        click.echo(show(line))
+        click.echo(escape_controls(line))
 
 
 def format_command(arguments: Iterable[str]) -> str:
@@ -66,7 +66,7 @@ def format_command(arguments: Iterable[str]) -> str:
 
 def _quote(argument: str) -> str:
     """Quote an argument for a shell, using only printable characters."""
-    if show(argument) == argument:
+    if escape_controls(argument) == argument:
         return shlex.quote(argument)
 
     # Printing would replace a control character with text that names another file. bash and zsh read this form.
@@ -77,9 +77,9 @@ def _quote(argument: str) -> str:
 def ask(question: str, is_secret: bool = False) -> str:
     """Prompt for one line on the terminal, or read it from standard input if that is not a terminal."""
     if sys.stdin.isatty():
-        return click.prompt(show(question), hide_input=is_secret, default="", show_default=False)
+        return click.prompt(escape_controls(question), hide_input=is_secret, default="", show_default=False)
 
-    say(f"{question}:")
+    print_lines(f"{question}:")
     line = sys.stdin.readline()
     if not line:
         raise click.ClickException("no input; run this in a terminal")
@@ -91,15 +91,15 @@ def require_code(caller: str, digest: str) -> None:
 
     Only a typing error may be corrected. A well-formed code that does not match fails at once.
     """
-    for _try in range(_TRIES):
+    for _try in range(_MAX_ATTEMPTS):
         try:
             typed = ask(f"Code from {caller}")
-            code = spoken_code.read(typed)
+            code = spoken_code.normalize_code(typed)
         except FormatError as error:
-            say(f"Try again: {error}.")
+            print_lines(f"Try again: {error}.")
             continue
 
-        if code == spoken_code.write(digest):
+        if code == spoken_code.format_code(digest):
             return
         raise RequestMismatch(
             f"this letter does not match the code from {caller}. That is somebody else's code, or the letter is old "
@@ -110,16 +110,16 @@ def require_code(caller: str, digest: str) -> None:
 
 def ask_new_passphrase() -> str:
     """Prompt for a new passphrase and its confirmation, and return it."""
-    for _try in range(_TRIES):
+    for _try in range(_MAX_ATTEMPTS):
         typed = ask("New passphrase", is_secret=True)
-        if len(typed) < _SHORTEST or typed != typed.strip():
-            say(f"It needs at least {_SHORTEST} characters, and no space at either end.")
+        if len(typed) < _MIN_PASSPHRASE_LENGTH or typed != typed.strip():
+            print_lines(f"It needs at least {_MIN_PASSPHRASE_LENGTH} characters, and no space at either end.")
             continue
 
         repeated = ask("New passphrase again", is_secret=True)
         if typed == repeated:
             return typed
-        say("The passphrases do not match.")
+        print_lines("The passphrases do not match.")
     raise OptionError("no passphrase was set")
 
 
@@ -146,20 +146,20 @@ def ask_passphrase(agent_dir: AgentDirectory) -> str | None:
     return None
 
 
-def ask_right_passphrase(agent_dir: AgentDirectory) -> str | None:
+def ask_verified_passphrase(agent_dir: AgentDirectory) -> str | None:
     """Prompt until a passphrase decrypts the agent's first key file, and return it. Give up after three attempts."""
-    for _try in range(_TRIES):
+    for _try in range(_MAX_ATTEMPTS):
         typed = ask_passphrase(agent_dir)
         try:
-            key_file.read_parts(safe_files.read_file(agent_dir.key_files[0]), typed)
+            key_file.read_pkcs8_fields(safe_files.read_file(agent_dir.key_files[0]), typed)
         except WrongPassphrase:
-            say("Wrong passphrase.")
+            print_lines("Wrong passphrase.")
         else:
             return typed
-    raise WrongPassphrase(_FORGOTTEN)
+    raise WrongPassphrase(_DECRYPTION_FAILED_MESSAGE)
 
 
-def unlock(agent_dir: AgentDirectory, ring: KeyRing) -> UnlockedKeyOptions:
+def unlock_keys(agent_dir: AgentDirectory, ring: KeyRing) -> UnlockedKeyOptions:
     """Prompt for the agent's PIN and passphrase, and return the module options for the agent's keys.
 
     The signing key and all keys on a smart card are loaded into the key ring at once.
@@ -170,19 +170,19 @@ def unlock(agent_dir: AgentDirectory, ring: KeyRing) -> UnlockedKeyOptions:
         if kind == "signing" or key not in agent_dir.key_files:
             preloaded_options.append(f"{kind}_key")
 
-    for _try in range(_TRIES):
+    for _try in range(_MAX_ATTEMPTS):
         passphrase = ask_passphrase(agent_dir)
-        options = UnlockedKeyOptions(**agent_dir.make_key_options(passphrase, pin), key_ring=ring)
+        options = UnlockedKeyOptions(**agent_dir.build_key_options(passphrase, pin), key_ring=ring)
         try:
-            with personal_keys.opened(options, preloaded_options):
+            with personal_keys.open_keys(options, preloaded_options):
                 return options
         except WrongPassphrase:
-            say("Wrong passphrase.")
-    raise WrongPassphrase(_FORGOTTEN)
+            print_lines("Wrong passphrase.")
+    raise WrongPassphrase(_DECRYPTION_FAILED_MESSAGE)
 
 
 @contextmanager
-def counting() -> Iterator[Callable[[int], None]]:
+def show_progress() -> Iterator[Callable[[int], None]]:
     """Show a progress line on the terminal during the block, and yield a function that adds to its count of shares."""
     total = 0
     is_terminal = sys.stderr.isatty()

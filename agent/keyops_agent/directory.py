@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 
 #: By kind of key, as the option names have it, the stem of its file names.
-KINDS = {"encryption": "encryption", "signing": "signing", "wrapping": "wrapping", "post_quantum": "post-quantum"}
+KEY_KINDS = {"encryption": "encryption", "signing": "signing", "wrapping": "wrapping", "post_quantum": "post-quantum"}
 
 
 @dataclass(frozen=True)
@@ -48,22 +48,22 @@ class AgentDirectory:
         return [key for key in self.keys.values() if not reference.is_token(key)]
 
     @property
-    def ids(self) -> tuple[str, str]:
+    def key_ids(self) -> tuple[str, str]:
         """The key IDs of the agent's encryption key and signing key."""
         agent_id = key_id_of_certificate(self.read_certificate("encryption"))
         signer_id = key_id_of_certificate(self.read_certificate("signing"))
         return agent_id, signer_id
 
-    def locate(self, kind: str, extension: str) -> str:
+    def get_file_path(self, kind: str, extension: str) -> str:
         """Return the path of the certificate or CSR for one kind of key, such as ``signing.pem``."""
-        return str(self.path / f"{KINDS[kind]}.{extension}")
+        return str(self.path / f"{KEY_KINDS[kind]}.{extension}")
 
     def read_certificate(self, kind: str) -> bytes:
         """Return the agent's certificate for one kind of key in DER, even if it has expired."""
-        path = self.locate(kind, "pem")
-        return agent_certificate.read_certificate(safe_files.read_file(path), path, None, loads_key=False)
+        path = self.get_file_path(kind, "pem")
+        return agent_certificate.read_certificate(safe_files.read_file(path), path, None, load_key=False)
 
-    def make_key_options(self, passphrase: str | None, pin: str | None) -> AgentKeyOptions:
+    def build_key_options(self, passphrase: str | None, pin: str | None) -> AgentKeyOptions:
         """Build the module options that name the agent's keys, each with its passphrase or PIN."""
         options: dict[str, str | None] = dict.fromkeys(_options.AGENT_KEYS)
         for kind, key in self.keys.items():
@@ -88,7 +88,7 @@ def read(path: Path) -> AgentDirectory:
 
     settings = read_yaml(path / "places.yml")
     keys = {}
-    for kind, stem in KINDS.items():
+    for kind, stem in KEY_KINDS.items():
         if (path / f"{stem}.pem").exists():
             keys[kind] = settings.get(f"keyops_agent_{kind}_key") or str(path / f"{stem}.key")
 
@@ -96,7 +96,7 @@ def read(path: Path) -> AgentDirectory:
     return AgentDirectory(path, str(name), keys)
 
 
-def list_own(chosen: Path | None) -> list[AgentDirectory]:
+def list_agent_directories(chosen: Path | None) -> list[AgentDirectory]:
     """Return the chosen agent directory, or else all agent directories below ``~/keyops``.
 
     An agent who has enrolled again has several. OptionError is raised if there is none.

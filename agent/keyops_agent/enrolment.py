@@ -17,7 +17,7 @@ import yaml
 from cryptography import x509
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import agent_trial
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import agent_key_checks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import (
     private_key,
 )
 from keyops_agent.dialogue import UnlockedKeyOptions
-from keyops_agent.directory import KINDS, AgentDirectory, fill_defaults
+from keyops_agent.directory import KEY_KINDS, AgentDirectory, fill_defaults
 
 
 class _CertificateOptions(certificates_protocol.Options):
@@ -66,7 +66,7 @@ def generate_keys(
         algorithms: The algorithm for each kind of key.
         findings: The weaknesses of a smart card that the agent accepts for the signing key.
     """
-    safe_files.make_private_folder(str(agent_dir.path))
+    safe_files.create_private_directory(str(agent_dir.path))
 
     key_items = []
     csr_items = []
@@ -85,7 +85,7 @@ def generate_keys(
 
     has_card = len(agent_dir.key_files) < len(agent_dir.keys)
     if has_card:
-        settings = {f"keyops_agent_{kind}_key": agent_dir.keys.get(kind, "") for kind in KINDS}
+        settings = {f"keyops_agent_{kind}_key": agent_dir.keys.get(kind, "") for kind in KEY_KINDS}
         for kind, algorithm in algorithms.items():
             settings[f"keyops_agent_{kind}_algorithm"] = algorithm
         content = yaml.safe_dump(settings, width=1000).encode()
@@ -114,7 +114,7 @@ def _build_key_item(
         if kind == "signing":
             item["accept_findings"] = list(findings)
         else:
-            csr_content = cast(RequestOptions, fill_defaults(_options.REQUESTED, {}))
+            csr_content = cast(RequestOptions, fill_defaults(_options.CSR_CONTENT, {}))
             csr_content["subject"] = {"CN": _build_common_name(agent_dir, kind)}
             item["request"] = csr_content
             item["archive"] = "never"
@@ -123,14 +123,14 @@ def _build_key_item(
 
 def _build_csr_item(agent_dir: AgentDirectory, kind: str, key_item: key_protocol.KeyItem) -> csr_protocol.KeyItem:
     """Build the item with which the module csr writes the CSR for one of the agent's keys."""
-    spec: Any = _options.REQUESTED_KEYS["keys"]["options"]
+    spec: Any = _options.CSR_KEYS["keys"]["options"]
     item = cast(csr_protocol.KeyItem, fill_defaults(spec, {}))
     item["key"] = key_item["key"]
     item["usage"] = key_item["usage"]
     item["passphrase"] = key_item["passphrase"]
     item["pin"] = key_item["pin"]
     item["subject"] = {"CN": _build_common_name(agent_dir, kind)}
-    item["path"] = agent_dir.locate(kind, "csr")
+    item["path"] = agent_dir.get_file_path(kind, "csr")
     item["require_receipt"] = False
     return item
 
@@ -149,20 +149,20 @@ def certify(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int, e
     wrapping_csr = None
     wrapping_certificate = None
     if "wrapping" in agent_dir.keys:
-        wrapping_csr = agent_dir.locate("wrapping", "csr")
-        wrapping_certificate = agent_dir.locate("wrapping", extension)
+        wrapping_csr = agent_dir.get_file_path("wrapping", "csr")
+        wrapping_certificate = agent_dir.get_file_path("wrapping", extension)
 
     certificate_options = _CertificateOptions(
         signing_key=options["signing_key"],
         signing_key_passphrase=options["signing_key_passphrase"],
         signing_key_pin=options["signing_key_pin"],
-        signing_request=agent_dir.locate("signing", "csr"),
-        signing_certificate=agent_dir.locate("signing", extension),
+        signing_request=agent_dir.get_file_path("signing", "csr"),
+        signing_certificate=agent_dir.get_file_path("signing", extension),
         encryption_key=options["encryption_key"],
         encryption_key_passphrase=options["encryption_key_passphrase"],
         encryption_key_pin=options["encryption_key_pin"],
-        encryption_request=agent_dir.locate("encryption", "csr"),
-        encryption_certificate=agent_dir.locate("encryption", extension),
+        encryption_request=agent_dir.get_file_path("encryption", "csr"),
+        encryption_certificate=agent_dir.get_file_path("encryption", extension),
         wrapping_key=options["wrapping_key"],
         wrapping_key_passphrase=options["wrapping_key_passphrase"],
         wrapping_key_pin=options["wrapping_key_pin"],
@@ -177,13 +177,13 @@ def certify(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int, e
         post_quantum_options = _PostQuantumOptions(
             key=agent_dir.keys["post_quantum"],
             passphrase=options["post_quantum_key_passphrase"],
-            certificate=agent_dir.locate("post_quantum", extension),
+            certificate=agent_dir.get_file_path("post_quantum", extension),
             algorithm="ml-kem-768",
             required=True,
             signing_key=options["signing_key"],
             signing_key_passphrase=options["signing_key_passphrase"],
             signing_key_pin=options["signing_key_pin"],
-            signing_certificate=agent_dir.locate("signing", extension),
+            signing_certificate=agent_dir.get_file_path("signing", extension),
             days=days,
             key_ring=options["key_ring"],
         )
@@ -201,12 +201,12 @@ def renew(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int) -> 
         raise OptionError(f"a CA issued your certificates: put its new ones into {agent_dir.path}, and run enrol again")
 
     for kind in agent_dir.keys:
-        safe_files.remove(agent_dir.locate(kind, "pem.new"))
+        safe_files.remove(agent_dir.get_file_path(kind, "pem.new"))
     certify(agent_dir, options, days, "pem.new")
 
     for kind in agent_dir.keys:
-        shutil.copyfile(agent_dir.locate(kind, "pem"), agent_dir.locate(kind, "pem.old"))
-        os.replace(agent_dir.locate(kind, "pem.new"), agent_dir.locate(kind, "pem"))
+        shutil.copyfile(agent_dir.get_file_path(kind, "pem"), agent_dir.get_file_path(kind, "pem.old"))
+        os.replace(agent_dir.get_file_path(kind, "pem.new"), agent_dir.get_file_path(kind, "pem"))
 
 
 def write_public_file(agent_dir: AgentDirectory) -> Path:
@@ -223,11 +223,14 @@ def write_public_file(agent_dir: AgentDirectory) -> Path:
 
 def check_keys(agent_dir: AgentDirectory, options: AgentKeyOptions) -> None:
     """Raise KeyopsError unless each of the agent's private keys works and matches its certificate."""
-    with keys_of_agent.opened(options) as keys:
-        if (keys.agent_id, keys.signer_id) != agent_dir.ids:
+    with keys_of_agent.open_keys(options) as keys:
+        if (keys.agent_id, keys.signer_id) != agent_dir.key_ids:
             raise KeyUnreadable(f"the keys in {agent_dir.path} do not match the certificates there")
 
-        trials = {"encryption": agent_trial.try_share, "wrapping": agent_trial.try_session_key}
+        trials = {
+            "encryption": agent_key_checks.check_share_decryption,
+            "wrapping": agent_key_checks.check_session_key_decryption,
+        }
         for kind, try_key in trials.items():
             if kind in agent_dir.keys:
                 certificate = x509.load_der_x509_certificate(agent_dir.read_certificate(kind))

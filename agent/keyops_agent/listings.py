@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
-_SHOWN_ENTRIES = 4
-_LONGEST_LINE = 1000
+_MAX_SHOWN_ENTRIES = 4
+_MAX_LINE_LENGTH = 1000
 
 
 @dataclass(frozen=True)
@@ -51,14 +51,14 @@ def summarize(lines: Iterable[Line]) -> Summary:
             texts.append(line)
         elif line.entries:
             entries = _sort_entries(line)
-            shown = ", ".join(entries[:_SHOWN_ENTRIES])
-            omitted = len(entries) - _SHOWN_ENTRIES
+            shown = ", ".join(entries[:_MAX_SHOWN_ENTRIES])
+            omitted = len(entries) - _MAX_SHOWN_ENTRIES
             if omitted > 0:
                 shown += f" and {omitted} more"
                 is_cut = True
             texts.append(f"{line.lead} {shown}{line.end}")
 
-    if any(len(text) > _LONGEST_LINE for text in texts):
+    if any(len(text) > _MAX_LINE_LENGTH for text in texts):
         is_cut = True
     return Summary([_shorten(text) for text in texts], is_cut)
 
@@ -81,6 +81,6 @@ def _sort_entries(listing: Listing) -> list[str]:
 
 def _shorten(text: str) -> str:
     """Cut a line that exceeds the maximum length, and mark the cut with an ellipsis."""
-    if len(text) <= _LONGEST_LINE:
+    if len(text) <= _MAX_LINE_LENGTH:
         return text
-    return f"{text[: _LONGEST_LINE - 3]}..."
+    return f"{text[: _MAX_LINE_LENGTH - 3]}..."

@@ -21,8 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs8
 from keyops_agent.directory import AgentDirectory
 
-_MARKER = "passphrase-changed"
-_NEW = ".new-passphrase"
+_COMMIT_MARKER = "passphrase-changed"
+_NEW_FILE_SUFFIX = ".new-passphrase"
 
 
 def change(agent_dir: AgentDirectory, old: str | None, new: str) -> None:
@@ -37,23 +37,25 @@ def change(agent_dir: AgentDirectory, old: str | None, new: str) -> None:
             content = safe_files.read_file(path)
             try:
                 key_file.check_only_key(content)
-                key = pkcs8.compose(key_file.read_parts(content, old))  # with its attributes, which bind its usage
+                key = pkcs8.encode(
+                    key_file.read_pkcs8_fields(content, old)
+                )  # with its attributes, which bind its usage
             except KeyopsError as error:
                 raise type(error)(f"{path}: {error}. Nothing was changed") from error
-            new_files.append(safe_files.NewFile(path + _NEW, key_file.serialize_pkcs8(key, new)))
+            new_files.append(safe_files.NewFile(path + _NEW_FILE_SUFFIX, key_file.serialize_pkcs8(key, new)))
 
         safe_files.replace_all(new_files)
-        safe_files.replace(safe_files.NewFile(str(agent_dir.path / _MARKER), b""))
-    settle(agent_dir)
+        safe_files.replace(safe_files.NewFile(str(agent_dir.path / _COMMIT_MARKER), b""))
+    finish_pending_change(agent_dir)
 
 
-def settle(agent_dir: AgentDirectory) -> bool:
+def finish_pending_change(agent_dir: AgentDirectory) -> bool:
     """Finish a committed change of the passphrase, or discard an uncommitted one. Return whether one was finished."""
-    marker = agent_dir.path / _MARKER
+    marker = agent_dir.path / _COMMIT_MARKER
     with _locked(agent_dir):
         is_committed = marker.exists()
         for path in agent_dir.key_files:
-            new_path = path + _NEW
+            new_path = path + _NEW_FILE_SUFFIX
             if not os.path.exists(new_path):
                 continue
             if is_committed:
@@ -68,6 +70,6 @@ def settle(agent_dir: AgentDirectory) -> bool:
 @contextmanager
 def _locked(agent_dir: AgentDirectory) -> Iterator[None]:
     """Hold an exclusive lock for the agent's directory, with the signing certificate as the lock file."""
-    with open(agent_dir.locate("signing", "pem"), "rb") as file:
+    with open(agent_dir.get_file_path("signing", "pem"), "rb") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         yield

@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import change_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import read_successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import parse_successor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
     agent_proof,
     share_handover,
@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import c
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import decision_approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from keyops_agent.listings import Line, Listing
@@ -54,7 +54,7 @@ _REQUESTER = "the requester"
 _OFFICER_PURPOSES = (*SHARE_PURPOSES, RETIRE_REVISION)
 
 #: By purpose, the effect of a decision.
-_DECISIONS = {
+_DECISION_EFFECTS = {
     "destroy": "DESTROY the archive of {keys}. Nobody can recover them afterwards",
     "lift_hold": "release all holds on {keys}, so that they can be destroyed later",
     "protect": "destroy the shares of {keys} that lack the post-quantum layer. Those with it remain",
@@ -63,7 +63,7 @@ _DECISIONS = {
     RETIRE_REVISION: "destroy ALL old shares of {keys}, because too many of their agents are reported as lost. The "
     "keys were archived again, and only the new agents can then recover them from this vault",
 }
-_RETIRING = (
+_REVISION_RETIREMENT_NOTES = (
     "If you are a new agent, this machine decrypts each of your new shares before it signs.",
     f"It takes effect {retirement_waits.PERIOD.days} days after a quorum of the new agents has approved, or at once if "
     "all old agents who are not lost approve too.",
@@ -95,16 +95,16 @@ def read_question(vault: Vault, letter: Letter) -> Question:
     Raises:
         KeyopsError: The letter cannot be answered.
     """
-    build_question = _READERS[letter.step.name]
+    build_question = _QUESTION_BUILDERS[letter.step.name]
     return build_question(vault, letter.step, letter.to.agent_id)
 
 
-def _name_key(revision: Record) -> str:
+def _describe_key(revision: Record) -> str:
     """Return a key's location and the start of its ID, which distinguishes keys that have had the same location."""
     return f"{revision.host}:{revision.place} ({revision.key_id[:16]})"
 
 
-def _name_requester(certificate: bytes) -> str:
+def _describe_requester(certificate: bytes) -> str:
     """Return the subject of a requester's certificate in quotation marks, without a leading ``CN=``."""
     subject = request_statement.describe_requester(certificate)["subject"]
     return f'"{subject.removeprefix("CN=")}"'
@@ -116,60 +116,61 @@ def _list_alarms(vault: Vault, key_ids: Iterable[str]) -> Listing:
     return Listing("ALARM: there is evidence that these keys sign, so recovering them could allow forgery:", entries)
 
 
-def _ask_recovery(vault: Vault, step: Step, _own_id: str) -> Question:
+def _build_recovery_question(vault: Vault, step: Step, _own_id: str) -> Question:
     """Build the question that asks an agent to approve a recovery request."""
     request = stored_requests.read_verified(vault, step.subject_id)
-    request_statement.require_open(request, times.now())
+    request_statement.require_current(request, times.now())
     revisions_by_key = records.read_valid(vault, request.key_ids)
     revisions = list(chain.from_iterable(revisions_by_key.values()))
     unrecorded_ids = [key_id for key_id in request.key_ids if not revisions_by_key.get(key_id)]
-    requester = _name_requester(request.requester_certificate)
+    requester = _describe_requester(request.requester_certificate)
 
     lines: list[Line] = [
-        f"{requester} asks to recover {count_keys(len(request.key_ids))} of {request.key_owner} to {request.host}.",
+        f"{requester} asks to recover {format_key_count(len(request.key_ids))} of {request.key_owner} to "
+        f"{request.host}.",
         f"Reason: {request.reason}",
         f"Ask the officer, who sent you this letter, which person made this request on {request.host}.",
-        Listing("Archived from:", [_name_key(revision) for revision in revisions]),
+        Listing("Archived from:", [_describe_key(revision) for revision in revisions]),
         Listing("Keys without a valid record:", unrecorded_ids),
         Listing("Going to:", [location for location in request.places if location]),
         _list_alarms(vault, request.key_ids),
         "Once a quorum has approved, that host can decrypt everything that was encrypted to these keys.",
     ]
-    if any(revision.wrapping and not request.into_token(revision.key_id) for revision in revisions):
+    if any(revision.wrapping and not request.is_for_token(revision.key_id) for revision in revisions):
         lines.append("WARNING: a key from a hardware token would go into a file. That needs --allow-file.")
 
     options = {"request_id": step.subject_id, "expected_owner": request.key_owner}
     return Question("recovery_approval", options, lines, [(_REQUESTER, step.subject_id)])
 
 
-def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
+def _build_decision_question(vault: Vault, step: Step, _own_id: str) -> Question:
     """Build the question that asks an agent to approve destroying archived keys or shares, or releasing holds."""
     decision = decisions.read(vault, step.subject_id)
-    collector = decision_approval.About("")
-    decision_statement.require_open(decision)
+    collector = decision_approval.DecisionSummary("")
+    decision_statement.require_unexpired(decision)
 
     key_names: list[str] = []
     key_ids: list[str] = []
     new_agents: set[str] = set()
     for page in decisions.read_targets(vault, decision):
-        in_use = collector.add(vault, page, decision.purpose)
+        in_use = collector.add_targets(vault, page, decision.purpose)
         for key_id, revisions in in_use.items():
-            key_names.append(_name_key(revisions[-1]))
+            key_names.append(_describe_key(revisions[-1]))
             key_ids.append(key_id)
         if decision.purpose == RETIRE_REVISION:
             for target in page:
                 agents = records.list_agents(in_use[target.key_id])
                 new_agents.update(agent.name for agent in agents if agent.share in target.sealed_keys)
-    facts = collector.show()
+    facts = collector.describe_scope()
 
     if decision.purpose in _OFFICER_PURPOSES:
         caller = _OFFICER
         requester = "The officer"
     else:
         caller = _REQUESTER
-        requester = _name_requester(decision.requester_certificate)
+        requester = _describe_requester(decision.requester_certificate)
 
-    effect = _DECISIONS[decision.purpose].format(keys=count_keys(facts["key_count"]))
+    effect = _DECISION_EFFECTS[decision.purpose].format(keys=format_key_count(facts["key_count"]))
     lines: list[Line] = [
         f"{requester} asks to {effect}.",
         f"Reason: {decision.reason}",
@@ -181,7 +182,7 @@ def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
         _list_alarms(vault, key_ids),
     ]
     if decision.purpose == RETIRE_REVISION:
-        lines += _RETIRING
+        lines += _REVISION_RETIREMENT_NOTES
     else:
         lines.append("It takes effect once a quorum has approved.")
     if decision.purpose != "lift_hold":
@@ -189,7 +190,7 @@ def _ask_decision(vault: Vault, step: Step, _own_id: str) -> Question:
     return Question("decision_approval", {"decision_id": step.subject_id}, lines, [(caller, step.subject_id)])
 
 
-def _ask_unfreezing(vault: Vault, step: Step, _own_id: str) -> Question:
+def _build_unfreeze_question(vault: Vault, step: Step, _own_id: str) -> Question:
     """Build the question that asks an agent to approve unfreezing a key, so that it can be recovered again."""
     contents = freezes.read_contents(vault, [step.key_id])[step.key_id]
     reasons = []
@@ -209,7 +210,7 @@ def _ask_unfreezing(vault: Vault, step: Step, _own_id: str) -> Question:
     return Question("freeze_lift", options, lines, [(_OFFICER, step.subject_id)])
 
 
-def _ask_proof(_vault: Vault, _step: Step, _own_id: str) -> Question:
+def _build_proof_question(_vault: Vault, _step: Step, _own_id: str) -> Question:
     """Build the question that asks an agent to prove that they can still decrypt their shares."""
     lines = [
         "The officer asks you to prove that your keys still work.",
@@ -218,7 +219,7 @@ def _ask_proof(_vault: Vault, _step: Step, _own_id: str) -> Question:
     return Question("agent_proof", agent_proof.SampleOptions(sample=20), lines)
 
 
-class _Concerned:
+class _AffectedGroups:
     """The recovery groups in use that a change of agents affects: those with a given agent, or of a given name.
 
     Attributes:
@@ -229,7 +230,7 @@ class _Concerned:
         self._agents: dict[str, RecordedAgent] = {}
         latest_revisions: dict[str, Record] = {}
         group_descriptions = set()
-        for valid, in_use in current_revisions.walk_present(vault):
+        for valid, in_use in current_revisions.iterate_valid_and_current(vault):
             for (key_id, _number, _name), group in handovers.list_groups(in_use):
                 agents = {agent.agent_id: agent for agent in group.agents}
                 if group.name != group_name and agent_id not in agents:
@@ -240,21 +241,21 @@ class _Concerned:
                 group_descriptions.add(f"{group.name} ({group.threshold} of {', '.join(agent_names)})")
 
         key_owners = [revision.key_owner for revision in latest_revisions.values()]
-        key_names = [_name_key(revision) for revision in latest_revisions.values()]
+        key_names = [_describe_key(revision) for revision in latest_revisions.values()]
         self.lines: list[Line] = [
             Listing("Today:", group_descriptions),
-            Listing(f"It concerns {count_keys(len(latest_revisions))} of", key_owners, "."),
+            Listing(f"It concerns {format_key_count(len(latest_revisions))} of", key_owners, "."),
             Listing("Keys:", key_names),
         ]
 
-    def find(self, agent_id: str) -> RecordedAgent:
+    def get_agent(self, agent_id: str) -> RecordedAgent:
         """Return the agent with this ID from the affected recovery groups, or raise AgentUnknown."""
         if agent_id not in self._agents:
             raise AgentUnknown("this letter is stale: its agent is no longer in any archive record. Ask the officer")
         return self._agents[agent_id]
 
 
-def _confirm(agents: Iterable[RecordedAgent | Successor], own_id: str) -> list[tuple[str, str]]:
+def _list_agent_codes(agents: Iterable[RecordedAgent | Successor], own_id: str) -> list[tuple[str, str]]:
     """Return the name of each of these agents except the answering one, with the digest that their code must match."""
     codes = []
     for agent in agents:
@@ -264,19 +265,19 @@ def _confirm(agents: Iterable[RecordedAgent | Successor], own_id: str) -> list[t
     return codes
 
 
-def _warn(agent: RecordedAgent | Successor, own_id: str) -> str:
+def _build_quorum_warning(agent: RecordedAgent | Successor, own_id: str) -> str:
     """Return the warning that this agent's machine will temporarily hold a quorum of shares."""
     machine = "THIS machine" if agent.agent_id == own_id else f"{agent.name}'s machine"
     return f"WARNING: during its step, {machine} has enough shares to decrypt every one of these keys."
 
 
-def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
+def _build_succession_question(vault: Vault, step: Step, own_id: str) -> Question:
     """Build the question that asks an agent to hand over shares, take them over, or help restore a lost agent's."""
     successor_option = step.new_agents[0].as_option()
     predecessor_id = own_id if step.name == "hand_over" else step.subject_id
-    successor = read_successor(successor_option)
-    affected = _Concerned(vault, predecessor_id)
-    predecessor = affected.find(predecessor_id)
+    successor = parse_successor(successor_option)
+    affected = _AffectedGroups(vault, predecessor_id)
+    predecessor = affected.get_agent(predecessor_id)
 
     lines: list[Line]
     if step.name == "take_over":
@@ -295,13 +296,13 @@ def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
             f"{successor.name} can then approve in your place. Keep your keys until the officer says it is complete.",
         ]
         handover_options = share_handover.SuccessorOptions(successor=successor_option)
-        return Question("share_handover", handover_options, lines, _confirm([successor], own_id))
+        return Question("share_handover", handover_options, lines, _list_agent_codes([successor], own_id))
 
-    recipient = affected.find(step.recipient_id)
+    recipient = affected.get_agent(step.recipient_id)
     lines = [
         f"The officer says that {predecessor.name} is lost, and asks to restore their shares for {successor.name}.",
         *affected.lines,
-        _warn(recipient, own_id),
+        _build_quorum_warning(recipient, own_id),
     ]
     repair_options = share_repair.LetterOptions(
         lost=predecessor_id,
@@ -312,10 +313,10 @@ def _ask_succession(vault: Vault, step: Step, own_id: str) -> Question:
         minimum_threshold=1,
         old_group_id=step.old_group_id,
     )
-    return Question("share_repair", repair_options, lines, _confirm([recipient, successor], own_id))
+    return Question("share_repair", repair_options, lines, _list_agent_codes([recipient, successor], own_id))
 
 
-def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
+def _build_resharing_question(vault: Vault, step: Step, own_id: str) -> Question:
     """Build the question that asks an agent to help reshare a recovery group's keys, or to accept the new shares."""
     group_option = GroupOption(
         name=step.group,
@@ -326,9 +327,9 @@ def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
         recipient=None,
         prover=None,
     )
-    new_group = change_options.read_new_group(group_option, step.prover, minimum_threshold=1)[0]
-    affected = _Concerned(vault, "", step.group)
-    recipient = affected.find(step.recipient_id)
+    new_group = change_options.parse_new_group(group_option, step.prover, minimum_threshold=1)[0]
+    affected = _AffectedGroups(vault, "", step.group)
+    recipient = affected.get_agent(step.recipient_id)
     is_helper = step.name == "reshare"
 
     action = "help change" if is_helper else "take your shares in the changed group"
@@ -338,20 +339,20 @@ def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
     if new_group.threshold == 1:
         lines.append("WARNING: each of these agents could then recover every key ALONE.")
     if is_helper:
-        lines.append(_warn(recipient, own_id))
-    lines.append(_warn(new_group.prover, own_id))
+        lines.append(_build_quorum_warning(recipient, own_id))
+    lines.append(_build_quorum_warning(new_group.prover, own_id))
 
     codes = [(_OFFICER, new_group.agent_id)]
     if not is_helper:
-        codes += _confirm([new_group.prover], own_id)
+        codes += _list_agent_codes([new_group.prover], own_id)
         options = share_takeover.LetterOptions(group=new_group.name, predecessor=None, confirmed_group=new_group)
         return Question("share_takeover", options, lines, codes)
 
     # The agent confirms everyone to whom this machine will send shares.
     if recipient.agent_id == own_id:
-        codes += _confirm(new_group.agents, own_id)
+        codes += _list_agent_codes(new_group.agents, own_id)
     else:
-        codes += _confirm([recipient], own_id)
+        codes += _list_agent_codes([recipient], own_id)
     repair_options = share_repair.LetterOptions(
         lost=None,
         successor=None,
@@ -365,14 +366,14 @@ def _ask_resharing(vault: Vault, step: Step, own_id: str) -> Question:
 
 
 #: By the name of a letter's step, the function that builds its question.
-_READERS = {
-    "approve": _ask_recovery,
-    "decide": _ask_decision,
-    "unfreeze": _ask_unfreezing,
-    "prove": _ask_proof,
-    "hand_over": _ask_succession,
-    "repair": _ask_succession,
-    "take_over": _ask_succession,
-    "reshare": _ask_resharing,
-    "take_new_shares": _ask_resharing,
+_QUESTION_BUILDERS = {
+    "approve": _build_recovery_question,
+    "decide": _build_decision_question,
+    "unfreeze": _build_unfreeze_question,
+    "prove": _build_proof_question,
+    "hand_over": _build_succession_question,
+    "repair": _build_succession_question,
+    "take_over": _build_succession_question,
+    "reshare": _build_resharing_question,
+    "take_new_shares": _build_resharing_question,
 }

@@ -17,7 +17,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     required_hosts,
     variable_names,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import evaluate, variables_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    evaluate,
+    iterate_host_variables,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import inventory_check
@@ -67,8 +70,8 @@ class ActionModule(LifecycleAction):
 
     def _read_hosts(self, names: Iterable[str]) -> Iterator[Host]:
         """Yield each named host with its unevaluated variables."""
-        of_play = self._task.get_play().vars.keys() - variable_names.list_of_playbooks()
-        for name, variables, own in variables_of(names, self._variables):
+        of_play = self._task.get_play().vars.keys() - variable_names.list_set_by_playbooks()
+        for name, variables, own in iterate_host_variables(names, self._variables):
             yield self._read_host(name, variables, own | of_play)
 
     def _read_host(self, name: str, variables: dict[str, Any], given: set[str]) -> Host:
@@ -77,6 +80,6 @@ class ActionModule(LifecycleAction):
             variables = {**variables, "keyops_keys": []}
         return Host(name, variables, lambda variable: evaluate(self._templar, variables, variable), given)
 
-    def _explain(self, failure: TaskResult) -> TaskResult:
+    def _add_failure_context(self, failure: TaskResult) -> TaskResult:
         """Return the failure unchanged, since its message already names the mistyped variables."""
         return failure

@@ -11,7 +11,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.modules.vault_migration import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_migration import run
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, place_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, describe_address
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
@@ -25,5 +25,5 @@ class ActionModule(LifecycleAction):
 
     def _open_vault(self, name: str, options: dict[str, Any] | None) -> NamedVault:
         # A mistyped source must not count as an empty vault, but the destination is usually new.
-        vault = open_vault(options, bool(self._task.check_mode), make=name == "destination")
-        return NamedVault(vault, name, place_of(options or {}))
+        vault = open_vault(options, bool(self._task.check_mode), may_create=name == "destination")
+        return NamedVault(vault, name, describe_address(options or {}))

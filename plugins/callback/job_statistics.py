@@ -37,7 +37,7 @@ from typing import Any
 
 from ansible.plugins.callback import CallbackBase
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import take_ended_task
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import unpack_callback_result
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import Statistics
 
 
@@ -71,7 +71,7 @@ class CallbackModule(CallbackBase):
         self._write_statistics()
 
     def _count_task_result(self, result: Any, status: dict[str, Any] | None = None) -> None:
-        task, fields, returned = take_ended_task(result)
+        task, fields, returned = unpack_callback_result(result)
         outcome = {**returned, **(status or {})}
         action = getattr(task, "resolved_action", None) or task.action
         if self._statistics.take(action, outcome, fields.get("args") or {}, bool(fields.get("check_mode"))):

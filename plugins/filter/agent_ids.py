@@ -72,7 +72,9 @@ def agent_ids(groups: object) -> list[dict[str, Any]]:
 
 def _read_agent_id(agent: Mapping[str, Any]) -> str:
     try:
-        return key_id_of_certificate(pem.read_only(str(agent.get("encryption_certificate", "")), pem.CERTIFICATE))
+        return key_id_of_certificate(
+            pem.read_single_block(str(agent.get("encryption_certificate", "")), pem.CERTIFICATE)
+        )
     except FormatError as error:
         raise AnsibleFilterError(
             f"agent_ids: encryption_certificate of the agent {agent['name']!r} must hold one PEM certificate: {error}"

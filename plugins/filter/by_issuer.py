@@ -68,7 +68,7 @@ def by_issuer(
     """
     try:
         typed.require_keys(keys)
-        return issuers.sort_by_issuer(map(typed.read_listed_key, keys), issuer, passphrases)
+        return issuers.group_by_issuer(map(typed.normalize_declared_key, keys), issuer, passphrases)
     except OptionError as error:
         raise AnsibleFilterError(f"keyops_keys: {error}") from error
 

@@ -77,7 +77,7 @@ def card_certificates(
         for item in keys:
             is_on_card = reference.is_token(str(item.get("key"))) and _identify_card(item["key"]) in cards
             if is_on_card and _has_certificate(item, issuer):
-                items.append(_build_item(item["key"], item, issuers.certificate_of(item)))
+                items.append(_build_item(item["key"], item, issuers.get_certificate_path(item)))
     except (KeyopsError, KeyError, IndexError) as error:
         raise AnsibleFilterError(f"card_certificates: {error}") from error
     return items
@@ -87,7 +87,7 @@ def _has_certificate(item: Mapping[str, Any], default_issuer: object) -> bool:
     """Return whether an item names a certificate, or gets one from an issuer."""
     if item.get("certificate"):
         return True
-    return "request" in item and bool(issuers.issuer_of(item, default_issuer))
+    return "request" in item and bool(issuers.get_issuer(item, default_issuer))
 
 
 def _identify_card(key_uri: str) -> tuple[str | None, ...]:

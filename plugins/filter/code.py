@@ -45,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 def write_code(value: str) -> str:
     """Return the numeric code with which people confirm an ID by telephone; raise AnsibleFilterError for a non-ID."""
     try:
-        return spoken_code.write(check_digest(value))
+        return spoken_code.format_code(check_digest(value))
     except FormatError:
         raise AnsibleFilterError("code: expected an ID of 64 hexadecimal digits") from None
 

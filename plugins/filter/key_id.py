@@ -54,7 +54,7 @@ def key_id(value: str) -> str:
     """
     if not isinstance(value, str):
         raise AnsibleFilterError(f"key_id: expected a string; {_EXPECTED}")
-    if pem.names_private_key(value):
+    if pem.has_private_key_label(value):
         raise AnsibleFilterError("key_id: a private key must not be on the controller; use its public key")
     try:
         if pem.looks_like_pem(value):
@@ -65,7 +65,7 @@ def key_id(value: str) -> str:
 
 
 def _read_pem_key_id(text: str) -> str:
-    content = pem.read_only(text, (*pem.PUBLIC_KEY, *pem.CERTIFICATE, *pem.REQUEST))
+    content = pem.read_single_block(text, (*pem.PUBLIC_KEY, *pem.CERTIFICATE, *pem.CSR))
     label = next(pem.split(text)).label
     if label in pem.PUBLIC_KEY:
         return identity.key_id(content)

@@ -74,7 +74,7 @@ def must_archive(
     required = {usage for usage, named in rules.items() if usage and _requires_archiving(named)}
     try:
         typed.require_keys(keys)
-        normalized_keys = [typed.read_listed_key(item) for item in keys]
+        normalized_keys = [typed.normalize_declared_key(item) for item in keys]
     except OptionError as error:
         raise AnsibleFilterError(f"must_archive: {error}") from error
 

@@ -105,9 +105,9 @@ def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]
     key_id = old.get("key_id") or ""
     if key_id and key_id[:16] in old["key"]:
         return rotation_files.list_old_public_files(files, key_id)
-    public = rotation_files.list_public(files)
+    public = rotation_files.list_public_file_options(files)
     if old["key"].endswith(".next"):
-        return [rotation_files.next_of(rotation_files.aside(files, option)) for option in public]
+        return [rotation_files.build_successor_name(rotation_files.build_base_path(files, option)) for option in public]
     paths = [rotation_files.get_path(files, option) for option in public]
     return [*paths, *item.get("certificates", ())]
 

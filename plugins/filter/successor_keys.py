@@ -56,8 +56,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
     RotationPaths,
-    aside,
-    next_of,
+    build_base_path,
+    build_successor_name,
 )
 
 #: The states of a key whose successor must be generated, must be certified, or is ready.
@@ -96,11 +96,11 @@ def _build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certi
         rotation_dir=item.get("rotation_dir"),
     )
     if "request" in item:
-        successor["request"] = {**item["request"], "path": next_of(aside(files, "request"))}
+        successor["request"] = {**item["request"], "path": build_successor_name(build_base_path(files, "request"))}
     if is_token(str(row["key"])) and item.get("usage") not in NONSIGNING:
         successor["sealed"] = False  # it gets its label later
     if certificate:
-        successor["certificate"] = next_of(aside(files, "certificate"))
+        successor["certificate"] = build_successor_name(build_base_path(files, "certificate"))
     return successor
 
 

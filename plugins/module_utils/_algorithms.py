@@ -26,7 +26,7 @@ USAGES = [*SIGNING, *NONSIGNING]
 _AGREEMENT = ("key_agreement",)
 _EC_USAGES = (*SIGNING, "key_agreement")
 _RSA_USAGES = (*SIGNING, "key_transport")
-_LIBRARY = "cryptography.hazmat.primitives.asymmetric"
+_ASYMMETRIC_PACKAGE = "cryptography.hazmat.primitives.asymmetric"
 
 #: Signature schemes. With RSA, each format chooses its own padding.
 RSA_SIGNATURE = "rsa"
@@ -44,7 +44,7 @@ class Algorithm:
     """One key type: a row of the table of algorithms.
 
     Attributes:
-        word: The name in options and results.
+        name: The name in options and results.
         oid: The OID of the curve, or of the key type if it has no curve parameter.
         usages: The possible usages; empty for types that are read only to be refused by name.
         library: cryptography's name of the curve, or the prefix of its key classes.
@@ -57,7 +57,7 @@ class Algorithm:
         signs_possession_statements: Whether a key may sign the CSR of another key (RFC 9883).
     """
 
-    word: str
+    name: str
     oid: str
     usages: tuple[str, ...]
     library: str
@@ -70,11 +70,11 @@ class Algorithm:
 
     def curve(self) -> Any:
         """Return cryptography's object for this elliptic curve."""
-        return getattr(import_module(f"{_LIBRARY}.ec"), self.library)()
+        return getattr(import_module(f"{_ASYMMETRIC_PACKAGE}.ec"), self.library)()
 
-    def keys(self, visibility: str) -> Any:
+    def get_key_class(self, visibility: str) -> Any:
         """Return cryptography's class of ``Private`` or ``Public`` keys. The row of a named curve has none."""
-        module = import_module(f"{_LIBRARY}.{self.word}")
+        module = import_module(f"{_ASYMMETRIC_PACKAGE}.{self.name}")
         return getattr(module, f"{self.library}{visibility}Key")
 
 
@@ -91,25 +91,25 @@ RSA = Algorithm(
 )
 
 #: Builds the row of an elliptic curve, with the facts that all curves share.
-_curve = partial(Algorithm, signature_scheme=ECDSA, challenge=ECDH, signs_possession_statements=True)
+_build_curve = partial(Algorithm, signature_scheme=ECDSA, challenge=ECDH, signs_possession_statements=True)
 
 _CURVES = (
-    _curve(
+    _build_curve(
         "ec-p256", "1.2.840.10045.3.1.7", _EC_USAGES, "SECP256R1", "sha256", ("06082a8648ce3d030107",), for_agents=True
     ),
-    _curve("ec-p384", "1.3.132.0.34", _EC_USAGES, "SECP384R1", "sha384", ("06052b81040022",), for_agents=True),
-    _curve("ec-p521", "1.3.132.0.35", _EC_USAGES, "SECP521R1", "sha512", ("06052b81040023",), for_agents=True),
-    _curve("ec-brainpoolp256r1", "1.3.36.3.3.2.8.1.1.7", _EC_USAGES, "BrainpoolP256R1", "sha256"),
-    _curve("ec-brainpoolp384r1", "1.3.36.3.3.2.8.1.1.11", _EC_USAGES, "BrainpoolP384R1", "sha384"),
-    _curve("ec-brainpoolp512r1", "1.3.36.3.3.2.8.1.1.13", _EC_USAGES, "BrainpoolP512R1", "sha512"),
-    _curve("ec-p192", "1.2.840.10045.3.1.1", (), "SECP192R1"),
-    _curve("ec-p224", "1.3.132.0.33", (), "SECP224R1"),
-    _curve("ec-secp256k1", "1.3.132.0.10", (), "SECP256K1"),
+    _build_curve("ec-p384", "1.3.132.0.34", _EC_USAGES, "SECP384R1", "sha384", ("06052b81040022",), for_agents=True),
+    _build_curve("ec-p521", "1.3.132.0.35", _EC_USAGES, "SECP521R1", "sha512", ("06052b81040023",), for_agents=True),
+    _build_curve("ec-brainpoolp256r1", "1.3.36.3.3.2.8.1.1.7", _EC_USAGES, "BrainpoolP256R1", "sha256"),
+    _build_curve("ec-brainpoolp384r1", "1.3.36.3.3.2.8.1.1.11", _EC_USAGES, "BrainpoolP384R1", "sha384"),
+    _build_curve("ec-brainpoolp512r1", "1.3.36.3.3.2.8.1.1.13", _EC_USAGES, "BrainpoolP512R1", "sha512"),
+    _build_curve("ec-p192", "1.2.840.10045.3.1.1", (), "SECP192R1"),
+    _build_curve("ec-p224", "1.3.132.0.33", (), "SECP224R1"),
+    _build_curve("ec-secp256k1", "1.3.132.0.10", (), "SECP256K1"),
 )
 #: Keys on any other curve. They have no usage, but their signatures on certificates can be verified.
-_OTHER_CURVE = _curve("ec", "1.2.840.10045.2.1", (), "EllipticCurve")
+_OTHER_CURVE = _build_curve("ec", "1.2.840.10045.2.1", (), "EllipticCurve")
 #: Types without parameters (RFC 8410). Tokens name their curves by the OID or by a PrintableString.
-_PLAIN = (
+_RFC8410_TYPES = (
     Algorithm(
         "ed25519",
         "1.3.101.112",
@@ -130,7 +130,7 @@ _PLAIN = (
 
 CURVES = {algorithm.oid: algorithm for algorithm in _CURVES}
 _BY_CURVE_NAME = {algorithm.library.lower(): algorithm for algorithm in _CURVES}
-PLAIN = {algorithm.oid: algorithm for algorithm in _PLAIN}
+RFC8410_TYPES = {algorithm.oid: algorithm for algorithm in _RFC8410_TYPES}
 #: OIDs and names of RFC 9881. If the library supports such keys, they are read only to be refused by their type.
 ML_DSA = {
     "2.16.840.1.101.3.4.3.17": "ml-dsa-44",
@@ -138,12 +138,12 @@ ML_DSA = {
     "2.16.840.1.101.3.4.3.19": "ml-dsa-87",
 }
 
-BY_WORD = {algorithm.word: algorithm for algorithm in _CURVES + _PLAIN}
+BY_NAME = {algorithm.name: algorithm for algorithm in _CURVES + _RFC8410_TYPES}
 _RSA_NAMES = ["rsa-2048", "rsa-3072", "rsa-4096", "rsa-6144", "rsa-8192"]
 #: The algorithms of new keys, which are the choices of the options.
-ALGORITHMS = _RSA_NAMES + [name for name, algorithm in BY_WORD.items() if algorithm.usages]
+ALGORITHMS = _RSA_NAMES + [name for name, algorithm in BY_NAME.items() if algorithm.usages]
 #: The default algorithm for each usage.
-USUAL = {
+DEFAULT_BY_USAGE = {
     "signature": "ec-p256",
     "certificate_signing": "ec-p256",
     "authentication": "ec-p256",
@@ -152,11 +152,11 @@ USUAL = {
 }
 
 
-def find_by_word(name: str) -> Algorithm | None:
+def find_by_name(name: str) -> Algorithm | None:
     """Return the algorithm with a name such as ``rsa-3072``, or None if it is unknown."""
     if name.startswith("rsa-"):
         return RSA
-    return BY_WORD.get(name)
+    return BY_NAME.get(name)
 
 
 def find_by_key(key: Any, visibility: str) -> Algorithm | None:
@@ -166,12 +166,12 @@ def find_by_key(key: Any, visibility: str) -> Algorithm | None:
         key: A key of cryptography, or a token key that is registered as one (_tokens/card.py).
         visibility: ``Private`` or ``Public``: the kind of key that is expected.
     """
-    if isinstance(key, RSA.keys(visibility)):
+    if isinstance(key, RSA.get_key_class(visibility)):
         return RSA
-    if isinstance(key, _OTHER_CURVE.keys(visibility)):
+    if isinstance(key, _OTHER_CURVE.get_key_class(visibility)):
         return _BY_CURVE_NAME.get(key.curve.name.lower(), _OTHER_CURVE)
-    for algorithm in _PLAIN:
-        if isinstance(key, algorithm.keys(visibility)):
+    for algorithm in _RFC8410_TYPES:
+        if isinstance(key, algorithm.get_key_class(visibility)):
             return algorithm
     return None
 
@@ -182,29 +182,29 @@ def find_signature_scheme(key: Any, visibility: str) -> str:
     return algorithm.signature_scheme if algorithm else ""
 
 
-def usages_of(name: str) -> tuple[str, ...]:
+def get_usages(name: str) -> tuple[str, ...]:
     """Return the usages that keys of the named algorithm can have; unsupported algorithms have none.
 
     RSA keys of any size have usages, because old messages are decrypted with old keys.
     """
-    algorithm = find_by_word(name)
+    algorithm = find_by_name(name)
     return algorithm.usages if algorithm else ()
 
 
-def list_fitting(usage: str) -> str:
+def format_algorithms_for_usage(usage: str) -> str:
     """Return the names of the algorithms that support a usage, separated by commas."""
-    return ", ".join(name for name in ALGORITHMS if usage in usages_of(name))
+    return ", ".join(name for name in ALGORITHMS if usage in get_usages(name))
 
 
-def find_usage_of_type(name: str) -> str | None:
+def find_only_usage(name: str) -> str | None:
     """Return the algorithm's usage if it has exactly one, as X25519 and X448 do (RFC 7748), or else None."""
-    usages = usages_of(name)
+    usages = get_usages(name)
     return usages[0] if len(usages) == 1 else None
 
 
 def find_nonsigning_usage(name: str) -> str | None:
     """Return ``key_transport`` or ``key_agreement``, whichever the algorithm supports, or None."""
-    for usage in usages_of(name):
+    for usage in get_usages(name):
         if usage in NONSIGNING:
             return usage
     return None
@@ -219,14 +219,14 @@ def choose_signature_hash(name: str) -> str | None:
         if bits <= 7680:
             return "sha384"
         return "sha512"
-    if name in BY_WORD:
-        return BY_WORD[name].hash or None
+    if name in BY_NAME:
+        return BY_NAME[name].hash or None
     return None
 
 
 def can_only_agree(name: str) -> bool:
     """Return whether the algorithm supports only key agreement, so that a key cannot even sign its own CSR."""
-    return usages_of(name) == _AGREEMENT
+    return get_usages(name) == _AGREEMENT
 
 
 def can_only_sign(name: str) -> bool:
@@ -234,26 +234,28 @@ def can_only_sign(name: str) -> bool:
 
     If no library knows an ML-DSA or SLH-DSA key, its name is its OID in NIST's sigAlgs arc.
     """
-    if name in ("dsa", "rsassa-pss") or usages_of(name) == SIGNING:
+    if name in ("dsa", "rsassa-pss") or get_usages(name) == SIGNING:
         return True
     return name.startswith(("ml-dsa", "slh-dsa", "2.16.840.1.101.3.4.3."))
 
 
-def check_new(name: str, usage: str) -> None:
+def check_can_generate(name: str, usage: str) -> None:
     """Raise AlgorithmError unless keys of the named algorithm can be generated for this usage."""
     if name not in ALGORITHMS:
         raise AlgorithmError(f"algorithm: {name!r} is unknown; choose one of {', '.join(ALGORITHMS)}")
     if usage not in USAGES:
         raise AlgorithmError(f"usage: {usage!r} is unknown; choose one of {', '.join(USAGES)}")
-    if usage not in usages_of(name):
-        raise AlgorithmError(f"algorithm: {name} cannot have the usage {usage}; choose one of {list_fitting(usage)}")
+    if usage not in get_usages(name):
+        raise AlgorithmError(
+            f"algorithm: {name} cannot have the usage {usage}; choose one of {format_algorithms_for_usage(usage)}"
+        )
     if not _can_prove_possession(name, usage):
         raise AlgorithmError(f"algorithm: {name} has no proof of possession for the usage {usage}; choose another one")
 
 
 def _can_prove_possession(name: str, usage: str) -> bool:
     """Return whether the algorithm has a proof of possession, which the signing register and the archive require."""
-    algorithm = find_by_word(name)
+    algorithm = find_by_name(name)
     if algorithm is None:
         return False
     if usage in SIGNING:
@@ -263,7 +265,7 @@ def _can_prove_possession(name: str, usage: str) -> bool:
 
 def check_usage(usage: str, name: str) -> None:
     """Raise AlgorithmError unless an existing key of this algorithm can have the usage (docs/reference/usage.md)."""
-    usages = usages_of(name)
+    usages = get_usages(name)
     if usage not in usages:
         hint = f"it can have {', '.join(usages)}" if usages else "it can have none of the five usages"
         raise AlgorithmError(f"usage: a key of the type {name} cannot have the usage {usage}; {hint}")

@@ -19,7 +19,7 @@ import sys
 _missing_libraries: list[ImportError] = []
 
 
-def note_missing_library(error: ImportError) -> None:
+def record_missing_library(error: ImportError) -> None:
     """Record a failed import, so that ``require_libraries`` reports it before the module starts its work."""
     _missing_libraries.append(error)
 

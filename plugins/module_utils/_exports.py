@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 
 _FORMAT = "keyops-exported/1"
 _FIELDS = {"dest": str, "made": list}
-_MADE = {
+_VERSION_FIELDS = {
     "digest": str,
     "facts": dict,
     "keys": list,
@@ -33,14 +33,14 @@ _MADE = {
     "told": bool,
     "created": str,
 }
-_KEY = {"key": str, "key_id": str}
-_KEPT = 2
+_KEY_FIELDS = {"key": str, "key_id": str}
+_NEWEST_KEPT = 2
 #: The limit in bytes for older versions that are not logged yet. Without a vault, they never are.
-_LARGEST = safe_files.DEFAULT_LIMIT // 2
+_MAX_UNLOGGED_BYTES = safe_files.DEFAULT_LIMIT // 2
 
 
 @dataclass(frozen=True)
-class Made:
+class ExportVersion:
     """One version of an export.
 
     Attributes:
@@ -62,22 +62,22 @@ class Made:
     created: str = ""
 
 
-def read(state_dir: str, dest: str) -> tuple[Made, ...]:
+def read(state_dir: str, dest: str) -> tuple[ExportVersion, ...]:
     """Return the recorded versions of the export to a destination, oldest first.
 
     Raises:
         StateError: The history file is invalid.
         FileError: The history file cannot be read.
     """
-    path = _make_path(state_dir, dest)
+    path = _build_history_path(state_dir, dest)
     existing = safe_files.read_existing(path)
     if existing is None:
         return ()
 
-    history = _load(path, existing.content)
+    history = _parse_history(path, existing.content)
     if history["dest"] != dest:
         raise StateError(f"{path}: it describes another file; remove it, and export with force: true")
-    return tuple(Made(**version) for version in history["made"])
+    return tuple(ExportVersion(**version) for version in history["made"])
 
 
 def read_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
@@ -99,7 +99,7 @@ def read_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
             continue
         path = os.path.join(directory, name)
         try:
-            history = _load(path, safe_files.read_file(path))
+            history = _parse_history(path, safe_files.read_file(path))
         except (FileError, StateError) as error:
             problems.append(str(error))
             continue
@@ -108,47 +108,47 @@ def read_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
                 yield version["digest"]
 
 
-def _load(path: str, content: bytes) -> dict[str, Any]:
+def _parse_history(path: str, content: bytes) -> dict[str, Any]:
     """Parse a file of the export history, or raise StateError if it is invalid."""
     try:
         history = canonical.load_object(content, _FORMAT, _FIELDS)
         for version in history["made"]:
-            canonical.check_fields(version, _MADE, "version")
+            canonical.check_fields(version, _VERSION_FIELDS, "version")
             for key in version["keys"]:
-                canonical.check_fields(key, _KEY, "key")
+                canonical.check_fields(key, _KEY_FIELDS, "key")
     except FormatError as error:
         raise StateError(f"{path}: not valid ({error}); remove it, and export with force: true") from error
     return history
 
 
-def write(state_dir: str, dest: str, versions: tuple[Made, ...]) -> None:
+def write(state_dir: str, dest: str, versions: tuple[ExportVersion, ...]) -> None:
     """Store a destination's export history: the newest versions, and older ones that the vault has not logged.
 
     Raises:
         FileError: The state directory cannot be used.
     """
-    safe_files.make_private_folder(os.path.join(state_dir, "exports"))
-    kept = _list_unlogged(versions)
-    kept.extend(versions[-_KEPT:])
+    safe_files.create_private_directory(os.path.join(state_dir, "exports"))
+    kept = _list_unlogged_versions(versions)
+    kept.extend(versions[-_NEWEST_KEPT:])
     history = {"format": _FORMAT, "dest": dest, "made": [asdict(version) for version in kept]}
-    safe_files.replace(safe_files.NewFile(_make_path(state_dir, dest), canonical.dumps(history)))
+    safe_files.replace(safe_files.NewFile(_build_history_path(state_dir, dest), canonical.dumps(history)))
 
 
-def _list_unlogged(versions: tuple[Made, ...]) -> list[Made]:
+def _list_unlogged_versions(versions: tuple[ExportVersion, ...]) -> list[ExportVersion]:
     """Return the older export versions that the vault has not logged, dropping the oldest above the size limit."""
-    kept: list[Made] = []
+    kept: list[ExportVersion] = []
     size = 0
-    for version in reversed(versions[:-_KEPT]):
+    for version in reversed(versions[:-_NEWEST_KEPT]):
         if version.told:
             continue
         size += len(canonical.dumps(asdict(version)))
-        if size > _LARGEST:
+        if size > _MAX_UNLOGGED_BYTES:
             break
         kept.append(version)
     kept.reverse()
     return kept
 
 
-def _make_path(state_dir: str, dest: str) -> str:
+def _build_history_path(state_dir: str, dest: str) -> str:
     digest = hashlib.sha256(dest.encode("utf-8")).hexdigest()
     return os.path.join(state_dir, "exports", f"{digest}.json")

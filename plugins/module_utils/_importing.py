@@ -15,7 +15,7 @@ import sys
 import zipimport
 
 #: Imports create this many objects and no garbage, so the collector need not run earlier.
-_YOUNG_OBJECTS = 100_000
+_GC_THRESHOLD = 100_000
 
 
 class ZipImporter(zipimport.zipimporter):
@@ -28,11 +28,11 @@ class ZipImporter(zipimport.zipimporter):
         return f"{self.archive}/{self.prefix}{relative_path}"
 
 
-def compile_less(loader: object) -> None:
+def install_zip_importer(loader: object) -> None:
     """Use ``ZipImporter`` for all later imports, if the caller's ``loader`` shows that it runs from a zip file."""
     if not isinstance(loader, zipimport.zipimporter) or ZipImporter in sys.path_hooks:
         return
-    gc.set_threshold(_YOUNG_OBJECTS)
+    gc.set_threshold(_GC_THRESHOLD)
     sys.path_hooks.insert(0, ZipImporter)
     for path, importer in list(sys.path_importer_cache.items()):
         if isinstance(importer, zipimport.zipimporter):

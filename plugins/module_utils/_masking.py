@@ -13,7 +13,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 
 #: The number of characters of a value that a message shows.
-_SHOWN = 80
+_MAX_SHOWN_CHARACTERS = 80
 
 #: The replacement for a secret in everything that is returned.
 MASK = "VALUE_SPECIFIED_IN_NO_LOG_PARAMETER"
@@ -28,11 +28,11 @@ def mask(spec: ArgumentSpec, params: dict[str, Any]) -> dict[str, Any]:
     """
     masked = {}
     for name, value in params.items():
-        masked[show_name(name)] = _mask_option(spec[name], value) if name in spec else MASK
+        masked[format_option_name(name)] = _mask_option(spec[name], value) if name in spec else MASK
     return masked
 
 
-def show_name(name: object) -> str:
+def format_option_name(name: object) -> str:
     """Return an option's name for a message, without a value that YAML took for part of it, as in ``{token:abc}``."""
     return re.sub(r"(?s)[:=\s].+", ":... (write 'name: value', with a space)", str(name))
 
@@ -48,7 +48,7 @@ def _mask_option(option: ArgumentSpec, value: object) -> object:
             return []
         return MASK
     if "options" not in option:
-        return _remove_material(value)
+        return _mask_pasted_secrets(value)
     if isinstance(value, (list, tuple)):
         return [_mask_suboptions(option["options"], item) for item in value]
     return _mask_suboptions(option["options"], value)
@@ -60,33 +60,33 @@ def _mask_suboptions(spec: ArgumentSpec, value: object) -> object:
     return MASK
 
 
-def _remove_material(value: object) -> object:
+def _mask_pasted_secrets(value: object) -> object:
     """Mask strings that contain a PEM private key or a PIN in a URI, which a user may paste into any option."""
     if isinstance(value, dict):
-        return {name: _remove_material(item) for name, item in value.items()}
+        return {name: _mask_pasted_secrets(item) for name, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [_remove_material(item) for item in value]
+        return [_mask_pasted_secrets(item) for item in value]
     if isinstance(value, str) and ("PRIVATE KEY-----" in value or "pin-value=" in value):
         return MASK
     return value
 
 
-def show(value: object) -> str:
+def quote_value(value: object) -> str:
     """Quote a value for a message, shortened to one line, and masked if it contains a private key or a PIN."""
-    text = str(_remove_material(str(value)))
-    if len(text) > _SHOWN:
-        text = f"{text[:_SHOWN]}..."
+    text = str(_mask_pasted_secrets(str(value)))
+    if len(text) > _MAX_SHOWN_CHARACTERS:
+        text = f"{text[:_MAX_SHOWN_CHARACTERS]}..."
     return repr(text)
 
 
 def find_secrets(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[str, object]]:
     """Yield the name and value of every ``no_log`` option that is set, except dictionaries, which have other specs."""
-    for name, option, value in _walk_values(spec, params):
+    for name, option, value in _walk_options(spec, params):
         if option.get("no_log") and option.get("type") != "dict":
             yield name, value
 
 
-def _walk_values(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any], object]]:
+def _walk_options(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any], object]]:
     """Yield the dotted name, spec and value of every option and suboption that is set."""
     for name, option in spec.items():
         value = params.get(name)
@@ -96,5 +96,5 @@ def _walk_values(spec: ArgumentSpec, params: dict[str, Any]) -> Iterator[tuple[s
         items = value if isinstance(value, (list, tuple)) else [value]
         for item in items:
             if "options" in option and isinstance(item, dict):
-                for inner_name, inner_option, inner_value in _walk_values(option["options"], item):
+                for inner_name, inner_option, inner_value in _walk_options(option["options"], item):
                     yield f"{name}.{inner_name}", inner_option, inner_value

@@ -20,10 +20,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 
-_CAUSE = "it contains a line break, such as the one that `echo TEXT | ansible-vault encrypt_string` or YAML's | appends"
-_REMEDY = "remove the line break (`printf %s TEXT | ansible-vault encrypt_string`)"
-_BLANK = "it ends with whitespace"
-_NONE = "it is the word None, which Ansible substitutes for a prompt's answer when there is no terminal"
+_LINE_BREAK_CAUSE = (
+    "it contains a line break, such as the one that `echo TEXT | ansible-vault encrypt_string` or YAML's | appends"
+)
+_LINE_BREAK_REMEDY = "remove the line break (`printf %s TEXT | ansible-vault encrypt_string`)"
+_WHITESPACE_CAUSE = "it ends with whitespace"
+_NONE_CAUSE = "it is the word None, which Ansible substitutes for a prompt's answer when there is no terminal"
 
 
 def has_line_break(secret: object) -> bool:
@@ -34,15 +36,15 @@ def has_line_break(secret: object) -> bool:
 def _find_mistake(secret: object) -> tuple[str, str] | None:
     """Return the description and remedy of an evident mistake in a secret, or None."""
     if has_line_break(secret):
-        return _CAUSE, _REMEDY
+        return _LINE_BREAK_CAUSE, _LINE_BREAK_REMEDY
     if isinstance(secret, str) and secret != secret.rstrip(" \t\u00a0"):
-        return _BLANK, "remove the whitespace"
+        return _WHITESPACE_CAUSE, "remove the whitespace"
     if secret == str(None):
-        return _NONE, "run this in a terminal, or give the secret in a file that only you can read (-e @FILE)"
+        return _NONE_CAUSE, "run this in a terminal, or give the secret in a file that only you can read (-e @FILE)"
     return None
 
 
-def refuse_new(option: str, secret: str | None) -> None:
+def check_new_secret(option: str, secret: str | None) -> None:
     """Raise OptionError if a new secret has a line break or trailing whitespace, or is the text None."""
     mistake = _find_mistake(secret)
     if mistake:
@@ -50,13 +52,13 @@ def refuse_new(option: str, secret: str | None) -> None:
         raise OptionError(f"{option}: {cause}; {remedy}")
 
 
-def refuse_in_header(option: str, secret: str | None) -> None:
+def check_header_secret(option: str, secret: str | None) -> None:
     """Raise OptionError if a credential has a line break: the HTTP library would reject it and quote it."""
     if has_line_break(secret):
-        raise OptionError(f"{option}: {_CAUSE}, and cannot be sent in an HTTP header; {_REMEDY}")
+        raise OptionError(f"{option}: {_LINE_BREAK_CAUSE}, and cannot be sent in an HTTP header; {_LINE_BREAK_REMEDY}")
 
 
-def make_warnings(spec: ArgumentSpec, params: dict[str, Any]) -> list[str]:
+def list_warnings(spec: ArgumentSpec, params: dict[str, Any]) -> list[str]:
     """Return a warning for each secret option with an evident mistake, such as a line break."""
     secrets = dict(_masking.find_secrets(spec, params))
     warnings = []

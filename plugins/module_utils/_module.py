@@ -70,7 +70,7 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     # Disable Ansible's masking; see the invariants above.
     module.no_log_values.clear()
     if module.check_mode:
-        _predictions.begin()
+        _predictions.enter_check_mode()
 
     invocation = {"module_args": _mask_invocation(spec, module.params)}
     relay = json.loads(module.params["relay"]) if module.params["relay"] else None
@@ -79,15 +79,15 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     if isinstance(outcome, dict):
         return module.fail_json(invocation=invocation, **outcome)
 
-    warnings = _supported.list_remarks("a host", _supported.HOSTS)
+    warnings = _supported.list_version_warnings("a host", _supported.HOSTS)
     warnings.extend(outcome.warnings)
-    warnings.extend(_predictions.make_warnings())
+    warnings.extend(_predictions.list_warnings())
     for warning in warnings:
         module.warn(warning)
-    return module.exit_json(invocation=invocation, **_make_returned(module, outcome))
+    return module.exit_json(invocation=invocation, **_build_module_result(module, outcome))
 
 
-def controller_only(argument_spec: ArgumentSpec) -> None:
+def fail_as_controller_only(argument_spec: ArgumentSpec) -> None:
     """Fail with an explanation, because a module that only its action plugin implements has reached a host."""
     module = AnsibleModule(argument_spec=argument_spec, supports_check_mode=True)
     module.fail_json(
@@ -97,7 +97,7 @@ def controller_only(argument_spec: ArgumentSpec) -> None:
     )
 
 
-def digest_of(results: object, relay: object) -> str:
+def compute_result_digest(results: object, relay: object) -> str:
     """Return the digest with which the controller detects that a host's result was altered in transit."""
     return canonical.hash_bytes(json.dumps([results, relay], sort_keys=True).encode())
 
@@ -122,12 +122,12 @@ def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]
         return {"msg": message, "error_class": "InternalError"}
 
 
-def _make_returned(module: AnsibleModule, outcome: AnyFlowResult) -> TaskResult:
+def _build_module_result(module: AnsibleModule, outcome: AnyFlowResult) -> TaskResult:
     returned = {**outcome.extra, "changed": outcome.changed, "results": outcome.results}
     if outcome.diff and module._diff:
         returned["diff"] = outcome.diff
     returned["relay"] = outcome.relay
-    returned["digest"] = digest_of(outcome.results, outcome.relay)
+    returned["digest"] = compute_result_digest(outcome.results, outcome.relay)
     return returned
 
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _importing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 
-_importing.compile_less(getattr(__spec__, "loader", None))  # modules import this file before all others
+_importing.install_zip_importer(getattr(__spec__, "loader", None))  # modules import this file before all others
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ALGORITHMS, USAGES
 
-#: The action removes every option with these suboptions before it calls a host (``list_vaults``).
+#: The action removes every option with these suboptions before it calls a host (``list_vault_options``).
 VAULT = {
     "vault": {
         "type": "dict",
@@ -112,7 +112,7 @@ RECOVERY_GROUPS: ArgumentSpec = {
 }
 
 #: The recovery groups of all hosts, for modules that only compare the vault with them.
-PRESENT_GROUPS: ArgumentSpec = {"recovery_groups": {"type": "list", "elements": "dict", "default": []}}
+CURRENT_GROUPS: ArgumentSpec = {"recovery_groups": {"type": "list", "elements": "dict", "default": []}}
 
 #: The options of modules that take keys out of use.
 REVOCATIONS: ArgumentSpec = {
@@ -198,7 +198,7 @@ PKI_ENGINE: ArgumentSpec = {
 }
 
 #: The content of a CSR, apart from the key usage.
-REQUESTED = {
+CSR_CONTENT = {
     "subject": {"type": "raw"},
     "subject_alt_name": {"type": "list", "elements": "str", "default": []},
     "extended_key_usage": {"type": "list", "elements": "str", "default": []},
@@ -215,8 +215,8 @@ REQUESTED = {
 }
 
 #: The content of a CSR, including the options that only signing keys have.
-REQUESTED_BY_SIGNER = {
-    **REQUESTED,
+SIGNING_CSR_CONTENT = {
+    **CSR_CONTENT,
     "certificate_authority": {"type": "bool", "default": False},
     "tls_feature": {
         "type": "list",
@@ -231,7 +231,7 @@ KEY_ON_TOKEN = {
     "pin": {"type": "str", "no_log": True},
     "archive": {"type": "str", "choices": ["required", "possible", "never"], "default": "possible"},
     "unwrap": {"type": "bool", "default": False},
-    "request": {"type": "dict", "options": REQUESTED},
+    "request": {"type": "dict", "options": CSR_CONTENT},
     "accept_findings": {"type": "list", "elements": "str", "default": []},
     "sealed": {"type": "bool", "default": True},
 }
@@ -343,7 +343,7 @@ SERVED_KEYS: ArgumentSpec = {
 }
 
 #: The keys of lost_key_info.
-SOUGHT_KEYS: ArgumentSpec = {
+LOST_KEY_INFO_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -371,7 +371,7 @@ INSPECTED_KEYS: ArgumentSpec = {
 }
 
 #: The keys of recovery_request.
-WANTED_KEYS: ArgumentSpec = {
+RECOVERY_REQUEST_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -405,7 +405,7 @@ RECOVERED_KEYS: ArgumentSpec = {
 }
 
 #: The keys of csr.
-REQUESTED_KEYS: ArgumentSpec = {
+CSR_KEYS: ArgumentSpec = {
     "keys": {
         "type": "list",
         "elements": "dict",
@@ -416,7 +416,7 @@ REQUESTED_KEYS: ArgumentSpec = {
             "pin": {"type": "str", "no_log": True},
             "path": {"type": "path", "required": True},
             "usage": {"type": "str", "choices": USAGES},
-            **REQUESTED_BY_SIGNER,
+            **SIGNING_CSR_CONTENT,
             "challenge_password": {"type": "str", "no_log": True},
             "possession": {
                 "type": "dict",
@@ -455,13 +455,13 @@ CERTIFIED_KEYS: ArgumentSpec = {
             "renew": {"type": "bool", "default": False},
             "renew_days": {"type": "int", "default": 0},
             "replaces": {"type": "str"},
-            **REQUESTED_BY_SIGNER,
+            **SIGNING_CSR_CONTENT,
         },
     },
 }
 
 #: By module, the option of provisioned_keys that lists its keys.
-KEYS_OF = {
+KEYS_OPTION_BY_MODULE = {
     "private_key": "generate",
     "key_archive": "archive",
     "csr": "request",
@@ -478,11 +478,11 @@ def _build_optional_keys(spec: ArgumentSpec) -> dict[str, object]:
 #: The options of provisioned_keys, apart from vault, groups, policy and state.
 PROVISIONED_KEYS: ArgumentSpec = {
     **_ARCHIVE_SETTINGS,
-    KEYS_OF["private_key"]: _build_optional_keys(NEW_KEYS),
-    KEYS_OF["key_archive"]: _build_optional_keys(ARCHIVED_KEYS),
-    KEYS_OF["csr"]: _build_optional_keys(REQUESTED_KEYS),
-    KEYS_OF["key_certificate"]: _build_optional_keys(CERTIFIED_KEYS),
-    KEYS_OF["key_services"]: _build_optional_keys(SERVED_KEYS),
+    KEYS_OPTION_BY_MODULE["private_key"]: _build_optional_keys(NEW_KEYS),
+    KEYS_OPTION_BY_MODULE["key_archive"]: _build_optional_keys(ARCHIVED_KEYS),
+    KEYS_OPTION_BY_MODULE["csr"]: _build_optional_keys(CSR_KEYS),
+    KEYS_OPTION_BY_MODULE["key_certificate"]: _build_optional_keys(CERTIFIED_KEYS),
+    KEYS_OPTION_BY_MODULE["key_services"]: _build_optional_keys(SERVED_KEYS),
 }
 
 #: The alternative to those lists. The controller expands it into them, so a host gets neither ``keys`` nor ``issuer``.
@@ -493,6 +493,6 @@ DECLARED_KEYS: ArgumentSpec = {
 }
 
 
-def list_vaults(spec: ArgumentSpec) -> list[str]:
+def list_vault_options(spec: ArgumentSpec) -> list[str]:
     """Return the names of the options that configure a vault, in order. They are never sent to a host."""
     return [name for name, option in spec.items() if option.get("options") == VAULT["vault"]["options"]]

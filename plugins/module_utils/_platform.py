@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 
-NO_PKCS1 = "this host's OpenSSL refuses RSA PKCS#1 v1.5 encryption, as it does in FIPS mode"
+PKCS1_REFUSED_MESSAGE = "this host's OpenSSL refuses RSA PKCS#1 v1.5 encryption, as it does in FIPS mode"
 
 
 def count_cores() -> int:

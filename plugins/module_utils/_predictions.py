@@ -16,12 +16,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 _state: dict[str, dict[str, None] | None] = {"warnings": None}
 
 
-def begin() -> None:
+def enter_check_mode() -> None:
     """Enter check mode: from now on, missing prerequisites cause warnings instead of errors."""
     _state["warnings"] = {}
 
 
-def presume(error: KeyopsError) -> None:
+def raise_unless_check_mode(error: KeyopsError) -> None:
     """Raise the error about a missing prerequisite; in check mode, record a warning instead."""
     warnings = _state["warnings"]
     if warnings is None:
@@ -29,6 +29,6 @@ def presume(error: KeyopsError) -> None:
     warnings[f"{error}. Check mode assumes that an earlier task takes care of this"] = None
 
 
-def make_warnings() -> list[str]:
+def list_warnings() -> list[str]:
     """Return one warning for each missing prerequisite that check mode has tolerated."""
     return list(_state["warnings"] or ())

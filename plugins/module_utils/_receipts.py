@@ -22,11 +22,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 
-_FORMAT = "keyops-receipt/1"
-_WITH_PLACE = "keyops-receipt/2"
+_FORMAT_V1 = "keyops-receipt/1"
+_FORMAT_V2 = "keyops-receipt/2"
 _FIELDS = {"key_id": str, "usage": str, "sealed_key": str, "log_number": int, "log_digest": str}
 _DIGEST = re.compile(r"[0-9a-f]{64}")
-_NAME = re.compile(r"[0-9a-f]{64}\.json")
+_FILE_NAME = re.compile(r"[0-9a-f]{64}\.json")
 
 
 def choose_state_dir(option: str | None) -> str:
@@ -46,13 +46,13 @@ def read_receipt(state_dir: str, key_id: str) -> Receipt | None:
         StateError: The receipt is invalid.
         FileError: The receipt cannot be read.
     """
-    path = _make_path(state_dir, key_id)
+    path = _build_receipt_path(state_dir, key_id)
     existing = safe_files.read_existing(path)
     if existing is None:
         return None
     try:
-        receipt = _load(existing.content)
-        _check(receipt)
+        receipt = _parse_receipt(existing.content)
+        _validate_receipt(receipt)
     except FormatError as error:
         raise StateError(f"{path}: not a valid receipt ({error}); archive the key again") from error
     if receipt.key_id != key_id:
@@ -73,7 +73,7 @@ def read_all(state_dir: str) -> tuple[list[Receipt], list[str]]:
     receipts = []
     problems = []
     for name in names:
-        if not _NAME.fullmatch(name):
+        if not _FILE_NAME.fullmatch(name):
             continue
         try:
             receipt = read_receipt(state_dir, name.removesuffix(".json"))
@@ -95,75 +95,78 @@ def write_receipts(state_dir: str, receipts: Sequence[Receipt]) -> None:
     if not receipts:
         return
     for receipt in receipts:
-        _check(receipt)
+        _validate_receipt(receipt)
 
-    safe_files.make_private_folder(os.path.join(state_dir, "receipts"))
-    files = [safe_files.NewFile(_make_path(state_dir, receipt.key_id), _dump(receipt)) for receipt in receipts]
+    safe_files.create_private_directory(os.path.join(state_dir, "receipts"))
+    files = [
+        safe_files.NewFile(_build_receipt_path(state_dir, receipt.key_id), _dump_receipt(receipt))
+        for receipt in receipts
+    ]
     safe_files.replace_all(files)
 
 
-def normalize_place(key: str) -> str:
+def normalize_location(key: str) -> str:
     """Return the canonical form of a key's path. A PKCS#11 URI is returned unchanged."""
     if not key.startswith("/"):
         return key
     return "/" + os.path.normpath(key).lstrip("/")
 
 
-def find_expected(receipts: Iterable[Receipt], keys: Iterable[str]) -> dict[str, str]:
+def find_expected_keys(receipts: Iterable[Receipt], keys: Iterable[str]) -> dict[str, str]:
     """Map each of these key locations that a receipt names to the ID of the key last archived from there."""
     oldest_first = sorted(receipts, key=lambda receipt: receipt.log_number)
     key_ids = {receipt.place: receipt.key_id for receipt in oldest_first}
 
     expected = {}
     for key in keys:
-        if key and normalize_place(key) in key_ids:
-            expected[key] = key_ids[normalize_place(key)]
+        if key and normalize_location(key) in key_ids:
+            expected[key] = key_ids[normalize_location(key)]
     return expected
 
 
-def read_expected(state_dir: str, keys: Sequence[str]) -> dict[str, str]:
+def read_expected_keys(state_dir: str, keys: Sequence[str]) -> dict[str, str]:
     """Read this host's receipts, and map these key locations to the IDs of the keys last archived from there."""
     if not keys:
         return {}
     receipts, _problems = read_all(state_dir)
-    return find_expected(receipts, keys)
+    return find_expected_keys(receipts, keys)
 
 
-def relocate(state_dir: str, moves: Iterable[tuple[Receipt | None, str]]) -> None:
+def update_locations(state_dir: str, moves: Iterable[tuple[Receipt | None, str]]) -> None:
     """Store a new key location in each receipt; an empty location means that the key is expected nowhere."""
     changed = {}
     for receipt, key in moves:
         if not receipt:
             continue
-        location = normalize_place(key)
+        location = normalize_location(key)
         if receipt.place != location:
             changed[receipt.key_id] = dataclasses.replace(receipt, place=location)
     write_receipts(state_dir, list(changed.values()))
 
 
-def _load(content: bytes) -> Receipt:
+def _parse_receipt(content: bytes) -> Receipt:
     """Parse a receipt of either format version."""
     # Canonical JSON sorts members, so the format comes first.
-    if content.startswith(f'{{"format":"{_WITH_PLACE}"'.encode()):
-        members = canonical.load_object(content, _WITH_PLACE, {**_FIELDS, "place": str})
+    if content.startswith(f'{{"format":"{_FORMAT_V2}"'.encode()):
+        members = canonical.load_object(content, _FORMAT_V2, {**_FIELDS, "place": str})
     else:
-        members = canonical.load_object(content, _FORMAT, _FIELDS)
+        members = canonical.load_object(content, _FORMAT_V1, _FIELDS)
     del members["format"]
     return Receipt(**members)
 
 
-def _dump(receipt: Receipt) -> bytes:
+def _dump_receipt(receipt: Receipt) -> bytes:
     """Serialize a receipt, in format version 2 if it has a key location."""
-    members = {"format": _FORMAT}
+    members = {"format": _FORMAT_V1}
     if receipt.place is not None:
-        members["format"] = _WITH_PLACE
+        members["format"] = _FORMAT_V2
         members["place"] = receipt.place
     for name in _FIELDS:
         members[name] = getattr(receipt, name)
     return canonical.dumps(members)
 
 
-def _check(receipt: Receipt) -> None:
+def _validate_receipt(receipt: Receipt) -> None:
     """Raise FormatError if a receipt has a malformed digest or a negative event number."""
     for value in (receipt.key_id, receipt.sealed_key, receipt.log_digest):
         if not _DIGEST.fullmatch(value):
@@ -172,7 +175,7 @@ def _check(receipt: Receipt) -> None:
         raise FormatError("a receipt's log number is negative")
 
 
-def _make_path(state_dir: str, key_id: str) -> str:
+def _build_receipt_path(state_dir: str, key_id: str) -> str:
     # The key ID becomes a file name, so it must be a digest.
     if not _DIGEST.fullmatch(key_id):
         raise StateError("a key ID is not 64 hex digits")

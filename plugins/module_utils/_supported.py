@@ -18,11 +18,11 @@ HOSTS = {"Python": ("3.9", "3.14"), "cryptography": ("3.4.8", "51")}
 CONTROLLERS = {"Python": ("3.10", "3.14"), "cryptography": ("38", "51"), "hvac": ("2.4", "2.4")}
 
 
-def list_remarks(side: str, tested: dict[str, tuple[str, str]]) -> list[str]:
+def list_version_warnings(side: str, tested: dict[str, tuple[str, str]]) -> list[str]:
     """Return a warning for each untested version of Python or a loaded library; ``side`` names the machine."""
     warnings = []
     for name, bounds in tested.items():
-        warning = _remark(side, name, _read_version(name), bounds)
+        warning = _build_version_warning(side, name, _read_version(name), bounds)
         if warning:
             warnings.append(warning)
     return warnings
@@ -35,11 +35,11 @@ def _read_version(name: str) -> str:
     return getattr(sys.modules.get(name), "__version__", "")
 
 
-def _remark(side: str, name: str, version: str, bounds: tuple[str, str]) -> str:
+def _build_version_warning(side: str, name: str, version: str, bounds: tuple[str, str]) -> str:
     """Return a warning if a version is outside the tested range, or else an empty string."""
-    oldest = _read_numbers(bounds[0])
-    newest = _read_numbers(bounds[1])
-    installed = _read_numbers(version)
+    oldest = _parse_version(bounds[0])
+    newest = _parse_version(bounds[1])
+    installed = _parse_version(version)
     if not installed or (installed >= oldest and installed[: len(newest)] <= newest):
         return ""
     return (
@@ -48,6 +48,6 @@ def _remark(side: str, name: str, version: str, bounds: tuple[str, str]) -> str:
     )
 
 
-def _read_numbers(version: str) -> tuple[int, ...]:
+def _parse_version(version: str) -> tuple[int, ...]:
     numbers = re.findall(r"\d+", version)
     return tuple(int(number) for number in numbers[:3])

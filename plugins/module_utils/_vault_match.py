@@ -24,7 +24,7 @@ STEP = MATCH_VAULT.name
 #: The member of the reply's relay that lists the heads, each as ``[number, digest]``.
 UNMATCHED: Final = "unmatched_heads"
 #: The limit for one reply. It keeps the oldest heads (for a restored backup) and the newest (for a new vault).
-MOST_HEADS = 1000
+MAX_HEADS = 1000
 
 
 def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]) -> AnyFlowResult:
@@ -49,9 +49,9 @@ def list_unmatched_heads(state_dir_option: str | None, archives: Mapping[str, Se
         return []
     receipts, _problems = _receipts.read_all(state_dir)
     heads = sorted({(receipt.log_number, receipt.log_digest) for receipt in receipts if receipt.log_number})
-    if len(heads) <= MOST_HEADS:
+    if len(heads) <= MAX_HEADS:
         return heads
-    return heads[: MOST_HEADS // 2] + heads[-MOST_HEADS // 2 :]
+    return heads[: MAX_HEADS // 2] + heads[-MAX_HEADS // 2 :]
 
 
 def _has_receipt(state_dir: str, key_id: str, sealed_keys: Sequence[str]) -> bool:

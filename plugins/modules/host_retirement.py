@@ -104,7 +104,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import ru
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
-    **_options.PRESENT_GROUPS,
+    **_options.CURRENT_GROUPS,
     **_options.REVOCATIONS,
     **_options.STATE_DIR,
     "host": {"type": "str", "required": True},

@@ -108,7 +108,7 @@ error_class:
   type: str
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import controller_only
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
     "strict": {"type": "bool", "default": False},
@@ -125,7 +125,7 @@ ARGUMENT_SPEC = {
 
 def main() -> None:
     """Fail with an explanation, since this module runs only through its action plugin."""
-    controller_only(ARGUMENT_SPEC)
+    fail_as_controller_only(ARGUMENT_SPEC)
 
 
 if __name__ == "__main__":

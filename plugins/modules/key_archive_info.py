@@ -223,7 +223,7 @@ error_class:
 """
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import controller_only
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
@@ -242,7 +242,7 @@ ARGUMENT_SPEC = {
 
 def main() -> None:
     """Fail with an explanation, since this module runs only through its action plugin."""
-    controller_only(ARGUMENT_SPEC)
+    fail_as_controller_only(ARGUMENT_SPEC)
 
 
 if __name__ == "__main__":

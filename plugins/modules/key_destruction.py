@@ -112,11 +112,11 @@ error_class:
 """
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import controller_only
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
-    **_options.PRESENT_GROUPS,
+    **_options.CURRENT_GROUPS,
     **_options.EXPECTED_HEADS,
     "decision_id": {"type": "str", "required": True},
     "purpose": {"type": "str", "choices": ["destroy", "protect", "retire"], "default": "destroy"},
@@ -128,7 +128,7 @@ ARGUMENT_SPEC = {
 
 def main() -> None:
     """Fail with an explanation, since this module runs only through its action plugin."""
-    controller_only(ARGUMENT_SPEC)
+    fail_as_controller_only(ARGUMENT_SPEC)
 
 
 if __name__ == "__main__":

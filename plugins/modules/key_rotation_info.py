@@ -199,7 +199,7 @@ ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.POLICY,
     **_options.STATE_DIR,
-    **_options.PRESENT_GROUPS,
+    **_options.CURRENT_GROUPS,
     **_options.ROTATED_KEYS,
     "key_ids": {"type": "list", "elements": "str", "default": [], "no_log": False},
     "before": {"type": "str"},

@@ -171,7 +171,7 @@ ARGUMENT_SPEC = {
     "former_host": {"type": "str"},
     "key_owner": {"type": "str", "no_log": False},
     "places": {"type": "list", "elements": "str"},
-    **_options.SOUGHT_KEYS,
+    **_options.LOST_KEY_INFO_KEYS,
 }
 
 

@@ -208,7 +208,7 @@ ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.STATE_DIR,
     **_options.POLICY,
-    **_options.PRESENT_GROUPS,
+    **_options.CURRENT_GROUPS,
     **_options.NEW_KEYS,
 }
 

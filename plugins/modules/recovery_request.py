@@ -156,7 +156,7 @@ ARGUMENT_SPEC = {
     **_options.VAULT,
     **_options.STATE_DIR,
     **_options.AGENT_FILES,
-    **_options.WANTED_KEYS,
+    **_options.RECOVERY_REQUEST_KEYS,
     "key_owner": {"type": "str", "required": True, "no_log": False},
     "reason": {"type": "str", "required": True},
     "expires_in": {"type": "str", "default": "24h"},

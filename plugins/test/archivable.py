@@ -43,7 +43,7 @@ from collections.abc import Callable, Mapping
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, usages_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, get_usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 
@@ -64,11 +64,11 @@ def archivable(value: object) -> bool:
     algorithm = value.get("algorithm")
     if usage not in (None, "conflict"):
         try:
-            usage = typed.read_listed_key({"usage": usage})["usage"]
+            usage = typed.normalize_declared_key({"usage": usage})["usage"]
         except OptionError as error:
             raise AnsibleFilterError(f"archivable: {error}") from error
     # As in the modules, an unknown usage is refused, and so is one that the algorithm's row does not list.
-    return usage in NONSIGNING and (algorithm is None or usage in usages_of(str(algorithm)))
+    return usage in NONSIGNING and (algorithm is None or usage in get_usages(str(algorithm)))
 
 
 class TestModule:

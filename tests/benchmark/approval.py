@@ -39,7 +39,7 @@ _PING = [{"hosts": "localhost", "connection": "local", "gather_facts": False, "t
 def main() -> None:
     with tempfile.TemporaryDirectory() as made:
         folder = Path(made)
-        scene = story.make_scene(folder, agents=2)
+        scene = story.create_scene(folder, agents=2)
         host = scene.machine("mail1")
         names = [f"{number}.key" for number in range(KEYS)]
         key_ids = [scene.generate(host, name) for name in names]

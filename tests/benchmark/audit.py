@@ -36,13 +36,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     gathered_facts,
     weak_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Moment, VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import AuditTime, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_sarif import build_sarif
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
 
 _HOSTS, _SAMPLE = 500, 500
 #: CPU seconds of all parts together, and MB of the judging process.
@@ -70,28 +70,30 @@ class _Clock:
         return self._last - self._start, _measure_memory()
 
 
-@pause_collector()
+@pause_garbage_collector()
 def _judge(folder: str, keys: int) -> tuple[float, float]:
     """What fleet_audit does."""
-    fleet = report_data.gathered_fleet(_HOSTS, keys)
+    fleet = report_data.build_fleet_facts(_HOSTS, keys)
     print(f"judging {keys} keys on {_HOSTS} hosts (the facts themselves take {_measure_memory():.0f} MB)")
     clock = _Clock()
     hosts = gathered_facts.read_hosts(fleet, {})
     clock.tell("reading what the hosts sent")
-    wanted = all_findings.Wanted(
-        policy_loading.load_policy("nist-sp800-57"), Moment(made.NOW, made.datetime.timedelta(days=30)), weak_keys="off"
+    wanted = all_findings.AuditSettings(
+        policy_loading.load_policy("nist-sp800-57"),
+        AuditTime(made.NOW, made.datetime.timedelta(days=30)),
+        weak_keys="off",
     )
-    judgement = all_findings.judge_fleet(hosts, VaultSeen(), wanted)
+    judgement = all_findings.evaluate_fleet(hosts, ObservedVault(), wanted)
     clock.tell(f"judging: {len(judgement.findings)} findings")
-    built = audit_outcome.build_outcome(hosts, VaultSeen(), wanted, judgement, [])
+    built = audit_outcome.build_outcome(hosts, ObservedVault(), wanted, judgement, [])
     clock.tell("the outcome")
     del hosts, judgement  # as when fleet_audit.py has returned
-    audit_files.write_files(audit_files.make_outcome_files(folder, built, None))
+    audit_files.write_files(audit_files.build_outcome_files(folder, built, None))
     clock.tell("its files")
     return clock.finish()
 
 
-@pause_collector()
+@pause_garbage_collector()
 def _report(folder: str) -> tuple[float, float]:
     """What fleet_report does."""
     print("reporting")
@@ -101,7 +103,7 @@ def _report(folder: str) -> tuple[float, float]:
     size = len(render_page(built, [], "benchmark"))
     clock.tell(f"the page ({size / 1e6:.1f} MB, with the first rows)")
     audit_files.write_files(
-        [audit_files.make_streamed_json_file(f"{folder}/audit.sarif", lambda: build_sarif(built, iter))]
+        [audit_files.build_streamed_json_file(f"{folder}/audit.sarif", lambda: build_sarif(built, iter))]
     )
     render_metrics(built)
     clock.tell("SARIF and metrics")

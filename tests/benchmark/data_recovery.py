@@ -156,7 +156,7 @@ def key_alone(person: encrypted_mail.Person, mails: int) -> float:
 
 def compare(folder: Path, kind: str, mails: int, rounds: int) -> tuple[float, float, float]:
     """Print a row; returns how many times faster the best rounds are, by wall time and by CPU, and could be by CPU."""
-    person = encrypted_mail.person(folder, kind, kind)
+    person = encrypted_mail.create_person(folder, kind, kind)
     box, output = folder / f"{kind}.mbox", folder / "out" / f"{kind}.mbox"
     written = mailbox(box, person, mails, 4096)
     theirs, own, alone = [], [], []
@@ -178,7 +178,7 @@ def compare(folder: Path, kind: str, mails: int, rounds: int) -> tuple[float, fl
 
 def memory(folder: Path, megabytes: list[int]) -> list[int]:
     """The largest resident set (kilobytes) for mailboxes of these sizes, each with mails of 100 kB."""
-    person = encrypted_mail.person(folder, "large", "p256")
+    person = encrypted_mail.create_person(folder, "large", "p256")
     peaks = []
     for size in megabytes:
         box, output = folder / "large.mbox", folder / "out" / "large.mbox"

@@ -50,12 +50,12 @@ SEARCH = """
 import sys
 sys.path.insert(0, sys.argv[1])
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import search
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_walk import Bounds
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_walk import Limits
 from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search
-found = search.run(search.Wanted((sys.argv[3],), Bounds()))
-mode, owner, group = host_search.mode_of, host_search.owner_of, host_search.group_of
+found = search.run(search.SearchSpec((sys.argv[3],), Limits()))
+mode, owner, group = host_search.format_mode, host_search.get_owner, host_search.get_group
 for one in found.keys:
-    facts, place = one.key.facts, one.place
+    facts, place = one.key.facts, one.file_info
     print(facts and facts.key_id, mode(place), owner(place), group(place), place.path)
 """
 FLOW = """

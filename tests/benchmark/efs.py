@@ -26,7 +26,7 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(CHECKOUT / ".build" / "collections"), str(CHECKOUT / "tests" / "lib")]
 
 import goals
-from efs_image import USER_USAGE, EfsFile, content_of, make_image
+from efs_image import USER_USAGE, EfsFile, build_content, create_image
 
 #: Times the CPU time of ntfsdecrypt.
 GOAL = 1.2
@@ -94,10 +94,10 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         owner = [make_owner(folder)]
-        small = [EfsFile(f"{n}.txt", content_of(str(n), 3000 + 37 * n), owner) for n in range(options.files)]
+        small = [EfsFile(f"{n}.txt", build_content(str(n), 3000 + 37 * n), owner) for n in range(options.files)]
         large = [EfsFile("large", os.urandom(1 << 20) * options.size, owner)]
         for what, files in ((f"{options.files} small files", small), (f"a file of {options.size} MiB", large)):
-            make_image(folder / "volume", files, (100 << 20) + 2 * sum(len(file.content) for file in files))
+            create_image(folder / "volume", files, (100 << 20) + 2 * sum(len(file.content) for file in files))
             least = {}
             for dummy in range(options.rounds):
                 for side, run in (("ntfsdecrypt", run_program), ("ours", run_ours)):

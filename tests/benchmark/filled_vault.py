@@ -29,16 +29,16 @@ def fill(scene: story.Scene, keys: int) -> None:
     """Archive P-256 keys of ``HOSTS`` hosts to the scene's agents."""
     recovery_groups = groups.parse_groups(scene.groups(), 1, times.now())
     ca = ec.generate_private_key(ec.SECP256R1())
-    with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, make=True) as vault:
+    with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, may_create=True) as vault:
         for index in range(HOSTS):
             host, objects, new = f"host{index}", {}, []
             for number in range(index, keys, HOSTS):
                 owner = f"user{number}@example.com"
                 key, certificate = _generate(owner, ca)
                 sealed = seal_key.seal(key, "key_agreement", owner, recovery_groups)
-                objects.update(new_archives.objects_of(sealed))
+                objects.update(new_archives.build_vault_objects(sealed))
                 about = {"host": host, "place": f"/etc/ssl/private/{number}.pem", "certificates": [certificate]}
-                new.append(new_archives.record_of(sealed, key.facts, **about))
+                new.append(new_archives.build_record(sealed, key.facts, **about))
             vault.create(objects)
             archived = [(key_id, "record 1") for key_id in records.add_many(vault, new)]
             event_log.append(vault, action="archive", outcome="success", actor="ops", host=host, keys=archived)
@@ -48,7 +48,7 @@ def _generate(owner: str, ca: ec.EllipticCurvePrivateKey) -> tuple[PrivateKey, b
     key = ec.generate_private_key(ec.SECP256R1())
     der = key.private_bytes(_DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     public_key = key.public_key().public_bytes(_DER, serialization.PublicFormat.SubjectPublicKeyInfo)
-    content = pkcs8.compose(pkcs8.bind_usage(pkcs8.parse(der), "key_agreement"))
+    content = pkcs8.encode(pkcs8.bind_usage(pkcs8.parse(der), "key_agreement"))
     facts = KeyFacts(identity.key_id(public_key), "ec-p256", public_key, "key_agreement", "pkcs8")
     names = [x509.Name.from_rfc4514_string(f"CN={name}") for name in ("CA", owner)]
     validity = (times.now(), times.now() + datetime.timedelta(days=365))

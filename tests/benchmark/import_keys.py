@@ -77,10 +77,10 @@ def play(scene: story.Scene, playbook: object, variables: dict, *arguments: str)
 
 def measure_loop(directory: Path) -> float:
     """CPU seconds for each owner, without the start of Ansible. Each owner needs a directory of their own."""
-    scene, owners = story.make_scene(directory), []
+    scene, owners = story.create_scene(directory), []
     for number in range(LOOP_OWNERS + 1):
         archive = old_archive.Archive(directory / f"owner{number}")
-        old_archive.fill(archive, 1)
+        old_archive.fill_archive(archive, 1)
         keys = [
             {"key": str(archive.directory / name), "passphrase": password, "usage": "key_transport"}
             for name, _owner, password in archive.rows
@@ -97,8 +97,8 @@ def measure_loop(directory: Path) -> float:
 
 def measure_import(directory: Path, owners: int) -> dict[str, Measured]:
     """Check mode, the first run and a second one."""
-    scene, archive = story.make_scene(directory), old_archive.Archive(directory / "old")
-    expected, report = old_archive.fill(archive, owners), directory / "report.csv"
+    scene, archive = story.create_scene(directory), old_archive.Archive(directory / "old")
+    expected, report = old_archive.fill_archive(archive, owners), directory / "report.csv"
     paths = {"dir": archive.directory, "list": archive.write_list(), "report": report}
     variables = {f"keyops_import_{name}": str(path) for name, path in paths.items()}
     runs = {}
@@ -110,7 +110,7 @@ def measure_import(directory: Path, owners: int) -> dict[str, Measured]:
         assert not any(password in seen for _file, _owner, password in archive.rows)
     old_archive.check_report(report, expected)
     with open_vault({"path": str(scene.vault_path)}, True) as vault:
-        stored = sorted((record.key_id, record.key_owner) for record in records.walk_all(vault))
+        stored = sorted((record.key_id, record.key_owner) for record in records.iterate_all_valid(vault))
     assert stored == sorted((key.key_id, key.owner) for key in expected.values() if key.state == "archived")
     owner = f"user{owners - 2}@example.com"
     assert old_archive.recover_history(scene, owner) == {key.key_id for key in expected.values() if key.owner == owner}

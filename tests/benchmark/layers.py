@@ -35,7 +35,7 @@ def main() -> None:
 def _archive(layered: bool) -> float:
     """CPU seconds of host and controller."""
     with tempfile.TemporaryDirectory() as folder:
-        scene = story.make_scene(Path(folder))
+        scene = story.create_scene(Path(folder))
         for agent in scene.agents if layered else ():
             agent.make_post_quantum_key()
         host = scene.machine("mail1")

@@ -108,7 +108,7 @@ def main() -> None:
     rounds = parser.parse_args().rounds
     with tempfile.TemporaryDirectory(dir=CHECKOUT / ".build") as name:
         folder = Path(name)
-        agents = token_scene.agents(folder / "agents")
+        agents = token_scene.create_wrapping_agents(folder / "agents")
         runs = []
         for number in range(rounds):
             (folder / f"round-{number}").mkdir()

@@ -71,7 +71,7 @@ class Bench:
     def __init__(self, cluster: Cluster | None) -> None:
         self._cluster = cluster
         self._ca = authorities.authority(FOLDER / "ca", days=900).folder
-        self._groups = story.make_scene(FOLDER).groups()
+        self._groups = story.create_scene(FOLDER).groups()
 
     def start_ping(self, fleet: Fleet) -> Trial:
         inventory = fleet.write_inventory(Path(tempfile.mkdtemp(dir=FOLDER)), {})

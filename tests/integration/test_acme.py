@@ -16,14 +16,14 @@ import pytest
 import requests
 import story
 import yaml
-from authorities import request, verify
+from authorities import create_csr, verify_with_openssl
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from local_play import Controller, changes
+from local_play import Controller, parse_changed_counts
 from outside import key_id
 from pebble import Pebble, start_pebble
-from scripted_acme import run_module, start_scripted
+from scripted_acme import run_module, start_scripted_server
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 
@@ -63,7 +63,7 @@ def identify(path: Path) -> str:
 def test_dns_validation_and_renewal_information(pebble: Pebble, tmp_path: Path) -> None:
     """Pebble has no renewal information, so another server adds it to pebble's directory."""
     host, controller = story.Machine("web1", tmp_path, tmp_path / "vault.db"), Controller(tmp_path)
-    with start_scripted(tmp_path / "front") as front, requests.Session() as session:
+    with start_scripted_server(tmp_path / "front") as front, requests.Session() as session:
         session.trust_env = False
         directory = session.get(pebble.settings["directory"], verify=pebble.settings["ca_cert"], timeout=60).json()
         front.answers["/dir"] = [(200, {**directory, "renewalInfo": f"{front.url}/ari"}, {})]
@@ -88,7 +88,9 @@ def test_dns_validation_and_renewal_information(pebble: Pebble, tmp_path: Path) 
 
         def look() -> dict[str, tuple[str, str]]:
             names = [Path(key["key"]).stem for key in keys]
-            assert all("OK" in verify(pebble.root, (tmp_path / f"{name}.pem").read_text()) for name in names)
+            assert all(
+                "OK" in verify_with_openssl(pebble.root, (tmp_path / f"{name}.pem").read_text()) for name in names
+            )
             return {name: (key_id(tmp_path / f"{name}.key"), identify(tmp_path / f"{name}.pem")) for name in names}
 
         before = look()
@@ -103,7 +105,7 @@ def test_dns_validation_and_renewal_information(pebble: Pebble, tmp_path: Path) 
         "later": [False, False],
         "unknown": [False, False],
     }
-    assert len(set(changes(printed, host))) == 1, "the second rotation changed nothing"
+    assert len(set(parse_changed_counts(printed, host))) == 1, "the second rotation changed nothing"
     assert "unknown.key: no renewal information" in " ".join(printed.split())
 
 
@@ -142,7 +144,7 @@ def test_keys_with_the_same_names_get_their_own_certificates(pebble: Pebble, tmp
         "private_key", keys=[{**account, "usage": "authentication", "algorithm": algorithm}]
     )
     own = {"account_key": account["key"], "account_key_passphrase": account["passphrase"], "dns_tasks": "/dns.yml"}
-    csrs = [request(tmp_path, name, "subjectAltName=DNS:twin.example.com") for name in ("a", "b")]
+    csrs = [create_csr(tmp_path, name, "subjectAltName=DNS:twin.example.com") for name in ("a", "b")]
     issued = issue(pebble, {**pebble.settings, **own}, *csrs)
     assert [x509.load_pem_x509_certificate(pem.encode()).public_key() for pem in issued] == [
         x509.load_pem_x509_csr(pem.encode()).public_key() for pem in csrs
@@ -151,7 +153,7 @@ def test_keys_with_the_same_names_get_their_own_certificates(pebble: Pebble, tmp
 
 def test_only_its_own_certificates_are_revoked(pebble: Pebble, tmp_path: Path) -> None:
     settings = {**pebble.settings, "dns_tasks": "/dns.yml"}
-    (issued,) = issue(pebble, settings, request(tmp_path, "a", "subjectAltName=DNS:own.example.com"))
+    (issued,) = issue(pebble, settings, create_csr(tmp_path, "a", "subjectAltName=DNS:own.example.com"))
     real, key = x509.load_pem_x509_certificate(issued.encode()), ec.generate_private_key(ec.SECP256R1())
     validity = (real.not_valid_before_utc, real.not_valid_after_utc)
     copy = x509.CertificateBuilder(
@@ -175,4 +177,4 @@ def test_the_issuers_of_the_page_are_issuers() -> None:
     assert len(texts) == 2
     for text in texts:
         issuer = yaml.safe_load(text.replace("{{ inventory_dir }}", "/inventory"))["keyops_issuer"]
-        assert issuers.issuer_of({"key": "/a.key", "request": {"path": "/a.csr"}}, issuer) == issuer
+        assert issuers.get_issuer({"key": "/a.key", "request": {"path": "/a.csr"}}, issuer) == issuer

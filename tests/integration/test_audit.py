@@ -14,7 +14,7 @@ from pathlib import Path
 
 import planted_fleet
 import pytest
-from planted_fleet import CHECKOUT, Planted, command, on_host
+from planted_fleet import CHECKOUT, PlantedFleet, run_command, run_on_host
 from prometheus_client.parser import text_string_to_metric_families
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
@@ -26,16 +26,16 @@ AUDIT = "keyops.lifecycle.audit"
 
 
 @pytest.fixture(scope="module")
-def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Planted]:
-    command(CHECKOUT / "tests/fleet/down")
+def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PlantedFleet]:
+    run_command(CHECKOUT / "tests/fleet/down")
     try:
         yield planted_fleet.plant(tmp_path_factory.mktemp("audit"))
     finally:
-        command(CHECKOUT / "tests/fleet/down")
+        run_command(CHECKOUT / "tests/fleet/down")
 
 
 @pytest.fixture(scope="module")
-def first(world: Planted) -> str:
+def first(world: PlantedFleet) -> str:
     """The first audit, which fails at ``high``; what the play printed."""
     done = world.play(AUDIT)
     text = done.stdout.decode()
@@ -43,7 +43,7 @@ def first(world: Planted) -> str:
     return text
 
 
-def test_exactly_what_was_planted(world: Planted, first: str) -> None:
+def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
     assert world.list_findings() == sorted(world.expected)
     # Tokens are in test_audit_tokens.py: these hosts have none. No host lies here, has lost a key, or asks for one.
     # Agents prove nothing. Banned and returned keys are in test_compromise.py.
@@ -69,7 +69,7 @@ def test_exactly_what_was_planted(world: Planted, first: str) -> None:
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []
 
 
-def test_the_archived_key_that_signs_is_frozen_and_alarmed(world: Planted, first: str) -> None:
+def test_the_archived_key_that_signs_is_frozen_and_alarmed(world: PlantedFleet, first: str) -> None:
     with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
         frozen = freezes.find_frozen(vault, [world.ids["signs"]])[world.ids["signs"]]
         events = event_log.verify(vault).events
@@ -78,7 +78,7 @@ def test_the_archived_key_that_signs_is_frozen_and_alarmed(world: Planted, first
     assert [key_id for event in alarms for key_id, dummy in event.keys] == [world.ids["signs"]]
 
 
-def test_reports_lie_beside_the_outcome(world: Planted, first: str) -> None:
+def test_reports_lie_beside_the_outcome(world: PlantedFleet, first: str) -> None:
     folder = world.folder / "audits"
     assert folder.stat().st_mode & 0o777 == 0o700
     assert {path.stat().st_mode & 0o777 for path in folder.glob("*.[hjs]*") if path.is_file()} == {0o600}
@@ -96,7 +96,7 @@ def test_reports_lie_beside_the_outcome(world: Planted, first: str) -> None:
     assert len(list((folder / "history").iterdir())) == 1
 
 
-def test_an_agent_lifts_a_freeze_by_the_playbook(world: Planted, first: str) -> None:
+def test_an_agent_lifts_a_freeze_by_the_playbook(world: PlantedFleet, first: str) -> None:
     """The group's threshold is 1. What the second audit says of the key is below."""
     with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
         freeze_id = freezes.find_frozen(vault, [world.ids["real"]])[world.ids["real"]].freeze_id
@@ -113,7 +113,7 @@ def test_an_agent_lifts_a_freeze_by_the_playbook(world: Planted, first: str) -> 
         assert not freezes.find_frozen(vault, [world.ids["real"]])
 
 
-def test_second_audit_mends_accepts_and_alarms_no_more(world: Planted, first: str) -> None:
+def test_second_audit_mends_accepts_and_alarms_no_more(world: PlantedFleet, first: str) -> None:
     with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
         before, lifted = event_log.read_head(vault).number, not freezes.find_frozen(vault, [world.ids["real"]])
     accepted = [
@@ -125,7 +125,7 @@ def test_second_audit_mends_accepts_and_alarms_no_more(world: Planted, first: st
     text = done.stdout.decode()
     assert "/srv/open.key: 0644 root:root is now 0600 root:root" in text
     assert "/srv/owner.key: 0600 4711:root is now 0600 root:root" in text
-    assert on_host("host1", "stat -c %a:%U /srv/open.key /srv/owner.key").split() == ["600:root", "600:root"]
+    assert run_on_host("host1", "stat -c %a:%U /srv/open.key /srv/owner.key").split() == ["600:root", "600:root"]
     gone = {
         *([("KL029", "host1", "/srv/real.key")] if lifted else []),
         ("KL003", "host1", "/srv/open.key"),
@@ -141,6 +141,6 @@ def test_second_audit_mends_accepts_and_alarms_no_more(world: Planted, first: st
     assert len(list((world.folder / "audits" / "history").iterdir())) == 3, "one more before it mended"
 
 
-def test_no_private_key_leaves_its_host(world: Planted, first: str) -> None:
+def test_no_private_key_leaves_its_host(world: PlantedFleet, first: str) -> None:
     for path in Path(world.folder / "audits").rglob("*"):
         assert path.is_dir() or "PRIVATE KEY-----" not in path.read_text()

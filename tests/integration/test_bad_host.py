@@ -11,7 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 EVIL = {
@@ -25,7 +25,7 @@ SHOW = "{{ [keyops_audit_fail_at | default('unset'), groups['all'], ansible_fact
 
 #: What the interpreter of a host answers, and the results that the play then has.
 ANSWERS: dict[str, tuple[dict, object]] = {
-    "sound": ({"changed": False, "results": [], "digest": digest_of([], None)}, []),
+    "sound": ({"changed": False, "results": [], "digest": compute_result_digest([], None)}, []),
     "lacking": ({"changed": False, "results": []}, "none"),
     "forged": ({"changed": False, "digest": "0"}, "none"),
     "failing": ({"failed": False, "msg": "x", "results": [1]}, "none"),
@@ -62,7 +62,7 @@ def test_a_host_writes_nothing_but_plain_text_to_the_terminal(tmp_path: Path) ->
     own = {"add_host": HOSTILE, "add_group": HOSTILE, f"_ansible_{HOSTILE}": HOSTILE}
     messages = {**own, "warnings": [HOSTILE] * 200, "deprecations": [{"msg": HOSTILE, "version": "9"}]}
     answers = {
-        "warns": {"changed": False, "results": [{}] * 30, "digest": digest_of([{}] * 30, None), **messages},
+        "warns": {"changed": False, "results": [{}] * 30, "digest": compute_result_digest([{}] * 30, None), **messages},
         "fails": {"failed": True, "msg": HOSTILE, "exception": HOSTILE, "module_stderr": HOSTILE, **messages},
     }
     lines = []

@@ -36,7 +36,7 @@ ROWS = [pytest.param(row, id=f"{name}: {row.title}") for name, rows in TABLE.ite
 def made(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The scene as it is before each row; rows work on a copy at the same place."""
     folder = tmp_path_factory.mktemp("made")
-    scene = story.make_scene(folder / "scene")
+    scene = story.create_scene(folder / "scene")
     host = scene.machine("mail1")
     scene.generate(host)
     locked = {"key": str(host.folder / "locked.key"), "usage": "key_agreement", "algorithm": "ec-p256"}

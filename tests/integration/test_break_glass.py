@@ -88,21 +88,23 @@ def _groups(story: Story) -> tuple:
 def _story(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Story]:
     folder = tmp_path_factory.mktemp("break-glass")
     story = Story(folder, folder / "vault" / "vault.db")
-    sqlite_file.make(str(story.vault))
+    sqlite_file.create(str(story.vault))
     recovery_groups = _groups(story)
     vault = sqlite.SqliteVault(str(story.vault))
     for kind, usage in KEYS.items():
         path = story.key_files[kind] = _key(folder / f"{kind}.pem", kind)
         public_key = _openssl("pkey", "-in", path, "-pubout", "-outform", "DER")
         info = pkcs8.parse(_openssl("pkcs8", "-topk8", "-nocrypt", "-in", path, "-outform", "DER"))
-        content = pkcs8.compose(pkcs8.bind_usage(info, usage))
-        facts = KeyFacts(identity.key_id(public_key), identity.algorithm_of(public_key), public_key, usage, "pkcs8")
+        content = pkcs8.encode(pkcs8.bind_usage(info, usage))
+        facts = KeyFacts(
+            identity.key_id(public_key), identity.read_algorithm_name(public_key), public_key, usage, "pkcs8"
+        )
         story.key_ids[kind] = facts.key_id
         for _revision in (1, 2):
             sealed = seal_key.seal(PrivateKey(content, facts), usage, "Zoë's mail", recovery_groups)
-            vault.create(new_archives.objects_of(sealed))
+            vault.create(new_archives.build_vault_objects(sealed))
             story_lib.add_record(
-                vault, new_archives.record_of(sealed, facts, host="mail1", place="/etc/ssl/private/mail.pem")
+                vault, new_archives.build_record(sealed, facts, host="mail1", place="/etc/ssl/private/mail.pem")
             )
     # Not closed: a vault that is in use has its newest rows in the write-ahead log.
     story.opened = vault
@@ -183,7 +185,7 @@ def test_each_key_gets_a_folder_of_its_own(story: Story, terminal: Terminal) -> 
 def _token_story(tmp_path_factory: pytest.TempPathFactory) -> tuple[Story, dict[str, bytes]]:
     """Keys that were archived from SoftHSM, and such as other tokens wrap them: label to DER public key."""
     scene = story_lib.Scene(tmp_path_factory.mktemp("tokens"))
-    scene.agents = token_scene.agents(scene.folder / "agents")
+    scene.agents = token_scene.create_wrapping_agents(scene.folder / "agents")
     host = token_scene.Host(scene, "mail1", ("ops",))
     made = host.make(
         {"algorithm": "rsa-2048", "usage": "key_transport", "label": "rsa"},

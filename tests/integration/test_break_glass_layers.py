@@ -19,7 +19,7 @@ from break_glass import PROGRAMS, StepFailed, Terminal
 @pytest.fixture(name="archived", scope="module")
 def _archived(tmp_path_factory: pytest.TempPathFactory) -> tuple[story.Scene, str]:
     """Two agents have an ML-KEM key, one of each size; the third has none."""
-    scene = story.make_scene(tmp_path_factory.mktemp("scene"))
+    scene = story.create_scene(tmp_path_factory.mktemp("scene"))
     for agent, algorithm in zip(scene.agents, ("ml-kem-768", "ml-kem-1024")):
         agent.make_post_quantum_key(algorithm=algorithm)
     key_id = scene.generate(scene.machine("mail1"))

@@ -84,7 +84,7 @@ def _own_card(tmp_path: Path) -> Iterator[TokenHost]:
 @pytest.mark.parametrize("changes", [1, 2])
 def test_a_certificate_takes_the_place_of_the_last(own_card: TokenHost, tmp_path: Path, changes: int) -> None:
     """That of the same key, and that of a key which had the label before."""
-    story.make_certificate(tmp_path / "ca.key", tmp_path / "ca.pem", "ca", "EC:P-256", "keyCertSign")
+    story.create_key_and_certificate(tmp_path / "ca.key", tmp_path / "ca.pem", "ca", "EC:P-256", "keyCertSign")
     authority = ["-CA", tmp_path / "ca.pem", "-CAkey", tmp_path / "ca.key"]
     certificate, request, key = tmp_path / "sign.pem", tmp_path / "sign.csr", own_card.key("sign", usage="signature")
     asked = {"key": key["key"], "pin": own_card.pin, "usage": "signature", "path": str(request), "subject": "CN=anna"}
@@ -232,7 +232,7 @@ def make_openpgp_keys(store: tokens.Store) -> None:
 
 
 def test_a_recovery_by_agents_with_three_kinds_of_cards(anna: TokenHost, tmp_path: Path) -> None:
-    scene = story.make_scene(tmp_path, agents=0)
+    scene = story.create_scene(tmp_path, agents=0)
     with cards.openpgp(tmp_path / "openpgp") as openpgp, cards.piv(tmp_path / "piv") as piv:
         make_openpgp_keys(openpgp)
         agents = {

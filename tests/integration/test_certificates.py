@@ -17,11 +17,11 @@ from pathlib import Path
 import pytest
 import story
 import yaml
-from authorities import Made, authority, certtool_verifies, signed_by_openssl, verify
-from local_play import Controller, changes
+from authorities import CaFiles, authority, signed_by_openssl, verify_with_certtool, verify_with_openssl
+from local_play import Controller, parse_changed_counts
 from openbao_cluster import Cluster
-from outside import key_id, look_at_vault
-from privileges import Trier, run_role
+from outside import inspect_vault, key_id
+from privileges import PermissionTester, run_role
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
@@ -43,11 +43,11 @@ def blocks(kind: str) -> list[str]:
 
 @pytest.fixture(name="scene", scope="module")
 def _scene(tmp_path_factory: pytest.TempPathFactory) -> story.Scene:
-    return story.make_scene(tmp_path_factory.mktemp("certificates"))
+    return story.create_scene(tmp_path_factory.mktemp("certificates"))
 
 
 @pytest.fixture(name="chain", scope="module")
-def _chain(scene: story.Scene) -> tuple[Made, Made]:
+def _chain(scene: story.Scene) -> tuple[CaFiles, CaFiles]:
     root = authority(scene.folder / "root")
     return root, authority(scene.folder / "middle", root)
 
@@ -75,23 +75,23 @@ def variables(scene: story.Scene, host: story.Machine, issuer: dict) -> dict:
     return {"keyops_keys": keys, "keyops_recovery_groups": scene.groups(), "keyops_issuer": issuer, **state}
 
 
-def check_certified(host: story.Machine, root: Made) -> dict[str, str]:
+def check_certified(host: story.Machine, root: CaFiles) -> dict[str, str]:
     """Both certificates chain to the root and are for their keys, and the record has that of the archived one."""
     known = {}
     for name in ("mail", "tls"):
         issued = (host.folder / f"{name}.pem").read_text()
-        assert "OK" in verify(root.certificate, issued) and certtool_verifies(root.certificate, issued)
+        assert "OK" in verify_with_openssl(root.certificate, issued) and verify_with_certtool(root.certificate, issued)
         known[name] = key_id(host.folder / f"{name}.key")
         public = story.openssl("x509", "-noout", "-pubkey", stdin=issued.encode())
         assert public == story.openssl("pkey", "-in", host.folder / f"{name}.key", "-pubout")
-    records = look_at_vault(host.vault_path).objects
+    records = inspect_vault(host.vault_path).objects
     mine = [json.loads(content) for path, content in records.items() if path.startswith(f"records/{known['mail']}/")]
     assert len(mine[-1]["certificates"]) == 1
     return known
 
 
 def test_provision_then_rotate_with_an_authority(
-    scene: story.Scene, chain: tuple[Made, Made], host: story.Machine
+    scene: story.Scene, chain: tuple[CaFiles, CaFiles], host: story.Machine
 ) -> None:
     root, middle = chain
     controller = Controller(scene.folder)
@@ -107,10 +107,10 @@ def test_provision_then_rotate_with_an_authority(
     now = check_certified(host, root)
     (old,) = host.folder.glob("mail.key.*")
     (first,) = host.folder.glob("mail.pem.*")
-    assert key_id(old) not in now.values() and "OK" in verify(root.certificate, first.read_text())
+    assert key_id(old) not in now.values() and "OK" in verify_with_openssl(root.certificate, first.read_text())
     assert (host.folder / "mail.pem").read_text().count("BEGIN") == 2, "the chain below the root goes along"
     order = {**play_vars, "keyops_rotate_key_ids": [key_id(old)]}
-    assert changes(controller.playbook(host, "rotate provision", order), host) == [0, 0]
+    assert parse_changed_counts(controller.playbook(host, "rotate provision", order), host) == [0, 0]
     assert sorted(told.read_text().split()) == sorted(now.values()), "the services are told once"
 
 
@@ -125,10 +125,12 @@ def test_the_issuers_of_the_page_are_issuers() -> None:
     named = [example["keyops_issuer"] for example in examples if "keyops_issuer" in example]
     assert [next(iter(issuer)) for issuer in named] == ["authority", "pki", "pki", "tasks"]
     for issuer in named:
-        assert issuers.issuer_of({"key": "/a.key", "request": {"path": "/a.csr"}}, issuer) == issuer
+        assert issuers.get_issuer({"key": "/a.key", "request": {"path": "/a.csr"}}, issuer) == issuer
 
 
-def test_your_tasks_are_those_of_a_rotation(scene: story.Scene, chain: tuple[Made, Made], host: story.Machine) -> None:
+def test_your_tasks_are_those_of_a_rotation(
+    scene: story.Scene, chain: tuple[CaFiles, CaFiles], host: story.Machine
+) -> None:
     """The example of docs/reference/rotation.md, and tasks that bring nothing."""
     root, dummy = chain
     tasks = scene.folder / "certify.yml"
@@ -141,14 +143,14 @@ def test_your_tasks_are_those_of_a_rotation(scene: story.Scene, chain: tuple[Mad
     play_vars["keyops_keys"][1]["issuer"] = {"tasks": str(nothing)}
     failed = Controller(scene.folder).start_playbook(host, "provision", play_vars)
     assert failed.process.wait(240) == 2 and "tls.pem.issued" in failed.text()
-    assert "OK" in verify(root.certificate, (host.folder / "mail.pem").read_text())
+    assert "OK" in verify_with_openssl(root.certificate, (host.folder / "mail.pem").read_text())
     assert not list(host.folder.glob("*.issued")) + list(host.folder.glob("tls.pem"))
     Controller(scene.folder).playbook(host, "provision", variables(scene, host, {"tasks": str(tasks)}))
     check_certified(host, root)
     assert not list(host.folder.glob("*.issued"))
 
 
-def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[Made, Made], host: story.Machine) -> None:
+def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[CaFiles, CaFiles], host: story.Machine) -> None:
     """The example of the page against openssl's built-in CMP server, which answers with a prepared certificate."""
     root, middle = chain
     secret, password, folder = "shared-4c1f9e07b2", "9F3A77C1D2E04B56", host.folder
@@ -168,7 +170,9 @@ def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[Made, Mad
     play_vars.update(cmp_ca_name="/CN=middle", cmp_reference="web1", cmp_secret=secret)
     controller = Controller(scene.folder, environment={"ANSIBLE_VERBOSITY": "4", "ANSIBLE_DIFF_ALWAYS": "1"})
     printed = controller.playbook(host, "provision", play_vars)
-    assert "OK" in verify(root.certificate, (folder / "tls.pem").read_text()) and not list(folder.glob("*.issued*"))
+    assert "OK" in verify_with_openssl(root.certificate, (folder / "tls.pem").read_text()) and not list(
+        folder.glob("*.issued*")
+    )
     assert password.encode() in story.openssl("req", "-in", folder / "tls.csr", "-noout", "-text")
     found = story.run_flow("private_key_info", search={"paths": [str(folder)], "contents": True})
     encoded = [base64.b64encode(password[start : start + 12].encode()).decode() for start in range(3)]
@@ -176,7 +180,7 @@ def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[Made, Mad
 
 
 def test_a_refused_certificate_is_ordered_once(
-    scene: story.Scene, chain: tuple[Made, Made], host: story.Machine
+    scene: story.Scene, chain: tuple[CaFiles, CaFiles], host: story.Machine
 ) -> None:
     """By an issuer in provision, and by keyops_rotation_certify in rotate."""
     root, dummy = chain
@@ -203,7 +207,7 @@ def test_a_refused_certificate_is_ordered_once(
     }
     other["issuer"] = {"authority": {"key": str(root.key), "certificate": str(root.certificate)}}
     fail_twice("provision", first, {**first, "keyops_keys": [item, other]})
-    assert "OK" in verify(root.certificate, (host.folder / "other.pem").read_text())
+    assert "OK" in verify_with_openssl(root.certificate, (host.folder / "other.pem").read_text())
     rotation = {"keyops_rotation_certify": str(tasks), "keyops_rotate_key_ids": [key_id(Path(item["key"]))]}
     item["certificate"] = str(host.folder / "tls.pem")
     fail_twice("rotate", *[{**first, "keyops_issuer": {}, **rotation}] * 2)
@@ -217,7 +221,7 @@ def _cluster(scene: story.Scene) -> Iterator[Cluster]:
     with Cluster(folder, 1) as cluster:
         cluster.root("POST", "sys/mounts/pki", {"type": "pki", "config": {"max_lease_ttl": "8760h"}})
         cluster.root("POST", "pki/root/generate/internal", {"common_name": "Engine", "ttl": "8760h", "key_type": "ec"})
-        trier = Trier(cluster, "pki")
+        trier = PermissionTester(cluster, "pki")
         for command in re.findall(r"^bao (.*)$", blocks("console")[0].replace("\\\n", " "), re.MULTILINE):
             done = trier.bao(trier.root, *shlex.split(command))
             assert done.code == 0, done.errors
@@ -247,7 +251,7 @@ def test_the_pki_engine_signs_for_who_may(
     assert "status=0" in made, made
     assert "status=2" in run_role(cluster, **duties, keyops_vault_pki_roles={"issuer": ["mail"]})
     archiver, issuer = logged_in(cluster, "archiver"), logged_in(cluster, "issuer")
-    archive, folders = Trier(cluster, "keyops"), ["records/k/", "sealed/", "events/", "signing/"]
+    archive, folders = PermissionTester(cluster, "keyops"), ["records/k/", "sealed/", "events/", "signing/"]
     assert set(archive.capabilities(archive.log_in("issuer", "keyops-issuer"), folders, "there").values()) == {""}
 
     play_vars = {**variables(scene, host, {"pki": {"role": "tls"}}), "keyops_vault": archiver}
@@ -258,7 +262,7 @@ def test_the_pki_engine_signs_for_who_may(
     root.write_text(cluster.root("GET", "pki/cert/ca")["data"]["certificate"])
     for name in ("mail", "tls"):
         issued = (host.folder / f"{name}.pem").read_text()
-        assert "OK" in verify(root, issued) and certtool_verifies(root, issued)
+        assert "OK" in verify_with_openssl(root, issued) and verify_with_certtool(root, issued)
 
     monkeypatch.setattr(story, "open_vault", lambda options, *more, **other: Server(read_server_options(options, {})))
     person = story.openssl("req", "-new", "-key", mail["key"], "-subj", "/CN=Anna Example").decode()

@@ -43,7 +43,7 @@ def test_the_scenario(tmp_path: Path) -> None:
 
 def test_no_agent_approves_by_itself_elsewhere(tmp_path: Path) -> None:
     """Hosts and vaults that are in use are refused before anything changes."""
-    scene = story.make_scene(tmp_path / "scene")
+    scene = story.create_scene(tmp_path / "scene")
     host = scene.machine("in-use")
     key_id = scene.generate(host)
     scene.archive(host)

@@ -18,7 +18,7 @@ import pytest
 import story
 from authorities import authority
 from estate import TLS, Estate
-from outside import key_id, look_at_vault
+from outside import inspect_vault, key_id
 from story import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -49,7 +49,7 @@ class Fleet:
         )
 
     def list_bans(self):
-        names = look_at_vault(self.scene.vault_path).objects
+        names = inspect_vault(self.scene.vault_path).objects
         return {path.rpartition("/")[2] for path in names if path.startswith("freezes/ban/")}
 
     def share(self, item):
@@ -101,7 +101,7 @@ class Fleet:
 
 @pytest.fixture(name="agents", scope="module")
 def _agents(tmp_path_factory):
-    return story.make_scene(tmp_path_factory.mktemp("compromise")).agents
+    return story.create_scene(tmp_path_factory.mktemp("compromise")).agents
 
 
 @pytest.fixture(name="fleet")
@@ -250,7 +250,7 @@ def test_a_host_is_not_retired_with_a_key_that_todays_agents_cannot_recover(flee
     web1.provision(web1.item("mail", usage="key_agreement"))
     found = {"searched": {"complete": True}, "results": [], "certificates": [], "not_looked_at": []}
     fleet.retire("web1", found=found)
-    fleet.scene.agents = story.make_scene(fleet.directory / "others").agents
+    fleet.scene.agents = story.create_scene(fleet.directory / "others").agents
     with pytest.raises(NotArchivedRefused):
         fleet.retire("web1", found=found, finish=True)
 

@@ -18,7 +18,7 @@ from types import SimpleNamespace
 import pytest
 import story
 from killing import fork
-from outside import check_nothing_lost, look_at_host, look_at_vault
+from outside import check_nothing_lost, inspect_host, inspect_vault
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
@@ -28,7 +28,7 @@ CROWD = 20
 
 @pytest.fixture
 def scene(tmp_path: Path) -> story.Scene:
-    return story.make_scene(tmp_path)
+    return story.create_scene(tmp_path)
 
 
 def test_twenty_controllers_with_their_own_keys(scene: story.Scene) -> None:
@@ -46,9 +46,9 @@ def test_twenty_controllers_with_their_own_keys(scene: story.Scene) -> None:
         host.run("key_archive", keys=keys, key_owner=host.name, recovery_groups=scene.groups())
 
     assert set(_at_once(scene.folder, [lambda host=host: work(host) for host in hosts])) == {""}
-    vault = look_at_vault(scene.vault_path)
+    vault = inspect_vault(scene.vault_path)
     for host in hosts:
-        folder = look_at_host(host.folder)
+        folder = inspect_host(host.folder)
         check_nothing_lost(folder, vault)
         assert len(folder.keys) == len(wishes)
         assert set(folder.receipts) == {folder.keys[name] for name in encrypting}
@@ -77,13 +77,13 @@ def test_twenty_processes_with_the_same_keys(scene: story.Scene, monkeypatch: py
         _provision_and_archive(scene, host, names)
 
     assert _at_once(scene.folder, [work] * CROWD) == [""] * CROWD
-    folder, vault = look_at_host(host.folder), look_at_vault(scene.vault_path)
+    folder, vault = inspect_host(host.folder), inspect_vault(scene.vault_path)
     check_nothing_lost(folder, vault)
     assert set(folder.keys) == set(names)
     assert set(folder.receipts) == set(folder.keys.values())
     assert {item["key_id"] for item in vault.records()} == set(folder.keys.values())
     _provision_and_archive(scene, host, names)
-    assert look_at_vault(scene.vault_path).objects.keys() == vault.objects.keys(), "nothing was left to do"
+    assert inspect_vault(scene.vault_path).objects.keys() == vault.objects.keys(), "nothing was left to do"
     _check_recoverable(scene, host, folder.keys)
 
 
@@ -108,15 +108,15 @@ def test_twenty_recoveries_of_the_same_keys(scene: story.Scene) -> None:
     """The same request answered by twenty processes: the key is there once, whole."""
     host = scene.machine("mail1")
     _provision_and_archive(scene, host, ["0.key"])
-    key_id = look_at_host(host.folder).keys["0.key"]
+    key_id = inspect_host(host.folder).keys["0.key"]
     (host.folder / "0.key").unlink()
     request_id = _approved(scene, host, [key_id])
     outcomes = _at_once(scene.folder, [lambda: scene.recover(host, request_id, key_id, "0.key")] * CROWD)
     assert "" in outcomes
-    folder = look_at_host(host.folder)
+    folder = inspect_host(host.folder)
     assert folder.keys == {"0.key": key_id}
     assert not folder.requests
-    check_nothing_lost(folder, look_at_vault(scene.vault_path))
+    check_nothing_lost(folder, inspect_vault(scene.vault_path))
 
 
 def _provision_and_archive(scene: story.Scene, host: story.Machine, names: list[str]) -> None:

@@ -26,9 +26,9 @@ import pytest
 import soak
 import story
 from crash_rounds import KEYS, Round, Rounds
-from killing import die_after, kill_all_with, processes_with, run_in_child
-from local_play import OWN_PYTHON, Controller, archiving, recovering
-from outside import HostFolder
+from killing import die_after, find_processes_with, kill_all_with, run_in_child
+from local_play import OWN_PYTHON, Controller, build_archive_task, build_recovery_tasks
+from outside import HostState
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
@@ -47,7 +47,7 @@ class Job:
 
     prepare: Callable[[Round], None] | None
     work: Callable[[Round], dict]
-    finish: Callable[[Round, HostFolder], None]
+    finish: Callable[[Round, HostState], None]
 
 
 def kill_at_random(rounds: Rounds, job: Job, kills: int) -> None:
@@ -92,7 +92,7 @@ def _die_after(number: int, work: Callable[[], object]) -> None:
 @pytest.fixture(scope="module")
 def agents(tmp_path_factory: pytest.TempPathFactory) -> list[story.Agent]:
     """Enrolled once for all rounds."""
-    return story.make_scene(tmp_path_factory.mktemp("agents")).agents
+    return story.create_scene(tmp_path_factory.mktemp("agents")).agents
 
 
 @pytest.fixture
@@ -111,7 +111,7 @@ def quick_folder(tmp_path: Path) -> Iterator[Path]:
         yield Path(folder)
 
 
-def _generated(attempt: Round, before: HostFolder) -> None:
+def _generated(attempt: Round, before: HostState) -> None:
     """Keys that are whole stay as they are; signing keys reach the register, whatever came between."""
     attempt.generate()
     after, vault = attempt.look()
@@ -122,7 +122,7 @@ def _generated(attempt: Round, before: HostFolder) -> None:
     assert not attempt.generate()["changed"]
 
 
-def _archived(attempt: Round, before: HostFolder) -> None:
+def _archived(attempt: Round, before: HostState) -> None:
     """A receipt is never without its record, and the next run archives what has none, and nothing else."""
     attempt.archive()
     after, dummy = attempt.look()
@@ -130,10 +130,10 @@ def _archived(attempt: Round, before: HostFolder) -> None:
     assert before.receipts.items() <= after.receipts.items(), "what was archived was archived again"
     assert not attempt.archive()["changed"]
     attempt.lose()
-    _recovered(attempt, HostFolder())
+    _recovered(attempt, HostState())
 
 
-def _recovered(attempt: Round, before: HostFolder) -> None:
+def _recovered(attempt: Round, before: HostState) -> None:
     """The next run goes on: the same bytes are back, with receipts; no one-time key is left, and nothing is to do."""
     assert set(before.keys.values()) <= set(attempt.key_ids)
     attempt.recover()
@@ -195,7 +195,7 @@ def test_a_kill_of_ansible_playbook(rounds: Rounds, quick_folder: Path, name: st
         else:
             kill_all_with(play.mark)
         play.process.wait()
-        while processes_with(play.mark):
+        while find_processes_with(play.mark):
             time.sleep(0.05)
         JOBS[name].finish(attempt, attempt.look()[0])
     # Of the last one, Ansible finds the rest done.
@@ -204,5 +204,5 @@ def test_a_kill_of_ansible_playbook(rounds: Rounds, quick_folder: Path, name: st
 
 def _tasks(attempt: Round, name: str) -> list[dict]:
     if name == "archiving":
-        return [archiving(attempt.host, attempt.scene, KEYS)]
-    return recovering(attempt.host, attempt.scene, dict(zip(KEYS, attempt.key_ids)))
+        return [build_archive_task(attempt.host, attempt.scene, KEYS)]
+    return build_recovery_tasks(attempt.host, attempt.scene, dict(zip(KEYS, attempt.key_ids)))

@@ -31,7 +31,7 @@ import story
 from killing import fork, run_in_child
 from leak_hunt import key_numbers
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
 
 KILLS = soak.times(2, soaked=40)
@@ -69,10 +69,10 @@ def _quick_folder(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 @pytest.fixture(name="approved", scope="module")
 def _approved(quick_folder: Path) -> Approved:
-    agents = story.make_scene(quick_folder / "enrolled").agents
+    agents = story.create_scene(quick_folder / "enrolled").agents
     (quick_folder / "past").mkdir()
-    case = departed.work(quick_folder / "past", agents)
-    sent_mail.make(case.certificates, case.worker.folder / "evidence", MAILS, "pc1.ntfs")
+    case = departed.create_case(quick_folder / "past", agents)
+    sent_mail.create_mail_and_files(case.certificates, case.worker.folder / "evidence", MAILS, "pc1.ntfs")
     request_id = case.ask()
     case.approve(request_id)
     made = Approved(case, request_id, {}, 0.0)
@@ -113,8 +113,8 @@ def look(case: departed.Case, approved: Approved) -> None:
     for name, content in files.items():
         if not _HIDDEN.fullmatch(os.path.basename(name)):
             assert content == approved.expected[name], f"{name} is not whole"
-    if sealed_folder.is_sealed(str(case.folder)):
-        assert sealed_folder.verify(str(case.folder), None).problems == ()
+    if sealed_directory.is_sealed(str(case.folder)):
+        assert sealed_directory.verify(str(case.folder), None).problems == ()
         assert files.keys() == approved.expected.keys()
     needles = [
         secret
@@ -129,14 +129,14 @@ def look(case: departed.Case, approved: Approved) -> None:
 
 def finish(case: departed.Case, approved: Approved) -> None:
     """The next run goes on to the end, and the one after it has nothing to do."""
-    if not sealed_folder.is_sealed(str(case.folder)):
+    if not sealed_directory.is_sealed(str(case.folder)):
         # A work that goes on may seal it now: then there is nothing to ask.
         with contextlib.suppress(StateError):
             case.recover(approved.request_id, sources=[], check_mode=True)
     work(case, approved.request_id)
     look(case, approved)
     assert outputs(case) == approved.expected
-    summary = sealed_folder.verify(str(case.folder), None).summary
+    summary = sealed_directory.verify(str(case.folder), None).summary
     assert summary["request_id"] == approved.request_id
     assert summary["failed"] == BROKEN
     assert case.requests() == [], "the one-time key is still there"

@@ -15,7 +15,7 @@ import story
 
 @pytest.fixture(scope="module")
 def scene(tmp_path_factory: pytest.TempPathFactory) -> story.Scene:
-    return story.make_scene(tmp_path_factory.mktemp("delivered"))
+    return story.create_scene(tmp_path_factory.mktemp("delivered"))
 
 
 def test_a_delivered_key_is_not_made_again(scene: story.Scene) -> None:
@@ -57,7 +57,7 @@ def test_a_delivered_key_is_not_made_again(scene: story.Scene) -> None:
     # Bob's export is new, so his key stays until it is delivered.
     variables["keyops_exports"].append(exported(bob))
     output = controller.playbook(host, "provision archive deliver provision", variables)
-    *before, delivered, after = local_play.changes(output, host)
+    *before, delivered, after = local_play.parse_changed_counts(output, host)
     assert before == [0, 0] and delivered == after > 0, output
     assert (alice.exists(), bob.exists(), server.exists()) == (False, False, True)
     assert (outbox / "bob.p8").exists()

@@ -26,7 +26,7 @@ import outside
 import pytest
 import story
 import token_host
-from exporting import keys_in, password_in
+from exporting import decrypt_password, read_pkcs12
 from leak_hunt import key_numbers
 from leak_hunt.hunter import Haystack, search
 from leak_hunt.needles import Secret
@@ -109,14 +109,14 @@ class Station:
         options = (*arguments, "-e", f"@{file}", "-vvvv", "--diff")
         play = self.controller.start_file(self.host, "keyops.lifecycle.deliver", *options)
         text = play.finish()
-        return Outcome(text, local_play.changes(text, self.host))
+        return Outcome(text, local_play.parse_changed_counts(text, self.host))
 
 
 @pytest.fixture(scope="module")
 def station(tmp_path_factory: pytest.TempPathFactory) -> Station:
     """Keys made and archived on the station, with certificates."""
     folder = tmp_path_factory.mktemp("delivery")
-    scene = story.make_scene(folder)
+    scene = story.create_scene(folder)
     host = scene.machine("station")
     card = token_host.softhsm(folder / "card")
     for name in ("plays", "outbox", "tmp"):
@@ -154,7 +154,7 @@ def station(tmp_path_factory: pytest.TempPathFactory) -> Station:
             ),
             *("-days", 9, "-addext", f"keyUsage=critical,{usage}", "-out", folder / f"{name}.pem"),
         )
-    story.make_certificate(folder / "owner.key", folder / "owner.pem", "owner", "RSA:2048", "keyEncipherment")
+    story.create_key_and_certificate(folder / "owner.key", folder / "owner.pem", "owner", "RSA:2048", "keyEncipherment")
     for name in made.ids:
         plain = story.openssl("pkey", "-in", made.key(name), "-passin", f"pass:{made.passphrase}")
         made.secrets += key_numbers.secrets_of(name, key_numbers.load(plain, None))
@@ -175,11 +175,11 @@ def test_keys_are_delivered_once_and_nothing_leaks(station: Station) -> None:
     assert done.changed == [2, 2]
     assert not [name for name in station.ids if station.key(name).exists()]
 
-    ids, certificates = keys_in(station.outbox / "alice.p12", station.password)
+    ids, certificates = read_pkcs12(station.outbox / "alice.p12", station.password)
     assert (ids, certificates) == ({station.ids["mail"], station.ids["old"]}, 2)
     assert set(station.card.seen()["login"]) == {"Private", "Public"}  # it came without a certificate
 
-    vault = outside.look_at_vault(station.scene.vault_path)
+    vault = outside.inspect_vault(station.scene.vault_path)
     ((path, content),) = vault.below("deliveries").items()
     assert path.startswith("deliveries/" + outside.digest(b"alice@example.com") + "/")
     delivery = json.loads(content)
@@ -187,13 +187,13 @@ def test_keys_are_delivered_once_and_nothing_leaks(station: Station) -> None:
     mail = station.outbox / "alice.eml"
     generated = station.password_of(mail)
     assert base64.b64decode(delivery["message"]) == (station.folder / "password.p7m").read_bytes()
-    assert password_in(station.folder / "password.p7m", station.folder / "owner.key") == generated
+    assert decrypt_password(station.folder / "password.p7m", station.folder / "owner.key") == generated
     assert outside.digest(mail.read_bytes()) == delivery["digest"]
     part = email.message_from_bytes(
         story.openssl("cms", "-decrypt", "-in", mail, "-inkey", station.folder / "owner.key")
     )
     (station.folder / "opened.p12").write_bytes(part.get_payload(decode=True))
-    assert keys_in(station.folder / "opened.p12", generated)[0] == {station.ids["mail"]}
+    assert read_pkcs12(station.folder / "opened.p12", generated)[0] == {station.ids["mail"]}
 
     events = [
         (event["action"], event["outcome"], sorted({key["key_id"] for key in event["keys"]}))
@@ -251,7 +251,7 @@ def test_a_signing_key_stays_where_no_policy_names_it(station: Station) -> None:
     assert play.process.wait(timeout=600) != 0
     assert "SigningUsageRefused" in play.text()
     assert not (station.outbox / "s.p12").exists()
-    last = outside.look_at_vault(station.scene.vault_path).events()[-1]
+    last = outside.inspect_vault(station.scene.vault_path).events()[-1]
     assert (last["action"], last["outcome"]) == ("export", "refused")
 
 

@@ -52,8 +52,8 @@ def corpus(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def theirs(corpus: Path) -> dict[str, discovering.Opened]:
-    return discovering.openssl_reads(corpus, PASSPHRASE)
+def theirs(corpus: Path) -> dict[str, discovering.FileContents]:
+    return discovering.read_with_openssl(corpus, PASSPHRASE)
 
 
 @pytest.fixture(scope="module")

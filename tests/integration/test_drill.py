@@ -14,7 +14,7 @@ from local_play import Controller
 
 
 def test_a_drill_in_two_runs(tmp_path: Path) -> None:
-    scene = story.make_scene(tmp_path / "scene")
+    scene = story.create_scene(tmp_path / "scene")
     (tmp_path / "plays").mkdir()
     host = scene.machine("mail1")
     scene.generate(host)

@@ -22,7 +22,7 @@ import pytest
 import story
 import tokens
 import yaml
-from efs_image import CIPHERS, EfsFile, content_of, make_image
+from efs_image import CIPHERS, EfsFile, build_content, create_image
 from leak_hunt import hunter, key_numbers
 from leak_hunt.needles import Secret
 from local_play import Controller, task
@@ -107,7 +107,7 @@ def issue(folder: Path, request: Path, certificate: Path) -> None:
     """What an enterprise CA does: it takes over what the request asks for."""
     authority, key = folder / "ca.pem", folder / "ca.key"
     if not authority.exists():
-        story.make_certificate(key, authority, "authority", "EC:P-256", "keyCertSign")
+        story.create_key_and_certificate(key, authority, "authority", "EC:P-256", "keyCertSign")
     signed_by = ("-CA", authority, "-CAkey", key, "-copy_extensions", "copy", "-days", "30")
     story.openssl("x509", "-req", "-in", request, *signed_by, "-out", certificate)
 
@@ -116,13 +116,13 @@ def files_of(certificates: dict[str, str]) -> list[EfsFile]:
     old, new, agent = ([certificates[name]] for name in ("anna-2023", "anna-2025", "dra"))
     lost = [certificates["lost"]]
     return [
-        EfsFile("Users/anna/2023/aes.txt", content_of("aes", 70000), old, agent),
-        EfsFile("Users/anna/2023/triple.txt", content_of("triple", 5000), old, agent, "3DES"),
-        EfsFile("Users/anna/2023/desx.txt", content_of("desx", 1024), old, cipher="DESX"),
-        EfsFile("Users/anna/2025/Übersicht 1.txt", content_of("new", 3333), new, agent),
-        EfsFile("Users/anna/2025/both.txt", content_of("both", 700), lost + new, agent),
+        EfsFile("Users/anna/2023/aes.txt", build_content("aes", 70000), old, agent),
+        EfsFile("Users/anna/2023/triple.txt", build_content("triple", 5000), old, agent, "3DES"),
+        EfsFile("Users/anna/2023/desx.txt", build_content("desx", 1024), old, cipher="DESX"),
+        EfsFile("Users/anna/2025/Übersicht 1.txt", build_content("new", 3333), new, agent),
+        EfsFile("Users/anna/2025/both.txt", build_content("both", 700), lost + new, agent),
         EfsFile("Users/anna/2025/none.txt", b"", new),
-        EfsFile("Users/anna/2019/lost.txt", content_of("lost", 513), lost),
+        EfsFile("Users/anna/2019/lost.txt", build_content("lost", 513), lost),
         EfsFile("Users/anna/plain.txt", b"not encrypted"),
     ]
 
@@ -130,18 +130,20 @@ def files_of(certificates: dict[str, str]) -> list[EfsFile]:
 @pytest.fixture(scope="module", name="case")
 def _case(tmp_path_factory: pytest.TempPathFactory) -> Case:
     folder = tmp_path_factory.mktemp("efs")
-    scene = story.make_scene(folder)
+    scene = story.create_scene(folder)
     host, controller = scene.machine("pc1"), Controller(folder)
     keys, state = host.folder / "keys", {"state_dir": str(host.folder / "state")}
     keys.mkdir(mode=0o700)
     enrol(scene, host, keys)
     for name in OWNERS:
         issue(folder, keys / f"{name}.csr", keys / f"{name}.pem")
-    story.make_certificate(folder / "lost.key", folder / "lost.pem", "anna-2019", "RSA:2048", "keyEncipherment")
+    story.create_key_and_certificate(
+        folder / "lost.key", folder / "lost.pem", "anna-2019", "RSA:2048", "keyEncipherment"
+    )
     certificates = {name: (keys / f"{name}.pem").read_text() for name in OWNERS}
     files = files_of({**certificates, "lost": (folder / "lost.pem").read_text()})
     image, short = folder / "volume.ntfs", folder / "short.ntfs"
-    make_image(image, files)
+    create_image(image, files)
     short.write_bytes(image.read_bytes()[: (3 << 20) + 1000])
     public = [story.openssl("x509", "-in", keys / f"{name}.pem", "-noout", "-pubkey") for name in OWNERS]
     ids = [hashlib.sha256(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=pem)).hexdigest() for pem in public]
@@ -253,12 +255,12 @@ def test_the_sealed_folder_verifies_from_outside(case: Case) -> None:
 def test_a_key_that_stays_on_its_token(tmp_path: Path) -> None:
     """It opens each file's key, and the content is decrypted here."""
     key, certificate, image = (tmp_path / name for name in ("key.pem", "certificate.pem", "volume.ntfs"))
-    story.make_certificate(key, certificate, "anna", "RSA:2048", "keyEncipherment")
+    story.create_key_and_certificate(key, certificate, "anna", "RSA:2048", "keyEncipherment")
     files = [
-        EfsFile(f"{cipher}.bin", content_of(cipher, 9000), [certificate.read_text()], cipher=cipher)
+        EfsFile(f"{cipher}.bin", build_content(cipher, 9000), [certificate.read_text()], cipher=cipher)
         for cipher in CIPHERS
     ]
-    make_image(image, files)
+    create_image(image, files)
     token = tokens.softhsm(tmp_path / "token")
     pins = tokens.new_pins()
     named = ["--token", "card", "--label", "efs", "--id", "01", "--pin", pins["pin"]]

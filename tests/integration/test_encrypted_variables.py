@@ -22,7 +22,7 @@ from pathlib import Path
 import pytest
 import story
 import yaml
-from job_place import Place
+from job_place import ScheduledJob
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 BIN = Path(sys.executable).parent
@@ -100,7 +100,7 @@ def test_a_scheduled_job_keeps_the_head_and_detects_truncation(site: Path, tmp_p
     with closing(sqlite3.connect(site / "keys/vault.db")) as vault, closing(sqlite3.connect(copy)) as backup:
         vault.backup(backup)
     copy.chmod(0o600)
-    job = Place(tmp_path)
+    job = ScheduledJob(tmp_path)
     inherited = {
         name: value for name, value in os.environ.items() if name.startswith(("ANSIBLE_", "PYTHONPYC", "XDG_"))
     }

@@ -13,13 +13,15 @@ from local_play import Controller
 
 
 def test_deposit_verify_and_keep_the_receipt(tmp_path: Path) -> None:
-    scene = story.make_scene(tmp_path / "scene")
+    scene = story.create_scene(tmp_path / "scene")
     (tmp_path / "plays").mkdir()
     host = scene.machine("mail1")
     scene.generate(host)
     scene.archive(host)
     for name in ("owner", "agency"):
-        story.make_certificate(tmp_path / f"{name}.key", tmp_path / f"{name}.pem", name, "EC:P-256", "digitalSignature")
+        story.create_key_and_certificate(
+            tmp_path / f"{name}.key", tmp_path / f"{name}.pem", name, "EC:P-256", "digitalSignature"
+        )
     controller = Controller(tmp_path / "plays")
     variables = {
         "keyops_deposit_file": str(tmp_path / "deposit.db"),

@@ -20,7 +20,7 @@ from pathlib import Path
 import prerequisites
 import pytest
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, pkcs12
-from exporting import PASSWORD, Host, keys_in, openssl
+from exporting import PASSWORD, Host, openssl, read_pkcs12
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_open
 
@@ -69,7 +69,7 @@ def host(tmp_path_factory: pytest.TempPathFactory) -> Host:
 
 
 def by_openssl(host: Host, path: Path) -> set[str]:
-    ids, certificates = keys_in(path, PASSWORD, "-legacy")
+    ids, certificates = read_pkcs12(path, PASSWORD, "-legacy")
     assert certificates == 3
     return ids
 
@@ -167,7 +167,7 @@ def test_gpgsm_opens_legacy_and_nothing_else(host: Host, gpg: Path, profile: str
     imported = gpgsm(gpg, "--import", path)
     for number in range(3):  # gpgsm 2.2 cannot decrypt one of a hundred files, which depends on the salt
         if profile == "legacy" and "secret keys imported: 1" not in imported.stderr:
-            assert keys_in(path, PASSWORD, "-legacy")[0] == {host.key_id("new")}
+            assert read_pkcs12(path, PASSWORD, "-legacy")[0] == {host.key_id("new")}
             path = host.out / f"another-{number}.p12"
             host.run(host.item("new", dest=path.name, profile=profile, mac=mac))
             imported = gpgsm(gpg, "--import", path)
@@ -188,7 +188,7 @@ def test_gpgsm_opens_legacy_and_nothing_else(host: Host, gpg: Path, profile: str
 
 def test_a_key_on_a_curve_opens(host: Host) -> None:
     path = host.out / "curve.p12"
-    assert keys_in(path, PASSWORD)[0] == by_keytool(host, path) == {host.key_id("curve")}
+    assert read_pkcs12(path, PASSWORD)[0] == by_keytool(host, path) == {host.key_id("curve")}
 
 
 @pytest.mark.parametrize("name", ["new", "new-legacy"])

@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import im
 def ended(*given):
     print("{}", flush=True)
     os._exit(0)
-importing._make_private_template = ended
+importing._create_private_key = ended
 key_export.run(_module.HostTask(asked["params"], False, "export", None))
 """
 

@@ -19,7 +19,7 @@ from local_play import Controller
 
 
 def test_the_playbooks_and_then_openssl_alone(tmp_path: Path) -> None:
-    scene = story.make_scene(tmp_path / "scene")
+    scene = story.create_scene(tmp_path / "scene")
     (tmp_path / "plays").mkdir()
     controller = Controller(tmp_path / "plays")
     host = scene.machine("mail1")
@@ -90,7 +90,7 @@ def write_groups_as_in_the_readme(folder: Path, scene: story.Scene) -> None:
 
 def test_who_hands_over_must_be_asked(tmp_path: Path) -> None:
     """Without a terminal nobody types the successor's agent ID, and nothing is handed over."""
-    scene = story.make_scene(tmp_path / "scene")
+    scene = story.create_scene(tmp_path / "scene")
     (tmp_path / "plays").mkdir()
     host = scene.machine("mail1")
     scene.generate(host)

@@ -26,7 +26,7 @@ import pytest
 import soak
 import story
 from killing import die_after, run_in_child
-from outside import VaultFile, look_at_vault
+from outside import VaultFile, inspect_vault
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
@@ -65,15 +65,15 @@ class Journey:
 
     def finish(self, scene: story.Scene, step: str, recovers: bool = True) -> None:
         """Look at what a kill in this step has left; go on from there, and look again."""
-        look_at_vault(scene.vault_path)
+        inspect_vault(scene.vault_path)
         if recovers:
             self.recover(scene, self.old)
         names = list(self.steps)
         for name in names[names.index(step) :]:
             self.steps[name](scene)
         assert not self.steps[names[-1]](scene)["changed"]
-        undisturbed = look_at_vault(self.before("end") / scene.vault_path.name)
-        after = look_at_vault(scene.vault_path)
+        undisturbed = inspect_vault(self.before("end") / scene.vault_path.name)
+        after = inspect_vault(scene.vault_path)
         assert list_agents(after) == list_agents(undisturbed)
         assert list_changed(undisturbed) <= list_changed(after), "a change without an event"
         if recovers:
@@ -114,7 +114,7 @@ def _memory() -> Iterator[Path]:
 def _journey(request: pytest.FixtureRequest, memory: Path) -> Journey:
     folder = memory / request.param.replace(" ", "-")
     folder.mkdir()
-    scene = story.make_scene(folder)
+    scene = story.create_scene(folder)
     host = scene.machine("old")
     names = [f"{number}.key" for number in range(KEYS)]
     key_ids = [scene.generate(host, name) for name in names]

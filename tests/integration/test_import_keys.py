@@ -14,11 +14,11 @@ from local_play import OWN_PYTHON, Controller
 
 
 def test_an_old_archive_is_imported_and_an_owner_gets_every_key_back(tmp_path: Path) -> None:
-    scene = story.make_scene(tmp_path / "scene")
+    scene = story.create_scene(tmp_path / "scene")
     host = scene.machine("office")
     controller = Controller(tmp_path, environment={**OWN_PYTHON, "ANSIBLE_VERBOSITY": "4", "PWD": str(tmp_path)})
     archive = old_archive.Archive(host.folder / "old")
-    expected = old_archive.fill(archive, 10)
+    expected = old_archive.fill_archive(archive, 10)
     variables = {
         "keyops_import_dir": str(archive.directory),
         "keyops_import_list": str(archive.write_list()),

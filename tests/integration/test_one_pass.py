@@ -16,9 +16,9 @@ from pathlib import Path
 
 import pytest
 import story
-from authorities import authority, verify
+from authorities import authority, verify_with_openssl
 from local_play import CHECKOUT
-from outside import key_id, look_at_vault
+from outside import inspect_vault, key_id
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -43,7 +43,7 @@ class Fleet:
     """Local hosts whose interpreter notes each start, and keeps what it is sent."""
 
     def __init__(self, folder: Path):
-        self.folder, self.scene, self.ca = folder, story.make_scene(folder), authority(folder / "ca")
+        self.folder, self.scene, self.ca = folder, story.create_scene(folder), authority(folder / "ca")
         self.ca_key = folder / "ca" / "encrypted.key"
         story.openssl("pkey", "-in", self.ca.key, "-aes256", "-passout", f"pass:{PASSPHRASE}", "-out", self.ca_key)
         self.hosts = {}
@@ -86,10 +86,10 @@ class Fleet:
         home = self.folder / name
         for key in ("mail", "login"):
             issued = (home / f"{key}.pem").read_text()
-            assert "OK" in verify(self.ca.certificate, issued)
+            assert "OK" in verify_with_openssl(self.ca.certificate, issued)
             public = story.openssl("x509", "-noout", "-pubkey", stdin=issued.encode())
             assert public == story.openssl("pkey", "-in", home / f"{key}.key", "-pubout")
-        prefix, objects = f"records/{key_id(home / 'mail.key')}/", look_at_vault(self.scene.vault_path).objects
+        prefix, objects = f"records/{key_id(home / 'mail.key')}/", inspect_vault(self.scene.vault_path).objects
         first, second = (json.loads(content) for path, content in sorted(objects.items()) if path.startswith(prefix))
         assert (len(first["certificates"]), len(second["certificates"])) == (0, 1)
         assert (first["sealed_key"], first["groups"]) == (second["sealed_key"], second["groups"])

@@ -12,9 +12,9 @@ import shutil
 from functools import partial
 
 import story
-from authorities import authority, verify
+from authorities import authority, verify_with_openssl
 from killing import die_after, run_in_child
-from outside import key_id, look_at_vault
+from outside import inspect_vault, key_id
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -44,12 +44,12 @@ def read_records(host, name):
     """The revisions of a key; the vault is checked on the way."""
     prefix = f"records/{key_id(host.folder / name)}/"
     return [
-        json.loads(text) for path, text in look_at_vault(host.vault_path).objects.items() if path.startswith(prefix)
+        json.loads(text) for path, text in inspect_vault(host.vault_path).objects.items() if path.startswith(prefix)
     ]
 
 
 def test_a_kill_after_each_effect(tmp_path):
-    agents, ca = story.make_scene(tmp_path).agents, authority(tmp_path / "ca")
+    agents, ca = story.create_scene(tmp_path).agents, authority(tmp_path / "ca")
     for number in itertools.count(1):
         (tmp_path / str(number)).mkdir()
         scene = story.Scene(tmp_path / str(number), agents)
@@ -62,7 +62,7 @@ def test_a_kill_after_each_effect(tmp_path):
         provision(scene, host, ca)
         assert {path: path.read_bytes() for path in kept} == kept
         for name in ("mail", "login"):
-            assert "OK" in verify(ca.certificate, (host.folder / f"{name}.pem").read_text())
+            assert "OK" in verify_with_openssl(ca.certificate, (host.folder / f"{name}.pem").read_text())
         assert any(record["certificates"] for record in read_records(host, "mail.key"))
         assert not read_records(host, "login.key") and not provision(scene, host, ca)["changed"]
         shutil.rmtree(ca.folder / "ca-records")

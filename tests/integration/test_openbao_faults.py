@@ -71,7 +71,7 @@ def _cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FaultyCluster
 def _all_runs(cluster: FaultyCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Runs]:
     """One vault; at the end everything in it is still the same, and its log verifies."""
     token = cluster.token(_MOUNT, _ARCHIVER.format(mount=_MOUNT))
-    scene, server = story.make_scene(tmp_path_factory.mktemp("scene")), OutsideServer(cluster, _MOUNT)
+    scene, server = story.create_scene(tmp_path_factory.mktemp("scene")), OutsideServer(cluster, _MOUNT)
     # What this process has imported, the forked ones need not import again.
     first = scene.machine("first")
     scene.generate(first)

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Va
 
 
 def test_each_side_needs_its_own_credential_and_no_other(tmp_path: Path) -> None:
-    scene = story.make_scene(tmp_path)
+    scene = story.create_scene(tmp_path)
     first, second, third = scene.agents
     fourth, fifth = (story.make_agent(tmp_path / "agents", f"agent-{number}", "EC:P-256") for number in (4, 5))
     host, office = scene.machine("mail1"), scene.machine("office")

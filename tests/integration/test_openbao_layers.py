@@ -15,7 +15,7 @@ from openbao_duties import Server
 
 def test_an_older_archive_is_protected_and_stays_so_when_a_key_comes_back(tmp_path: Path) -> None:
     """One of its agents has left: the decision is also about that agent's old share, and what it has handed over."""
-    scene = story.make_scene(tmp_path)
+    scene = story.create_scene(tmp_path)
     leaving, successor = scene.agents[2], story.make_agent(tmp_path / "new", "dora", "EC:P-256")
     host, office = scene.machine("mail1"), scene.machine("office")
     key_id = scene.generate(host)

@@ -11,7 +11,7 @@ from functools import partial
 import lost_quorum
 import pytest
 import story
-from lost_quorum import Firm, Officer, join
+from lost_quorum import Firm, Officer, join_lines
 from openbao_cluster import Cluster
 from openbao_duties import Server
 
@@ -56,7 +56,7 @@ class Site:
 
     def count_first_shares(self, name: str) -> int:
         with open_vault(self.logins["auditor"], True) as vault:
-            return len(stored_shares.find(vault, retired_revisions.list_shares(self.read_revisions(name)[:1])))
+            return len(stored_shares.find(vault, retired_revisions.list_share_paths(self.read_revisions(name)[:1])))
 
     def destroy(self, name: str) -> dict:
         """Have Dora and Emil decide to destroy a host's key, and carry that out."""
@@ -138,11 +138,11 @@ def test_an_archiver_who_cannot_read_letters_respects_a_decline(site):
     site.firm.replace("office", "anna", "dora")
     letter = officer.find_letter("anna", "hand_over")
     with open_vault(site.logins["archiver"]) as vault, pytest.raises(VaultForbidden):
-        mailbox.read_open(vault)
-    assert "'dora' is pending" in join(site.archive("mail2")["warnings"])
+        mailbox.read_outstanding(vault)
+    assert "'dora' is pending" in join_lines(site.archive("mail2")["warnings"])
 
     officer.reply(letter, "--decline", "wrong code")
     officer.run()
     result = site.archive("mail1")
-    assert "'dora' was declined" in join(result["warnings"])
+    assert "'dora' was declined" in join_lines(result["warnings"])
     assert len(site.read_revisions("mail1")) == 1

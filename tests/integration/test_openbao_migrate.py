@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import vault_migration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, place_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, describe_address
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao import OpenBaoVault
 
@@ -93,7 +93,7 @@ class Move:
 @pytest.fixture(name="move", scope="module")
 def _move(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Move]:
     folder = tmp_path_factory.mktemp("migrate")
-    scene = story.make_scene(folder)
+    scene = story.create_scene(folder)
     host = scene.machine("mail1")
     key_id = scene.generate(host)
     scene.archive(host)
@@ -125,7 +125,7 @@ def _fill(move: Move) -> None:
 def _opened(options: dict, name: str) -> NamedVault:
     full = {"mount": "keyops", "validate_certs": True, "auth_method": "token", "connections": 16, "timeout": 60}
     options = {**full, **options} if options["backend"] == "openbao" else options
-    return NamedVault(open_vault(options), name, place_of(options))
+    return NamedVault(open_vault(options), name, describe_address(options))
 
 
 def _migrate(source: dict, destination: dict, check_mode: bool = False) -> dict:
@@ -137,7 +137,7 @@ def _migrate(source: dict, destination: dict, check_mode: bool = False) -> dict:
 
 def _die_migrating(move: Move, created: int) -> None:
     """The process ends by kill -9 when the server has taken so many objects."""
-    effects = [(OpenBaoVault, "_create_new")]
+    effects = [(OpenBaoVault, "_create_if_absent")]
     # Over a single connection: others would go on until the kill arrives.
     server = {**move.server, "connections": 1}
     killed, _seconds = killing.run_in_child(
@@ -149,11 +149,11 @@ def _die_migrating(move: Move, created: int) -> None:
 def _check_records(move: Move) -> int:
     """No record without its sealed key and shares; returns how many objects there are."""
     with _opened(move.server, "server") as vault:
-        revisions = records.walk(vault, [move.key_id])[move.key_id]
-        assert confirmed_archives.confirm(vault, revisions) == {
+        revisions = records.read_revisions(vault, [move.key_id])[move.key_id]
+        assert confirmed_archives.find_confirmed(vault, revisions) == {
             (revision.key_id, revision.sealed_key) for revision in revisions
         }
-        return sum(len(vault.list(f"{folder}/")) for folder in paths.FOLDERS)
+        return sum(len(vault.list(f"{folder}/")) for folder in paths.PREFIXES)
 
 
 def _break_glass(move: Move) -> None:

@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 @pytest.fixture(name="scene", scope="module")
 def _scene(tmp_path_factory: pytest.TempPathFactory) -> story.Scene:
-    return story.make_scene(tmp_path_factory.mktemp("oldest"))
+    return story.create_scene(tmp_path_factory.mktemp("oldest"))
 
 
 @pytest.fixture(name="cluster", scope="module")

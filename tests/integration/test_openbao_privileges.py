@@ -13,10 +13,10 @@ from itertools import product
 from pathlib import Path
 
 import pytest
-from job_place import Place
+from job_place import ScheduledJob
 from openbao_cluster import Cluster, wait
 from openbao_duties import log_in
-from privileges import VERBS, Login, Trier, run_role
+from privileges import VERBS, Login, PermissionTester, run_role
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 OWN, OTHER = "1" * 64, "2" * 64
@@ -99,7 +99,7 @@ def role(cluster: Cluster, *arguments: str, **variables: object) -> str:
 
 
 @pytest.fixture(name="trier", scope="module")
-def _trier(cluster: Cluster) -> Trier:
+def _trier(cluster: Cluster) -> PermissionTester:
     """A server that the role has prepared, on the way that a user goes."""
     if cluster.product != "hashicorp":  # there the role enables the device through the API
         declare_audit_device(cluster)
@@ -116,7 +116,7 @@ def _trier(cluster: Cluster) -> Trier:
     for output, verb in ((shown, "would change"), (made, "changed")):
         summary = output.split("Summarize the changes")[1]
         assert f"server settings {verb}." in summary and "sys/mounts/keyops" in summary and " more" in summary
-    return Trier(cluster, "keyops")
+    return PermissionTester(cluster, "keyops")
 
 
 def declare_audit_device(cluster: Cluster) -> None:
@@ -136,7 +136,7 @@ def restart(cluster: Cluster) -> None:
 
 
 @pytest.fixture(name="logins", scope="module")
-def _logins(cluster: Cluster, trier: Trier) -> dict[str, Login]:
+def _logins(cluster: Cluster, trier: PermissionTester) -> dict[str, Login]:
     """The tokens by duty; ``agent`` is one of the two."""
     approles = {duty: f"keyops-agent-{OWN}" if duty == "agent" else f"keyops-{duty}" for duty in DUTIES}
     return {duty: Login(duty, log_in(cluster, approle)) for duty, approle in approles.items()}
@@ -150,7 +150,7 @@ def may(cluster: Cluster, login: Login, method: str, path: str, data: object = N
 
 
 @pytest.fixture(name="objects", scope="module")
-def _objects(cluster: Cluster, trier: Trier) -> str:
+def _objects(cluster: Cluster, trier: PermissionTester) -> str:
     """In each folder one object for all, and one per duty to destroy; returns the name of the first."""
     for folder in MATRIX:
         for name in ("there", *(f"{duty}d" for duty in DUTIES)):
@@ -160,7 +160,7 @@ def _objects(cluster: Cluster, trier: Trier) -> str:
 
 
 @pytest.mark.parametrize("duty", DUTIES)
-def test_the_matrix(trier: Trier, logins: dict[str, Login], objects: str, duty: str) -> None:
+def test_the_matrix(trier: PermissionTester, logins: dict[str, Login], objects: str, duty: str) -> None:
     expected = {folder: row[DUTIES.index(duty)] for folder, row in MATRIX.items()}
     assert trier.capabilities(logins[duty], MATRIX, objects) == expected
     assert trier.cells(logins[duty], dict.fromkeys(MATRIX, VERBS), objects) == expected
@@ -187,7 +187,7 @@ def test_who_may_make_a_secret_id(cluster: Cluster, logins: dict[str, Login]) ->
     assert made == [("archiver", "keyops-archiver"), ("auditor", "keyops-auditor")]
 
 
-def test_the_vault_says_how_its_keys_are_opened(cluster: Cluster, trier: Trier) -> None:
+def test_the_vault_says_how_its_keys_are_opened(cluster: Cluster, trier: PermissionTester) -> None:
     """And the role changes nothing the second time, also for an administrator who may not write that page."""
     page = ["kv", "get", "-mount=keyops", "-field=break-glass.md", "README"]
     shown = trier.bao(trier.root, *page)
@@ -205,7 +205,7 @@ def test_the_vault_says_how_its_keys_are_opened(cluster: Cluster, trier: Trier) 
     assert '"0 of ' in output.split("Summarize the changes")[1]
 
 
-def test_a_secret_id_is_good_for_90_days(cluster: Cluster, trier: Trier) -> None:
+def test_a_secret_id_is_good_for_90_days(cluster: Cluster, trier: PermissionTester) -> None:
     """A default server has 32 as the longest; this is what it says of the ID itself."""
     for approle in ("keyops-restorer", f"keyops-agent-{OTHER}"):
         made = cluster.root("POST", f"{ROLES}/{approle}/secret-id", {})["data"]["secret_id"]
@@ -214,7 +214,7 @@ def test_a_secret_id_is_good_for_90_days(cluster: Cluster, trier: Trier) -> None
         assert (end - begin).days == 90
 
 
-def test_a_job_renews_its_secret_id(cluster: Cluster, trier: Trier, tmp_path: Path) -> None:
+def test_a_job_renews_its_secret_id(cluster: Cluster, trier: PermissionTester, tmp_path: Path) -> None:
     """One that a server has cut short, as the archiver's own policy lets it, for one that has all of its time."""
     approle = f"{ROLES}/keyops-archiver"
     cluster.root("POST", approle, {"secret_id_ttl": 10})
@@ -222,7 +222,7 @@ def test_a_job_renews_its_secret_id(cluster: Cluster, trier: Trier, tmp_path: Pa
     cluster.root("POST", approle, {"secret_id_ttl": "90d"})
     role_id = cluster.root("GET", f"{approle}/role-id")["data"]["role_id"]
     address = {"BAO_ADDR": cluster.nodes[0].url, "BAO_CACERT": str(cluster.ca_cert)}
-    place = Place(tmp_path, **address, BAO_ROLE_ID=role_id, BAO_SECRET_ID=first)
+    place = ScheduledJob(tmp_path, **address, BAO_ROLE_ID=role_id, BAO_SECRET_ID=first)
     time.sleep(5)
     assert place.run() == (0, "") and place.read("used") == first, place.read("log/job/job.log")
     assert place.run() == (0, "") and place.read("used") != first
@@ -258,7 +258,7 @@ def test_what_was_destroyed_does_not_come_back(cluster: Cluster, logins: dict[st
         assert metadata["current_version"] == 1 and metadata["versions"]["1"]["destroyed"]
 
 
-def test_a_destroyers_secret_id_is_for_one_login(trier: Trier) -> None:
+def test_a_destroyers_secret_id_is_for_one_login(trier: PermissionTester) -> None:
     path = "auth/approle/role/keyops-destroyer"
     role_id = trier.bao(trier.root, "read", "-field=role_id", f"{path}/role-id").output
     secret_id = trier.bao(trier.root, "write", "-f", "-field=secret_id", f"{path}/secret-id").output
@@ -267,14 +267,14 @@ def test_a_destroyers_secret_id_is_for_one_login(trier: Trier) -> None:
         trier.log_in_with("destroyer", role_id, secret_id)
 
 
-def test_tokens_end_themselves(trier: Trier) -> None:
+def test_tokens_end_themselves(trier: PermissionTester) -> None:
     """And not others: there is no path to another's accessor."""
     login = trier.log_in("auditor", "keyops-auditor")
     assert trier.bao(login, "write", "-f", "auth/token/revoke-self").allowed
     assert not trier.bao(login, "read", "auth/token/lookup-self").allowed
 
 
-def test_in_a_namespace(cluster: Cluster, trier: Trier) -> None:
+def test_in_a_namespace(cluster: Cluster, trier: PermissionTester) -> None:
     """Audit devices are not for its administrator, and a text "false" goes on without."""
     cluster.root("POST", "sys/namespaces/team", {})
     everything = 'path "*" { capabilities = ["create", "read", "update", "delete", "list", "sudo"] }'
@@ -288,7 +288,9 @@ def test_in_a_namespace(cluster: Cluster, trier: Trier) -> None:
     assert cluster.root("GET", f"team/{ROLES}/keyops-archiver")["data"]["secret_id_ttl"] == 90 * 86400
 
 
-def test_who_leaves_and_where_duties_come_from(cluster: Cluster, trier: Trier, logins: dict[str, Login]) -> None:
+def test_who_leaves_and_where_duties_come_from(
+    cluster: Cluster, trier: PermissionTester, logins: dict[str, Login]
+) -> None:
     """The last test: the migrator's duty ends, an agent goes, and the auditor comes from another network only."""
     options = {
         "keyops_vault_removed_agents": [OTHER],

@@ -218,7 +218,7 @@ card, uri = (importlib.import_module(base + "_tokens." + name) for name in ("car
 dsse = importlib.import_module(base + "_formats.dsse")
 asked = json.loads(sys.stdin.readline())
 try:
-    with card.opened([card.Asked("signing_key", uri.parse(asked["uri"]), asked["pin"])]) as (key,):
+    with card.opened([card.RequestedKey("signing_key", uri.parse(asked["uri"]), asked["pin"])]) as (key,):
         dsse.sign(b"before", "application/x", key)
         print("ready", flush=True)
         sys.stdin.readline()

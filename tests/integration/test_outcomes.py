@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 import story
-from local_play import Controller, changes
+from local_play import Controller, parse_changed_counts
 from outside import key_id
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -22,7 +22,7 @@ class Site:
     """One host with one declared encryption key."""
 
     def __init__(self, folder: Path) -> None:
-        self.scene = story.make_scene(folder / "scene")
+        self.scene = story.create_scene(folder / "scene")
         self.host = self.scene.machine("mail1")
         self.controller = Controller(folder)
         self.key = self.host.folder / "mail.key"
@@ -46,7 +46,7 @@ def test_a_host_that_fails_halfway_shows_its_changes(site: Site) -> None:
     printed = site.play("provision", 2)
     assert f"mail1 {site.key} {key_id(site.key)[:16]}: created, archived" in printed
     assert "mail1: FAILED" in printed
-    assert changes(printed, site.host) == [1]
+    assert parse_changed_counts(printed, site.host) == [1]
 
 
 def test_mistyped_names_change_nothing(site: Site) -> None:

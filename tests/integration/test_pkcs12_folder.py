@@ -28,7 +28,7 @@ OWNER = "alice@example.com"
 def make(path: Path, passphrase: str) -> None:
     """What an authority or a mail program exports."""
     key, certificate = path.with_suffix(".key"), path.with_suffix(".pem")
-    story.make_certificate(key, certificate, path.stem, "RSA:2048", "keyEncipherment")
+    story.create_key_and_certificate(key, certificate, path.stem, "RSA:2048", "keyEncipherment")
     inputs = ("-inkey", key, "-in", certificate, "-passout", f"pass:{passphrase}", "-out", path)
     story.openssl("pkcs12", "-export", "-name", path.stem, *inputs)
     key.unlink(), certificate.unlink()
@@ -42,7 +42,7 @@ def example(title: str) -> list | dict:
 
 
 def test_the_play_of_the_page(tmp_path: Path) -> None:
-    scene = story.make_scene(tmp_path / "scene")
+    scene = story.create_scene(tmp_path / "scene")
     host, controller = scene.machine("office"), Controller(tmp_path)
     passphrases = {host.folder / f"alice-{number}.p12": secrets.token_urlsafe(12) for number in range(FILES)}
     for path, passphrase in passphrases.items():

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 import story
-from authorities import authority, verify
+from authorities import authority, verify_with_openssl
 
 REQUESTS = [
     ("authentication", "ec-p256", {"subject": "CN=WWW.EXAMPLE.COM", "extended_key_usage": ["serverAuth"]}),
@@ -32,7 +32,7 @@ def test_certificates_and_crls(tmp_path: Path, capsys: pytest.CaptureFixture) ->
         )
         assert findings == 0, (arguments, capsys.readouterr().out)
 
-    host, ca = story.make_scene(tmp_path, agents=2).machine("web1"), authority(tmp_path / "ca")
+    host, ca = story.create_scene(tmp_path, agents=2).machine("web1"), authority(tmp_path / "ca")
     keys = [{"key": str(host.folder / f"{number}.key"), "usage": row[0]} for number, row in enumerate(REQUESTS)]
     host.run("private_key", keys=[{**key, "algorithm": row[1]} for key, row in zip(keys, REQUESTS)])
     items = [
@@ -48,7 +48,7 @@ def test_certificates_and_crls(tmp_path: Path, capsys: pytest.CaptureFixture) ->
         path.write_text(certificate)
         lint("lint_pkix_cert", path)
         lint("lint_pkix_signer_signee_cert_chain", ca.certificate, path)
-    assert "OK" in verify(ca.certificate, issued[-1], "-purpose", "timestampsign")
+    assert "OK" in verify_with_openssl(ca.certificate, issued[-1], "-purpose", "timestampsign")
     for certificates, reason in (
         ([], "keyCompromise"),
         (issued[:1], "keyCompromise"),

@@ -46,7 +46,7 @@ def not_provisioned(key: str) -> list[dict]:
 
 
 def test_a_play_with_a_policy(tmp_path: Path) -> None:
-    scene = story.make_scene(tmp_path)
+    scene = story.create_scene(tmp_path)
     host = scene.machine("mail1")
     mail, weak = str(host.folder / "mail.key"), str(host.folder / "weak.key")
     state = {"state_dir": str(host.folder / "state"), "policy": POLICY}

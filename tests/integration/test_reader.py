@@ -43,7 +43,9 @@ def _archive(tmp_path_factory: pytest.TempPathFactory) -> Archive:
     kinds = ("EC:P-521", "RSA:2048", "EC:P-256")
     scene.agents = [story.make_agent(scene.folder / "agents", f"agent {kind}", kind) for kind in kinds]
     host = scene.machine("mail1")
-    story.make_certificate(host.folder / "log.key", host.folder / "log.pem", "log", "EC:P-384", "digitalSignature")
+    story.create_key_and_certificate(
+        host.folder / "log.key", host.folder / "log.pem", "log", "EC:P-384", "digitalSignature"
+    )
     host.log_signing_key = str(host.folder / "log.key")
     key_ids = []
     for name, threshold in (("two.key", 2), ("three.key", 3)):

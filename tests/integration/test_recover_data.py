@@ -26,7 +26,7 @@ def _request_id(play: Play) -> str:
 
 def test_one_run_waits_for_the_agents_and_the_next_ends_what_was_killed(tmp_path: Path) -> None:
     (tmp_path / "past").mkdir()
-    case = departed.work(tmp_path / "past", story.make_scene(tmp_path / "enrolled").agents)
+    case = departed.create_case(tmp_path / "past", story.create_scene(tmp_path / "enrolled").agents)
     content = b"what she left"
     recipient = ("-recip", case.certificates / "mid.pem")
     sealed = story.openssl("cms", "-encrypt", "-binary", "-outform", "DER", *recipient, stdin=content)

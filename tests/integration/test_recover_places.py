@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 @pytest.fixture(name="scene", scope="module")
 def _scene(tmp_path_factory: pytest.TempPathFactory) -> story.Scene:
-    return story.make_scene(tmp_path_factory.mktemp("scene"))
+    return story.create_scene(tmp_path_factory.mktemp("scene"))
 
 
 def _lost(scene: story.Scene, host: story.Machine, says: str) -> str:
@@ -74,7 +74,7 @@ def test_no_place_and_no_library_of_the_vault_s_choice(scene: story.Scene, tmp_p
 def test_no_key_goes_into_the_pkcs12_file_that_it_was_archived_from(scene: story.Scene, tmp_path: Path) -> None:
     host, controller = scene.machine("office"), Controller(tmp_path)
     key, certificate, kept = (host.folder / name for name in ("a.key", "a.pem", "a.p12"))
-    story.make_certificate(key, certificate, "anna", "EC:P-256", "keyAgreement")
+    story.create_key_and_certificate(key, certificate, "anna", "EC:P-256", "keyAgreement")
     story.openssl("pkcs12", "-export", "-inkey", key, "-in", certificate, "-passout", "pass:secret", "-out", kept)
     key.unlink(), certificate.unlink()
     listed = {"key": str(kept), "passphrase": "secret", "usage": "key_agreement"}

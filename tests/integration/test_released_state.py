@@ -274,8 +274,8 @@ def test_the_id_file_is_continued_and_read_by_a_job() -> None:
 
     directory = str(path.parents[1])
     job = Job({"name": path.parent.name, "state_dir": directory, "log_dir": directory, "metrics_dir": directory})
-    job.statistics.write_text("{}")
-    assert job.numbers()["log"]["head"] == read_facts("heads")["head"]
+    job.statistics_file.write_text("{}")
+    assert job.read_statistics()["log"]["head"] == read_facts("heads")["head"]
 
 
 @pytest.fixture(name="fleet")
@@ -300,7 +300,7 @@ def test_a_ban_applies_on_another_host(fleet: story.Scene) -> None:
 
 def test_a_ban_names_its_compromised_host(fleet: story.Scene) -> None:
     with story.open_vault({"path": str(fleet.vault_path)}, True) as vault:
-        assert sorted(bans.list_of_host(vault, "stolen")) == read_facts("fleet")["banned"]
+        assert sorted(bans.list_for_host(vault, "stolen")) == read_facts("fleet")["banned"]
 
 
 @pytest.mark.parametrize(("host", "state"), [("stolen", "compromised .*a theft"), ("retired", "retired .*end of life")])
@@ -359,7 +359,7 @@ def test_only_services_that_were_not_notified_are_pending() -> None:
 
 def verify_with_crl(certificate: Path, crl: Path) -> str:
     options = ["-crl_check", "-CRLfile", str(crl), "-attime", str(int(times.now().timestamp()))]
-    return authorities.verify(ROOT / "fleet/ca/ca.pem", certificate.read_text(), *options)
+    return authorities.verify_with_openssl(ROOT / "fleet/ca/ca.pem", certificate.read_text(), *options)
 
 
 @pytest.mark.parametrize("has_crl", [True, False], ids=["after the released CRL", "from the records alone"])

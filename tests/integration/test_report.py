@@ -19,7 +19,7 @@ from browser import Browser
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
 
 PICTURES = Path(__file__).resolve().parents[2] / ".build" / "report"
-OUTCOME, HISTORY = report_data.rendered(hosts=8, keys=160)
+OUTCOME, HISTORY = report_data.build_outcome_and_history(hosts=8, keys=160)
 VIEWS = {"light": (1400, 2200, "light"), "dark": (1400, 2200, "dark"), "narrow": (390, 3000, "light")}
 
 #: Contrast of every text with what lies behind it (WCAG 2.1, 1.4.3): those below 4.5 to 1.

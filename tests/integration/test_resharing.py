@@ -20,7 +20,7 @@ from local_play import Controller
 @pytest.fixture(name="scene")
 def _scene(tmp_path: Path) -> story.Scene:
     """Three of five agents can open the key of a host; its plays run on another one."""
-    scene = story.make_scene(tmp_path / "scene", agents=5)
+    scene = story.create_scene(tmp_path / "scene", agents=5)
     (tmp_path / "plays").mkdir()
     return scene
 

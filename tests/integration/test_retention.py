@@ -16,12 +16,14 @@ from local_play import CHECKOUT, Controller
 
 
 def test_ask_approve_and_destroy(tmp_path: Path) -> None:
-    scene = story.make_scene(tmp_path / "scene")
+    scene = story.create_scene(tmp_path / "scene")
     (tmp_path / "plays").mkdir()
     host = scene.machine("mail1")
     scene.generate(host)
     scene.archive(host)
-    story.make_certificate(tmp_path / "office.key", tmp_path / "office.pem", "office", "EC:P-256", "digitalSignature")
+    story.create_key_and_certificate(
+        tmp_path / "office.key", tmp_path / "office.pem", "office", "EC:P-256", "digitalSignature"
+    )
     controller = Controller(tmp_path / "plays")
     asking = {
         "keyops_purpose": "destroy",
@@ -53,7 +55,7 @@ def test_ask_approve_and_destroy(tmp_path: Path) -> None:
 
 def test_shares_without_the_layer_go_by_the_same_playbooks(tmp_path: Path) -> None:
     """One of the agents has left, and the post-quantum layer came later."""
-    scene = story.make_scene(tmp_path / "scene")
+    scene = story.create_scene(tmp_path / "scene")
     (tmp_path / "plays").mkdir()
     host, controller = scene.machine("mail1"), Controller(tmp_path / "plays")
     scene.generate(host)

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 import story
-from authorities import authority, request, signed_by_openssl
+from authorities import authority, create_csr, signed_by_openssl
 from local_play import Controller
 from openbao_cluster import Cluster
 from privileges import run_role
@@ -105,7 +105,7 @@ def test_the_engine_revokes_only_its_own(cluster: Cluster, tmp_path: Path) -> No
 
 def test_an_unreachable_ca_does_not_stop_the_next_issuer(tmp_path: Path) -> None:
     ca = authority(tmp_path / "ca")
-    offered = [{"certificate": signed_by_openssl(ca, request(tmp_path, "www"))}]
+    offered = [{"certificate": signed_by_openssl(ca, create_csr(tmp_path, "www"))}]
     files = {"key": str(ca.key), "certificate": str(ca.certificate)}
     down = ({"authority": {**files, "host": "ca1"}}, offered)
     tasks = [

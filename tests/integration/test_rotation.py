@@ -26,9 +26,9 @@ from pathlib import Path
 import pytest
 import soak
 import story
-from killing import die_after, kill_all_with, processes_with, run_in_child
+from killing import die_after, find_processes_with, kill_all_with, run_in_child
 from local_play import OWN_PYTHON, Controller, Play
-from rotating import EFFECTS, Rotated, make_authority
+from rotating import EFFECTS, RotationHost, create_ca
 
 #: From the plan of a rotation until the services know, counted in the output.
 TASKS = range(10, 34)
@@ -38,17 +38,17 @@ class Hosts:
     """Hosts with keys to rotate, one after the other, with one vault."""
 
     def __init__(self, folder: Path, agents: list[story.Agent]) -> None:
-        self.scene, self.authority, self.number = story.Scene(folder, agents), make_authority(folder), 0
+        self.scene, self.authority, self.number = story.Scene(folder, agents), create_ca(folder), 0
 
-    def next(self) -> Rotated:
+    def next(self) -> RotationHost:
         """A new one, with keys, archives and certificates."""
         self.number += 1
-        return Rotated(self.scene, self.scene.machine(f"host{self.number}"), self.authority)
+        return RotationHost(self.scene, self.scene.machine(f"host{self.number}"), self.authority)
 
 
 @pytest.fixture(scope="module")
 def agents(tmp_path_factory: pytest.TempPathFactory) -> list[story.Agent]:
-    return story.make_scene(tmp_path_factory.mktemp("agents")).agents
+    return story.create_scene(tmp_path_factory.mktemp("agents")).agents
 
 
 @pytest.fixture
@@ -62,7 +62,7 @@ def hosts(tmp_path: Path, agents: list[story.Agent]) -> Iterator[Hosts]:
         yield Hosts(Path(folder), agents)
 
 
-def finish(rotated: Rotated) -> None:
+def finish(rotated: RotationHost) -> None:
     """The next run finishes what a killed one has begun; the one after it has nothing to do."""
     rotated.check_nothing_lost()
     rotated.rotate()
@@ -115,7 +115,7 @@ def test_a_kill_of_the_playbook(hosts: Hosts, what: str) -> None:
         print(f"kill {number + 1} ({what}): finished")
 
 
-def _list_announced(rotated: Rotated) -> list[str]:
+def _list_announced(rotated: RotationHost) -> list[str]:
     file = rotated.host.folder / "told"
     return sorted([*rotated.announced, *(file.read_text().split() if file.exists() else [])])
 
@@ -131,7 +131,7 @@ def _kill(play: Play, what: str) -> None:
         _kill_next_module(play)
     play.process.wait(timeout=600)
     deadline = time.monotonic() + 600
-    while processes_with(play.mark):
+    while find_processes_with(play.mark):
         assert time.monotonic() < deadline, "what the killed run has started does not end"
         time.sleep(0.05)
 
@@ -139,7 +139,7 @@ def _kill(play: Play, what: str) -> None:
 def _kill_next_module(play: Play) -> None:
     """A pipelined module is a Python without arguments."""
     while play.process.poll() is None:
-        for pid in processes_with(play.mark):
+        for pid in find_processes_with(play.mark):
             with suppress(OSError):
                 arguments = Path(f"/proc/{pid}/cmdline").read_bytes().rstrip(b"\0").split(b"\0")
                 if len(arguments) == 1 and b"python" in arguments[0]:

@@ -20,9 +20,9 @@ from pathlib import Path
 import pytest
 import story
 from scheduling import (
-    Desk,
+    ScheduleController,
     check_as_promtool_does,
-    cut_log,
+    delete_last_event,
     find_running,
     list_processes,
     read_objects,
@@ -35,23 +35,23 @@ LOG_CUT, NO_NUMBERS, SKIPPED, UNUSABLE, TIMED_OUT = 65, 70, 75, 78, 124
 
 
 @pytest.fixture(scope="module")
-def desk(tmp_path_factory: pytest.TempPathFactory) -> Desk:
+def desk(tmp_path_factory: pytest.TempPathFactory) -> ScheduleController:
     """A controller with its jobs; its crontabs are there, and only the first test has a cron that reads them."""
     folder = tmp_path_factory.mktemp("schedule")
     (folder / "desk").mkdir()
-    desk = Desk(folder / "desk", story.make_scene(folder))
+    desk = ScheduleController(folder / "desk", story.create_scene(folder))
     make_inventories(desk)
     desk.apply([minutely(desk)])
     derive_jobs(desk)
     return desk
 
 
-def minutely(desk: Desk) -> dict:
+def minutely(desk: ScheduleController) -> dict:
     """The job that cron runs; it has a host and a vault of its own, so that it does not meddle with the others."""
     return desk.job("minutely", desk.folder / "mail2.yml", cron="* * * * *")
 
 
-def make_inventories(desk: Desk) -> None:
+def make_inventories(desk: ScheduleController) -> None:
     scene, folder = desk.scene, desk.folder
     mail, other = scene.machine("mail1"), scene.machine("mail2")
     for host in (mail, other):
@@ -61,7 +61,7 @@ def make_inventories(desk: Desk) -> None:
     desk.inventory(other, ["mail.key"], folder / "minutely.db")
 
 
-def derive_jobs(desk: Desk) -> None:
+def derive_jobs(desk: ScheduleController) -> None:
     """``broken`` has a vault in a place that is refused; ``slow`` and ``held`` sleep longer than any test waits."""
     scene, folder = desk.scene, desk.folder
     desk.derive("verify", playbook="keyops.lifecycle.verify_log")
@@ -78,7 +78,7 @@ def derive_jobs(desk: Desk) -> None:
         desk.derive(name, playbook=str(folder / f"{name}.json"), timeout=30 if name == "slow" else 600)
 
 
-def test_cron_archives_a_new_key(desk: Desk) -> None:
+def test_cron_archives_a_new_key(desk: ScheduleController) -> None:
     log = desk.folder / "log" / "minutely" / "minutely.log"
     cron = start_cron(desk.folder / "cron.d")
     try:
@@ -92,7 +92,7 @@ def test_cron_archives_a_new_key(desk: Desk) -> None:
     assert desk.metric("minutely")["last_exit_status"] == 0
 
 
-def test_the_role_predicts_and_changes_nothing_the_second_time(desk: Desk) -> None:
+def test_the_role_predicts_and_changes_nothing_the_second_time(desk: ScheduleController) -> None:
     output = desk.apply([minutely(desk), desk.job("coming", desk.folder / "mail1.yml")], "--check", "--diff")
     assert "changed=4 " in output, "two folders, by one task, a metric, a configuration and a crontab would be new"
     changed = re.findall(r"changed: \[controller\] => \(item=(.*)\)", output)
@@ -100,7 +100,7 @@ def test_the_role_predicts_and_changes_nothing_the_second_time(desk: Desk) -> No
     assert not list(desk.folder.rglob("*coming*"))
 
 
-def test_systemd_runs_a_job_of_another_user_that_writes_its_metric_and_no_other(desk: Desk) -> None:
+def test_systemd_runs_a_job_of_another_user_that_writes_its_metric_and_no_other(desk: ScheduleController) -> None:
     """In a folder that others reach, because those of the tests are their user's alone."""
     own = desk.job("own", desk.folder / "mail1.yml", jitter=60)
     foreign = {"name": "foreign", "user": "daemon", "on_calendar": "*-*-* 03:17"}
@@ -123,7 +123,7 @@ def test_systemd_runs_a_job_of_another_user_that_writes_its_metric_and_no_other(
         assert len(list(metric.parent.iterdir())) == 2
 
 
-def _check_units(desk: Desk) -> None:
+def _check_units(desk: ScheduleController) -> None:
     """Systemd understands them, and hands over the secrets of the job that has some."""
     paths = sorted((desk.folder / "units").glob("keyops-job-*"))
     assert [path.name for path in paths] == [
@@ -139,7 +139,7 @@ def _check_units(desk: Desk) -> None:
     assert "RandomizedDelaySec=60" in timer
 
 
-def test_jobs_that_cannot_be_are_refused_first(desk: Desk) -> None:
+def test_jobs_that_cannot_be_are_refused_first(desk: ScheduleController) -> None:
     """Each on a host of its own, so that one play shows all."""
     readable = desk.folder / "open.env"
     readable.write_text("A=b\n")
@@ -157,7 +157,7 @@ def test_jobs_that_cannot_be_are_refused_first(desk: Desk) -> None:
     assert {path: path.stat().st_mtime_ns for path in desk.folder.glob("c*/*")} == before
 
 
-def test_jobs_that_cannot_run_are_not_scheduled(desk: Desk) -> None:
+def test_jobs_that_cannot_run_are_not_scheduled(desk: ScheduleController) -> None:
     bad = {
         "bad-collection": ({"environment": {}}, "ANSIBLE_COLLECTIONS_PATH"),
         "bad-credential": ({"environment_file": ""}, "log_signing_key"),
@@ -173,7 +173,9 @@ def test_jobs_that_cannot_run_are_not_scheduled(desk: Desk) -> None:
     assert not [path for kind in ("config", "cron.d") for path in (desk.folder / kind).glob("*bad*")]
 
 
-def test_overlapping_runs_exclude_each_other(desk: Desk, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_overlapping_runs_exclude_each_other(
+    desk: ScheduleController, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """And while they run, no secret stands in the process list: it is a credential, as systemd hands it over.
 
     The environment file itself may be one that the job's user cannot read.
@@ -199,14 +201,14 @@ def test_overlapping_runs_exclude_each_other(desk: Desk, tmp_path: Path, monkeyp
     assert 0 < metric["last_duration_seconds"] < 600
 
 
-def test_verified_and_then_the_log_is_cut(desk: Desk) -> None:
+def test_verified_and_then_the_log_is_cut(desk: ScheduleController) -> None:
     """The head of one run is the next run's expectation. Needs what was archived above."""
     assert desk.run("verify") == 0
     good = desk.metric("verify")
     assert (good["log_valid"], good["log_problems"], good["log_head_info"]) == (1, 0, 1)
     events = read_objects(desk.scene.vault_path, "events")
     assert good["log_head_number"] == len(events)
-    cut_log(desk.scene.vault_path)
+    delete_last_event(desk.scene.vault_path)
     assert desk.run("verify") == 2
     bad = desk.metric("verify")
     assert (bad["log_valid"], bad["last_exit_status"], bad["log_problems"]) == (0, 2, 1)
@@ -216,7 +218,7 @@ def test_verified_and_then_the_log_is_cut(desk: Desk) -> None:
     assert "KEYOPS_REASON=failed" in (desk.folder / "hook.verify").read_text()
 
 
-def test_a_playbook_that_expects_no_head_does_not_hide_the_cut(desk: Desk) -> None:
+def test_a_playbook_that_expects_no_head_does_not_hide_the_cut(desk: ScheduleController) -> None:
     """The runner compares too. Needs the log that was cut above."""
     playbook = desk.folder / "unaware.json"
     task = {"name": "Look", "keyops.lifecycle.lifecycle_log_info": {"vault": {"path": str(desk.scene.vault_path)}}}
@@ -229,7 +231,7 @@ def test_a_playbook_that_expects_no_head_does_not_hide_the_cut(desk: Desk) -> No
     assert (desk.folder / "state/unaware/state.json").read_text() == kept
 
 
-def test_a_playbook_keeps_its_lock_when_its_runner_is_killed(desk: Desk) -> None:
+def test_a_playbook_keeps_its_lock_when_its_runner_is_killed(desk: ScheduleController) -> None:
     first = desk.begin("held")
     wait_for(lambda: find_running("302.5"), "the playbook did not start")
     first.kill()
@@ -244,7 +246,7 @@ def test_a_playbook_keeps_its_lock_when_its_runner_is_killed(desk: Desk) -> None
     wait_for(lambda: not find_running(desk.folder / "held.json"), "the playbook did not end")
 
 
-def test_a_failing_run_shows_and_calls_the_hook(desk: Desk) -> None:
+def test_a_failing_run_shows_and_calls_the_hook(desk: ScheduleController) -> None:
     assert desk.run("broken") == 2
     metric = desk.metric("broken")
     assert (metric["last_exit_status"], metric["last_success_timestamp_seconds"]) == (2, 0)
@@ -254,7 +256,7 @@ def test_a_failing_run_shows_and_calls_the_hook(desk: Desk) -> None:
     assert not [line for line in lines if desk.passphrase in line or desk.vault_passphrase_name in line]
 
 
-def test_a_run_that_takes_too_long_leaves_nothing_behind(desk: Desk) -> None:
+def test_a_run_that_takes_too_long_leaves_nothing_behind(desk: ScheduleController) -> None:
     begin = time.monotonic()
     assert desk.run("slow") == TIMED_OUT
     assert time.monotonic() - begin < 300, "it slept to its end"
@@ -264,7 +266,7 @@ def test_a_run_that_takes_too_long_leaves_nothing_behind(desk: Desk) -> None:
     assert not find_running("301.5"), "what the playbook started is still there"
 
 
-def test_an_environment_file_that_others_read_is_not_used(desk: Desk) -> None:
+def test_an_environment_file_that_others_read_is_not_used(desk: ScheduleController) -> None:
     desk.environment_file.chmod(0o640)
     try:
         assert desk.run("verify") == UNUSABLE
@@ -273,7 +275,7 @@ def test_an_environment_file_that_others_read_is_not_used(desk: Desk) -> None:
     assert desk.metric("verify")["last_exit_status"] == UNUSABLE
 
 
-def test_a_long_log_is_moved_on(desk: Desk) -> None:
+def test_a_long_log_is_moved_on(desk: ScheduleController) -> None:
     desk.derive("wordy", ansible_playbook="/bin/true")
     folder = desk.folder / "log" / "wordy"
     for text in ("older\n", "newer\n"):
@@ -284,7 +286,7 @@ def test_a_long_log_is_moved_on(desk: Desk) -> None:
     assert all(stat.S_IMODE(path.stat().st_mode) == 0o600 for path in folder.iterdir() if path.name == "wordy.log")
 
 
-def test_no_secret_lies_about(desk: Desk) -> None:
+def test_no_secret_lies_about(desk: ScheduleController) -> None:
     """Of all that the tests before have made: crontabs, units, configurations, states, logs, metrics, hooks, vault."""
     files = [path for path in desk.folder.rglob("*") if path.is_file() and path != desk.environment_file]
     assert {path.parts[-2] for path in files} >= {"cron.d", "units", "config", "metrics", "archive"}
@@ -294,7 +296,7 @@ def test_no_secret_lies_about(desk: Desk) -> None:
     )
 
 
-def test_an_absent_job_leaves_its_state_and_its_log(desk: Desk) -> None:
+def test_an_absent_job_leaves_its_state_and_its_log(desk: ScheduleController) -> None:
     output = desk.apply([{"name": name, "state": "absent"} for name in ("minutely", "never")])
     assert "changed=2 " in output, "a crontab; a configuration and a metric, by one task"
     assert not [path for kind in ("config", "cron.d", "metrics") for path in (desk.folder / kind).glob("*minutely*")]

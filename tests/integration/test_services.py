@@ -18,8 +18,8 @@ import story
 from authorities import RSA, authority, signed_by_openssl
 from estate import PASSWORD, TLS, Estate, keytool
 from killing import die_after, fork
-from local_play import Controller, changes
-from outside import key_id, look_at_vault
+from local_play import Controller, parse_changed_counts
+from outside import inspect_vault, key_id
 from rotating import EFFECTS
 from story import openssl
 
@@ -37,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 
 @pytest.fixture(name="scene", scope="module")
 def _scene(tmp_path_factory):
-    return story.make_scene(tmp_path_factory.mktemp("services"))
+    return story.create_scene(tmp_path_factory.mktemp("services"))
 
 
 @pytest.fixture(name="estate")
@@ -92,7 +92,7 @@ def test_an_existing_key_is_taken_if_its_certificate_agrees(estate, extensions, 
         with pytest.raises(KeyExists):
             estate.provision(item)
     assert read_files(item) == before
-    archived = any(path.startswith("records/") for path in look_at_vault(estate.host.vault_path).objects)
+    archived = any(path.startswith("records/") for path in inspect_vault(estate.host.vault_path).objects)
     assert archived == (agrees and usage == "key_transport")
 
 
@@ -100,7 +100,7 @@ def test_a_certificate_in_another_directory_is_evidence_for_the_archive(estate):
     item = {**estate.plant("mail", "keyUsage=keyAgreement"), "usage": "key_agreement"}
     item["certificate"] = shutil.move(item["certificate"], str(estate.host.folder.parent))
     estate.archive([item])
-    record = json.loads(look_at_vault(estate.host.vault_path).objects[f"records/{key_id(Path(item['key']))}/1"])
+    record = json.loads(inspect_vault(estate.host.vault_path).objects[f"records/{key_id(Path(item['key']))}/1"])
     assert len(record["certificates"]) == 1
 
 
@@ -376,5 +376,5 @@ def test_playbooks_renew_with_the_same_key_and_tell_again_after_a_failure(estate
     assert read_files(item)[0] == before[0]
     openssl("verify", "-CAfile", estate.authority.certificate, item["certificate"])
     told.parent.mkdir()
-    assert changes(controller.playbook(estate.host, "provision rotate", variables), estate.host) == [1, 1]
+    assert parse_changed_counts(controller.playbook(estate.host, "provision rotate", variables), estate.host) == [1, 1]
     assert told.read_text() == f"{item['key']}\n"

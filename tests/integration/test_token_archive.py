@@ -81,7 +81,7 @@ EC = {"algorithm": "ec-p256", "usage": "key_agreement", "label": "notes"}
 @pytest.fixture(name="scene", scope="module")
 def _scene(tmp_path_factory: pytest.TempPathFactory) -> story.Scene:
     folder = tmp_path_factory.mktemp("tokens")
-    scene = story.Scene(folder, token_scene.agents(folder / "agents"))
+    scene = story.Scene(folder, token_scene.create_wrapping_agents(folder / "agents"))
     scene.agents[0].make_post_quantum_key()  # the others have none
     return scene
 
@@ -112,9 +112,9 @@ def _recover(host: Host, request_id: str, places: dict[str, dict], **more: objec
 
 
 def _records(scene: story.Scene, key_id: str) -> list[record.Record]:
-    vault = open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, False, make=False)
+    vault = open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, False, may_create=False)
     try:
-        return list(records.walk(vault, [key_id])[key_id])
+        return list(records.read_revisions(vault, [key_id])[key_id])
     finally:
         vault.close()
 
@@ -141,7 +141,7 @@ def test_a_key_is_archived_once_and_the_record_says_how(scene, host, archived):
 
 def test_it_comes_back_in_another_token(scene, host, archived, tmp_path):
     text = b"what was encrypted before the token was lost"
-    message = token_scene.encrypted(tmp_path, archived["mail"], text)
+    message = token_scene.encrypt_with_openssl(tmp_path, archived["mail"], text)
     ids = {label: canonical.hash_bytes(public_key) for label, public_key in archived.items()}
     places = {key_id: host.key(None, "new") for key_id in ids.values()}
     places[ids["notes"]] = host.key("renamed", "new")
@@ -162,9 +162,9 @@ def test_it_comes_back_in_another_token(scene, host, archived, tmp_path):
     # The old label where none was given, the new one where it was; no one-time key is left.
     listed = host.objects("new")
     assert "mail" in listed and "renamed" in listed and "keyops-request" not in listed
-    assert token_scene.decrypted(host, message, archived["mail"], "new") == text
+    assert token_scene.decrypt_on_token(host, message, archived["mail"], "new") == text
     for label, curve in (("notes", "P-256"), ("ec-p384", "P-384"), ("ec-p521", "P-521")):
-        assert token_scene.agreed(host, tmp_path, archived[label], "new", curve)
+        assert token_scene.derives_same_secret(host, tmp_path, archived[label], "new", curve)
     assert not any(row["changed"] for row in _recover(host, request_id, places))
     for kind, usage in (("RSA", "decrypt"), ("EC", "derive")):
         for private in re.findall(f"Private Key Object; {kind} *\n(?:  .*\n)*", listed):
@@ -191,7 +191,7 @@ def test_a_restored_key_that_stays_inside_is_refused_alone_when_the_groups_chang
     lost = _archive(scene, host, mail, state_dir=str(host.machine.folder / "another"))
     assert lost["error_class"] == "NotWrappable" and lost["msg"].count("pkcs11:") == 1
     assert "ALARM" not in lost["msg"] and "holds an archive" in lost["msg"]
-    with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, False, make=False) as vault:
+    with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, False, may_create=False) as vault:
         outcomes = [event.outcome for event in event_log.verify(vault).events if event.action == "archive"]
     assert outcomes[-3:] == ["success", "refused", "refused"] and "alarm" not in outcomes
 
@@ -202,7 +202,7 @@ def test_a_key_from_a_file_goes_into_a_token(scene, host, tmp_path):
     key_id = made["results"][0]["key_id"]
     _archive(scene, host, {"key": str(path)})
     public_key = story.openssl("pkey", "-in", path, "-pubout", "-outform", "DER")
-    message = token_scene.encrypted(tmp_path, public_key, b"for the file")
+    message = token_scene.encrypt_with_openssl(tmp_path, public_key, b"for the file")
     path.unlink()
     nameless = {key_id: host.key(None, "spare")}
     places = {key_id: host.key("imported", "spare", extractable=True)}
@@ -213,7 +213,7 @@ def test_a_key_from_a_file_goes_into_a_token(scene, host, tmp_path):
         with pytest.raises((_errors.RequestMismatch, _errors.StateError)):
             _recover(host, request_id, other)
     assert _recover(host, request_id, places)[0]["usage"] == "key_transport"
-    assert token_scene.decrypted(host, message, public_key, "spare") == b"for the file"
+    assert token_scene.decrypt_on_token(host, message, public_key, "spare") == b"for the file"
     assert "extractable" in host.objects("spare")
     # A killed run leaves a public half at most, and an open request with its one-time key: the next one mends both.
     host.tool("--delete-object", "--type", "privkey", "--id", key_id[:40], token="spare")
@@ -319,7 +319,7 @@ def test_a_key_that_signs_as_another_object_of_its_token_is_refused(scene, host,
         options = ("-subj", "/CN=twin", "-days", "9", "-addext", "keyUsage=critical,digitalSignature,keyCertSign")
         certificate = story.openssl("req", "-x509", "-new", "-key", key, "-outform", "DER", *options)
     about = {"library": host.store.library, "token": "ops", "pin": host.pin, "labels": labels}
-    host.store.python(_TWINS, key=key.read_text(), certificate=canonical.encode(certificate), **about)
+    host.store.python(_TWINS, key=key.read_text(), certificate=canonical.encode_base64(certificate), **about)
     assert _refused(scene, host, host.key(label, usage="key_transport"))["class"] == refusal
     key_id = canonical.hash_bytes(story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER"))
     assert not _records(scene, key_id)
@@ -334,7 +334,7 @@ def test_a_key_that_signs_as_another_object_of_its_token_is_refused(scene, host,
 def test_the_sign_flag_that_nss_gives_an_imported_key_raises_no_alarm(scene, signs):
     """The key was archived from its PKCS#12 file. Only a certificate shows that it signs."""
     nss = Host(scene, f"thunderbird-{signs}", (), nss=True)
-    archive, key = old_archive.Archive(nss.machine.folder / "old"), old_archive.make_key()
+    archive, key = old_archive.Archive(nss.machine.folder / "old"), old_archive.generate_key()
     path = archive.add("a.p12", key, old_archive.certify(key), "-name", "mail", password="secret")
     assert _archive(scene, nss, {"key": str(path), "passphrase": "secret", "usage": "key_transport"})["changed"]
     if signs:
@@ -376,7 +376,7 @@ def test_wrong_options_are_told(scene, host, archived):
 
 def _numbers(host: Host, label: str) -> dict[str, bytes]:
     """The private numbers of a key in the token, each as its bytes stand in memory and the other way round."""
-    key = token_scene.taken_out(host, label)
+    key = token_scene.export_private_key(host, label)
     private = key.private_numbers()
     if isinstance(key, rsa.RSAPrivateKey):
         named = {name: getattr(private, name) for name in ("p", "q", "d", "dmp1", "dmq1", "iqmp")}
@@ -406,7 +406,7 @@ def test_the_private_numbers_are_not_in_the_memory_of_the_module(scene, host):
     for item in params["keys"]:
         item.update(accept_declared_usage=False, place=None)
     challenges = {
-        canonical.hash_bytes(der): possession.make_challenge(der, canonical.hash_bytes(der))[0] for der in public
+        canonical.hash_bytes(der): possession.generate_challenge(der, canonical.hash_bytes(der))[0] for der in public
     }
     planted = os.urandom(32)
     asked = {"task": [params, False, "seal", {"challenges": challenges}], "planted": planted.hex()}
@@ -435,7 +435,7 @@ def test_by_ansible_with_a_pin_that_stands_in_the_keys_own_id(scene, host, tmp_p
     key_id = canonical.hash_bytes(public_key)
     pin = key_id[:8]
     host.change_pin("played", pin)
-    message = token_scene.encrypted(tmp_path, public_key, b"before the token was lost")
+    message = token_scene.encrypt_with_openssl(tmp_path, public_key, b"before the token was lost")
     key = {"key": host.store.uri("played", object="played"), "pin": pin}
     controller = local_play.Controller(tmp_path, environment=host.store.environment)
     state = str(host.machine.folder / "state")
@@ -447,12 +447,12 @@ def test_by_ansible_with_a_pin_that_stands_in_the_keys_own_id(scene, host, tmp_p
     returned = tmp_path / "returned"
     keep = {"content": "{{ archived | to_json }}", "dest": str(returned), "mode": "0600"}
     tasks = [{**archiving, "register": "archived"}, {"name": "Keep", "ansible.builtin.copy": keep}]
-    tasks += local_play.recovering_to(host.machine, scene, back, back)
+    tasks += local_play.build_recovery_tasks_for_items(host.machine, scene, back, back)
     output = controller.run(host.machine, tasks, "-vvv")
     assert json.loads(returned.read_text())["results"][0]["key_id"] == key_id
     assert not re.search(rf"(?<![0-9a-f]){pin}(?![0-9a-f])", output + returned.read_text())
     host.store.pins["pin"], before = pin, host.pin
     try:
-        assert token_scene.decrypted(host, message, public_key, "back") == b"before the token was lost"
+        assert token_scene.decrypt_on_token(host, message, public_key, "back") == b"before the token was lost"
     finally:
         host.store.pins["pin"] = before

@@ -40,7 +40,7 @@ class Round:
         assert key_pairs  # loaded before the processes are forked
         self.folder, self.kept = folder / "round", folder / "kept"
         self.folder.mkdir()
-        self.scene = story.Scene(self.folder, token_scene.agents(folder / "agents"))
+        self.scene = story.Scene(self.folder, token_scene.create_wrapping_agents(folder / "agents"))
         self.host = Host(self.scene, "mail1", ("ops", "new"))
         for name, value in self.host.store.environment.items():
             monkeypatch.setenv(name, value)

@@ -30,7 +30,7 @@ def host(tmp_path_factory: pytest.TempPathFactory) -> TokenHost:
 def people(host: TokenHost, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Person]:
     """Keys on the token, with certificates that openssl makes for them."""
     folder = tmp_path_factory.mktemp("people")
-    issuer = encrypted_mail.person(folder, "issuer", "p256")
+    issuer = encrypted_mail.create_person(folder, "issuer", "p256")
     wishes = [host.key(label, algorithm=algorithm, usage=usage) for label, algorithm, usage in KEYS]
     owners = {}
     for (label, dummy, dummy), row in zip(KEYS, host.run(*wishes)["results"]):
@@ -59,7 +59,7 @@ def test_messages_to_keys_on_a_token(host: TokenHost, people: dict[str, Person],
                 + b"\n"
             )
             expected += 1
-    stranger = encrypted_mail.person(tmp_path, "stranger")
+    stranger = encrypted_mail.create_person(tmp_path, "stranger")
     box += b"From x Mon Jan  1 00:00:00 2024\n" + stranger.mail(ENTITY) + b"\n"
     src, dest = tmp_path / "box", tmp_path / "out/box"
     src.write_bytes(box)

@@ -46,7 +46,7 @@ def leave(disk: Path, pages: int) -> None:
 def test_a_full_token(disk: Path, tmp_path: Path) -> None:
     folder = tmp_path / "story"
     folder.mkdir()
-    scene = story.Scene(folder, token_scene.agents(tmp_path / "agents"))
+    scene = story.Scene(folder, token_scene.create_wrapping_agents(tmp_path / "agents"))
     host = token_scene.Host(scene, "mail1", ("ops",))
     full = tokens.softhsm(disk / "hsm")
     full.pins = host.store.pins
@@ -84,4 +84,4 @@ def test_a_full_token(disk: Path, tmp_path: Path) -> None:
     assert all("writing the" in text and "perhaps it is full" in text for text in ended if text), ended
     assert any("writing the public key" in text for text in ended) and any("writing the key" in text for text in ended)
     assert sorted(set(labels["Private"])) == ["agrees", "decrypts", "old"]
-    assert all(token_scene.agreed(host, tmp_path, public_key, "new") for public_key in (old, made[0]))
+    assert all(token_scene.derives_same_secret(host, tmp_path, public_key, "new") for public_key in (old, made[0]))

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 import token_host
-from token_host import SEALED, TokenHost
+from token_host import SEALED_KEY_DIGEST, TokenHost
 
 _EXCHANGE = """
 import json, sys, pkcs11
@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import keys_into_tokens
 asked = json.load(sys.stdin)
 try:
-    with keys_into_tokens.opened([asked["item"]], None) as places:
+    with keys_into_tokens.open_targets([asked["item"]], None) as places:
         told = places.has_key(asked["item"]["key_id"])
 except KeyopsError as error:
     told = type(error).__name__
@@ -99,7 +99,7 @@ def test_an_unarchived_key_with_an_archived_ones_public_half_stays(host: TokenHo
         by = "mail" if label in ("other-type", "rsa") else "notes"
         exchange(host, label, by, destroy=label != "twice")
 
-    confirmed = {"confirmed": {row["key_id"]: SEALED for row in made[-2:]}}
+    confirmed = {"confirmed": {row["key_id"]: SEALED_KEY_DIGEST for row in made[-2:]}}
     for item in unarchived.values():
         gone = {"key": item["key"], "pin": host.pin, "state": "absent"}
         for asked in (gone, {**item, "regenerate": "always"}):

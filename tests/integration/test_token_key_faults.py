@@ -166,14 +166,14 @@ print(json.dumps({}))
 
 def test_another_host_makes_the_same_labels_meanwhile(host: TokenHost, tmp_path: Path) -> None:
     """It shares the token and not the lock, so it is seen only when the new keys are looked at once more."""
-    look_again, doubled = objects.names, LABELS[2:]
+    look_again, doubled = objects.list_names, LABELS[2:]
 
     def names(session: object, kind: str) -> list[objects.TokenObject]:
         host.store.python(_OTHER_HOST, library=host.store.library, pin=host.pin, labels=doubled)
         return look_again(session, kind)
 
     def work() -> None:
-        objects.names = names
+        objects.list_names = names
         with pytest.raises(KeyExists) as caught:
             provide(host, LABELS)
         assert all((f"object={label}?" in str(caught.value)) == (label in doubled) for label in LABELS)
@@ -185,7 +185,7 @@ def test_another_host_makes_the_same_labels_meanwhile(host: TokenHost, tmp_path:
 
 def test_another_host_destroys_a_key_during_the_last_look(host: TokenHost, tmp_path: Path) -> None:
     """What is listed is gone when it is read; then it is looked at again."""
-    look_again, failures = objects.names, [True, True, False]
+    look_again, failures = objects.list_names, [True, True, False]
 
     def names(session: object, kind: str) -> list[objects.TokenObject]:
         if failures.pop(0):
@@ -193,7 +193,7 @@ def test_another_host_destroys_a_key_during_the_last_look(host: TokenHost, tmp_p
         return look_again(session, kind)
 
     def work() -> None:
-        objects.names = names
+        objects.list_names = names
         provide(host, LABELS)
         assert failures == []
 

@@ -17,7 +17,7 @@ from pathlib import Path
 import prerequisites
 import pytest
 import token_host
-from token_host import SEALED, TokenHost
+from token_host import SEALED_KEY_DIGEST, TokenHost
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe
 
@@ -110,7 +110,7 @@ def test_another_key_is_replaced_only_when_asked_and_confirmed(soft: TokenHost) 
     asked = soft.run(replace)
     (removal,) = asked["relay"]["unconfirmed"]
     assert (removal["key"], removal["key_id"], removal["sealed_key"]) == (other["key"], first["key_id"], None)
-    confirmed = {"confirmed": {first["key_id"]: SEALED}}
+    confirmed = {"confirmed": {first["key_id"]: SEALED_KEY_DIGEST}}
     failed(soft.run(replace, step="confirmed", relay=confirmed), "NotArchivedRefused")
     assert soft.seen()["mail"]["Private"] == first["object_id"]
     soft.archived(first)

@@ -35,7 +35,7 @@ class Hunt:
         self.folder, self.outputs, self.samples = folder, [], []
         for name in ("story", "plays", "temporary", "remote"):
             (folder / name).mkdir()
-        self.scene = story.Scene(folder / "story", token_scene.agents(folder / "agents"))
+        self.scene = story.Scene(folder / "story", token_scene.create_wrapping_agents(folder / "agents"))
         self.host = token_scene.Host(self.scene, "mail1", ("card",))
         places = {"ANSIBLE_LOG_PATH": "ansible.log", "TMPDIR": "temporary", "ANSIBLE_REMOTE_TMP": "remote"}
         environment = {name: str(folder / place) for name, place in places.items()}
@@ -49,7 +49,7 @@ class Hunt:
         """Run a play; its playbook, which has the PINs, goes."""
         play = self.controller.start(self.host.machine, list(tasks), "-vvvv", "--diff")
         while play.process.poll() is None:
-            for pid in killing.processes_with(play.mark):
+            for pid in killing.find_processes_with(play.mark):
                 for name in ("cmdline", "environ"):
                     self.samples.append(_read(Path(f"/proc/{pid}/{name}")))
             time.sleep(0.2)
@@ -132,12 +132,12 @@ def _make(hunt: Hunt) -> None:
     assert "WrongPin" in hunt.outputs[0]
     # For the test alone: the numbers, which no process of the plays has.
     hunt.host.store.pins["pin"] = hunt.pins["ops"]
-    hunt.taken = {label: token_scene.taken_out(hunt.host, label) for label in ("mail", "notes")}
+    hunt.taken = {label: token_scene.export_private_key(hunt.host, label) for label in ("mail", "notes")}
 
 
 def _lose_and_recover(hunt: Hunt) -> None:
     certificate = hunt.folder / "asks.pem"
-    story.make_certificate(hunt.folder / "ca.key", hunt.folder / "ca.pem", "ca", "EC:P-256", "keyCertSign")
+    story.create_key_and_certificate(hunt.folder / "ca.key", hunt.folder / "ca.pem", "ca", "EC:P-256", "keyCertSign")
     (hunt.folder / "usage").write_text("keyUsage=critical,digitalSignature\n")
     story.openssl(
         *(

@@ -99,7 +99,7 @@ def test_the_same_playbooks_on_each_kind_of_token(kind: Callable, tmp_path: Path
         assert sorted(kept) == (["agree", "mail"] if life.gives_out else ["mail"])  # and never the one that signs
         check_uses(life.second, tmp_path)
 
-        order = {"keyops_rotate_before": times.write_time(times.now())}
+        order = {"keyops_rotate_before": times.format_time(times.now())}
         again = ["keyops.lifecycle.rotate", "keyops.lifecycle.issue_cards"]
         life.play(life.second, *again, **order)
         rotated = life.second.seen()

@@ -28,7 +28,9 @@ LABELS = [key[0] for key in KEYS]
 
 def take_numbers(folder: Path) -> int:
     """Make all private keys below the folder unfinished; returns how many there were."""
-    return sum(softhsm_object.take_numbers(path) for path in folder.glob("tokens/*/*.object") if path.stem != "token")
+    return sum(
+        softhsm_object.erase_key_material(path) for path in folder.glob("tokens/*/*.object") if path.stem != "token"
+    )
 
 
 @pytest.fixture
@@ -69,7 +71,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, uri
 asked = json.load(sys.stdin)
 try:
-    with card.opened([card.Asked("signing_key", uri.parse(asked["uri"]), asked["pin"])]):
+    with card.opened([card.RequestedKey("signing_key", uri.parse(asked["uri"]), asked["pin"])]):
         told = ""
 except KeyUnreadable as error:
     told = str(error)
@@ -99,7 +101,7 @@ def test_key_recovery_removes_its_own_and_recovers_the_key(tmp_path: Path) -> No
     """From an archive of a file as well as of a token; and somebody else's stays."""
     folder = tmp_path / "story"
     folder.mkdir()
-    scene = story.Scene(folder, token_scene.agents(tmp_path / "agents"))
+    scene = story.Scene(folder, token_scene.create_wrapping_agents(tmp_path / "agents"))
     host = token_scene.Host(scene, "mail1", ("ops", "new"))
     mail = host.make({"algorithm": "ec-p256", "usage": "key_agreement", "label": "mail"})[0]
     letters = host.make({"algorithm": "rsa-2048", "usage": "key_transport", "label": "letters"})[0]
@@ -124,7 +126,7 @@ def test_key_recovery_removes_its_own_and_recovers_the_key(tmp_path: Path) -> No
     assert all("only a part of the key" in warning for warning in again["warnings"])
     listed = host.objects("new")
     assert listed.count("Private Key Object") == listed.count("Public Key Object") == 2
-    assert token_scene.agreed(host, tmp_path, mail, "new")
-    letter = token_scene.encrypted(tmp_path, letters, b"dear all")
-    assert token_scene.decrypted(host, letter, letters, "new") == b"dear all"
+    assert token_scene.derives_same_secret(host, tmp_path, mail, "new")
+    letter = token_scene.encrypt_with_openssl(tmp_path, letters, b"dear all")
+    assert token_scene.decrypt_on_token(host, letter, letters, "new") == b"dear all"
     assert not recover()["changed"]

@@ -36,7 +36,7 @@ key_pairs.destroy_object = destroy
 
 def test_a_killed_switch_is_finished_by_the_next(tmp_path: Path) -> None:
     """On SoftHSM, where a key gets another label only as another object."""
-    scene = story.Scene(tmp_path, token_scene.agents(tmp_path / "agents"))
+    scene = story.Scene(tmp_path, token_scene.create_wrapping_agents(tmp_path / "agents"))
     host = token_scene.Host(scene, "mail1", ("ops",))
     seen = TokenHost(host.store, "ops", tmp_path / "state").seen
     keys = [

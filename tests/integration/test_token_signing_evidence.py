@@ -23,7 +23,7 @@ def test_only_a_token_key_with_an_explicit_signing_usage_is_remembered(tmp_path)
     signing_id, staying_id = map(story.canonical.hash_bytes, host.make(signs, stays))
 
     # softhsm2-util allows every operation, which does not show that the key signs.
-    imported = old_archive.make_key()
+    imported = old_archive.generate_key()
     file = tmp_path / "imported.key"
     file.write_bytes(imported.pem)
     named = ["--token", "ops", "--label", "imported", "--id", "07", "--pin", host.pin]

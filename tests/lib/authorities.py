@@ -21,7 +21,7 @@ RSA = ["-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"]
 
 
 @dataclass(frozen=True)
-class Made:
+class CaFiles:
     """A CA in a directory, with its private key and a certificate file that includes the chain up to the root."""
 
     folder: Path
@@ -35,13 +35,13 @@ class Made:
         return self.folder / "ca.pem"
 
 
-def authority(folder: Path, above: Made | None = None, days: int = 30, **extensions: str) -> Made:
+def authority(folder: Path, above: CaFiles | None = None, days: int = 30, **extensions: str) -> CaFiles:
     """Create a CA in a new directory: a subordinate of the CA ``above``, or else a root CA.
 
     Extensions are given in openssl's syntax, such as ``nameConstraints="..."``.
     """
     folder.mkdir()
-    ca = Made(folder)
+    ca = CaFiles(folder)
     openssl("genpkey", *EC, "-out", ca.key)
 
     all_extensions = {"basicConstraints": "critical,CA:TRUE", "keyUsage": "critical,keyCertSign,cRLSign", **extensions}
@@ -58,7 +58,7 @@ def authority(folder: Path, above: Made | None = None, days: int = 30, **extensi
     return ca
 
 
-def request(folder: Path, name: str, *extensions: str, subject: str = "", kind: list[str] | None = None) -> str:
+def create_csr(folder: Path, name: str, *extensions: str, subject: str = "", kind: list[str] | None = None) -> str:
     """Generate the key ``NAME.key`` and return a CSR for it in PEM; ``kind`` has the options of ``openssl genpkey``."""
     key = folder / f"{name}.key"
     key_options = kind or EC
@@ -70,13 +70,13 @@ def request(folder: Path, name: str, *extensions: str, subject: str = "", kind: 
     return openssl(*command).decode()
 
 
-def signed_by_openssl(ca: Made, csr: str, *options: str) -> str:
+def signed_by_openssl(ca: CaFiles, csr: str, *options: str) -> str:
     """Issue a certificate for a CSR with openssl, regardless of the CA's constraints, and return it in PEM."""
     command = ["x509", "-req", "-CA", ca.certificate, "-CAkey", ca.key, "-copy_extensions", "copy", "-days", 7]
     return openssl(*command, *options, stdin=csr.encode()).decode()
 
 
-def verify(root: Path, issued: str, *options: str) -> str:
+def verify_with_openssl(root: Path, issued: str, *options: str) -> str:
     """Return the output of ``openssl verify`` for a PEM chain: a certificate followed by its intermediate CAs."""
     leaf, *intermediates = [f"-----BEGIN{part}" for part in issued.split("-----BEGIN")[1:]]
     intermediates_file = root.parent / "between.pem"
@@ -90,7 +90,7 @@ def verify(root: Path, issued: str, *options: str) -> str:
     return done.stdout + done.stderr
 
 
-def certtool_verifies(root: Path, issued: str) -> bool:
+def verify_with_certtool(root: Path, issued: str) -> bool:
     """Return whether GnuTLS verifies a PEM chain against the root certificate."""
     command = ["certtool", "--verify", "--load-ca-certificate", str(root)]
     return subprocess.run(command, input=issued, capture_output=True, text=True, check=False).returncode == 0

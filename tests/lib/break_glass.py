@@ -37,7 +37,7 @@ PROGRAMS = (
     "tail",
     "tr",
 )
-_END = "the step has ended"
+_END_MARKER = "the step has ended"
 
 
 def _read_steps() -> dict[str, str]:
@@ -97,18 +97,18 @@ class Terminal:
         assert self._shell.stdin and self._shell.stdout
         errors_offset = len(self._errors.read_text())
         assignments = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
-        self._shell.stdin.write(f'{assignments}{STEPS[step]}echo "{_END}: $? $PWD"\n')
+        self._shell.stdin.write(f'{assignments}{STEPS[step]}echo "{_END_MARKER}: $? $PWD"\n')
         self._shell.stdin.flush()
 
         lines = []
         while True:
             line = self._shell.stdout.readline()
-            if line.startswith(_END):
+            if line.startswith(_END_MARKER):
                 break
             assert line, f"the shell has ended in the step {step!r}"
             lines.append(line)
 
-        status, directory = line.removeprefix(f"{_END}: ").rstrip("\n").split(" ", 1)
+        status, directory = line.removeprefix(f"{_END_MARKER}: ").rstrip("\n").split(" ", 1)
         self.folder = Path(directory)
         if self.folder.parent == Path("/dev/shm"):
             self._made.add(self.folder)

@@ -19,8 +19,8 @@ from pathlib import Path
 from typing import Any
 
 #: A JSON member is replaced by each of these values whose type differs from its own.
-_TYPES: tuple[Any, ...] = (True, 7, "a text", [{}])
-_FOREIGN = {
+_VALUES_OF_EACH_TYPE: tuple[Any, ...] = (True, 7, "a text", [{}])
+_INVALID_CONTENTS = {
     "empty": b"",
     "foreign bytes": b"\xff\x00\xfe" * 9,
     "a number": b"1",
@@ -35,18 +35,18 @@ _FOREIGN = {
 }
 
 
-def dumped(value: object) -> bytes:
+def encode_json(value: object) -> bytes:
     """Encode a value as canonical JSON, without validating it."""
     return json.dumps(value, sort_keys=True, separators=(",", ":"), ensure_ascii=False).encode()
 
 
-def broken(content: bytes, folder: Path) -> Iterator[tuple[str, bytes]]:
+def corrupt_object(content: bytes, folder: Path) -> Iterator[tuple[str, bytes]]:
     """Yield corrupted variants of a vault object, each as a description of the defect and the content.
 
     Args:
         folder: The directory for the keys of the certificates that openssl creates.
     """
-    yield from _FOREIGN.items()
+    yield from _INVALID_CONTENTS.items()
     yield "truncated", content[: len(content) // 2]
     yield "followed by a line", content + b"\n"
     if not content.startswith(b"{"):
@@ -55,54 +55,54 @@ def broken(content: bytes, folder: Path) -> Iterator[tuple[str, bytes]]:
 
     value = json.loads(content)
     yield "not canonical", json.dumps(value).encode()
-    for defect, changed in _changed(value, folder):
-        yield defect, dumped(changed)
+    for defect, changed in _corrupt_json(value, folder):
+        yield defect, encode_json(changed)
 
     if "payload" in value:
         payload = json.loads(base64.b64decode(value["payload"]))
-        for defect, changed in _changed(payload, folder):
-            encoded = base64.b64encode(dumped(changed)).decode()
-            yield f"payload: {defect}", dumped({**value, "payload": encoded})
+        for defect, changed in _corrupt_json(payload, folder):
+            encoded = base64.b64encode(encode_json(changed)).decode()
+            yield f"payload: {defect}", encode_json({**value, "payload": encoded})
 
 
-def _changed(value: Any, directory: Path, json_path: str = "") -> Iterator[tuple[str, Any]]:
+def _corrupt_json(value: Any, directory: Path, json_path: str = "") -> Iterator[tuple[str, Any]]:
     """Yield copies of a JSON value with one defect each, together with a description of the defect."""
     if isinstance(value, dict):
         yield f"{json_path} with another member", {**value, "another": ""}
         for name, item in value.items():
             yield f"{json_path}.{name} missing", {other: kept for other, kept in value.items() if other != name}
-            for defect, changed in _changed(item, directory, f"{json_path}.{name}"):
+            for defect, changed in _corrupt_json(item, directory, f"{json_path}.{name}"):
                 yield defect, {**value, name: changed}
     elif isinstance(value, list) and value:
-        for defect, changed in _changed(value[0], directory, f"{json_path}[0]"):
+        for defect, changed in _corrupt_json(value[0], directory, f"{json_path}[0]"):
             yield defect, [changed, *value[1:]]
         yield f"{json_path} doubled", [*value, *value]
 
-    for replacement in _TYPES:
+    for replacement in _VALUES_OF_EACH_TYPE:
         if type(replacement) is not type(value):
             yield f"{json_path} is {replacement!r}", replacement
 
     if json_path.endswith("_certificate"):
-        for defect, certificate in certificates(directory).items():
+        for defect, certificate in build_invalid_certificates(directory).items():
             yield f"{json_path} {defect}", base64.b64encode(certificate).decode()
 
 
 @lru_cache(maxsize=4)
-def certificates(folder: Path) -> dict[str, bytes]:
+def build_invalid_certificates(folder: Path) -> dict[str, bytes]:
     """Return DER certificates that some or all libraries cannot load, by a description of their defect."""
-    valid = _certificate(folder, "prime256v1", "named_curve")
+    valid = _create_certificate(folder, "prime256v1", "named_curve")
     return {
         "empty": b"",
         "of another kind": b"no certificate",
         "unreadable": valid.replace(b"\x17\x0d", b"\x17\x01", 1),
         "of version 7": valid.replace(b"\xa0\x03\x02\x01\x02", b"\xa0\x03\x02\x01\x06", 1),
-        "with the parameters of an unknown curve": _certificate(folder, "secp112r1", "explicit"),
-        "on an unknown curve": _certificate(folder, "secp112r1", "named_curve"),
-        "on a curve that no agent has": _certificate(folder, "secp256k1", "named_curve"),
+        "with the parameters of an unknown curve": _create_certificate(folder, "secp112r1", "explicit"),
+        "on an unknown curve": _create_certificate(folder, "secp112r1", "named_curve"),
+        "on a curve that no agent has": _create_certificate(folder, "secp256k1", "named_curve"),
     }
 
 
-def _certificate(directory: Path, curve: str, encoding: str) -> bytes:
+def _create_certificate(directory: Path, curve: str, encoding: str) -> bytes:
     """Return a self-signed DER certificate for a new EC key; ``encoding`` is openssl's ``ec_param_enc``."""
     key = directory / f"{curve}-{encoding}.key"
     options = ["-pkeyopt", f"ec_paramgen_curve:{curve}", "-pkeyopt", f"ec_param_enc:{encoding}"]

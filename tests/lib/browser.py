@@ -18,10 +18,10 @@ from typing import Any
 
 import prerequisites
 
-_PATIENCE = 300.0
+_TIMEOUT = 300.0
 
 
-def _pipe() -> tuple[int, int]:
+def _create_pipe() -> tuple[int, int]:
     """Create a pipe whose file descriptors are not 3 and 4, which the browser needs."""
     descriptors = os.pipe()
     moved = [fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, 10) for descriptor in descriptors]
@@ -40,8 +40,8 @@ class Browser:
 
     def __init__(self, folder: Path) -> None:
         prerequisites.require("chromium", "namespaces")
-        to_read, to_write = _pipe()
-        from_read, from_write = _pipe()
+        to_read, to_write = _create_pipe()
+        from_read, from_write = _create_pipe()
         flags = ["--headless", "--disable-gpu", "--no-first-run", "--disable-background-networking"]
         if os.geteuid() == 0:
             flags.append("--no-sandbox")  # Chromium does not start as root with its sandbox
@@ -73,7 +73,7 @@ class Browser:
 
     def __exit__(self, *_exception: object) -> None:
         self._process.terminate()
-        self._process.wait(timeout=_PATIENCE)
+        self._process.wait(timeout=_TIMEOUT)
         os.close(self._to)
         os.close(self._from)
 
@@ -130,7 +130,7 @@ class Browser:
 
     def _line(self) -> bytes:
         """Read the next NUL-terminated message from the browser."""
-        deadline = time.monotonic() + _PATIENCE
+        deadline = time.monotonic() + _TIMEOUT
         while b"\0" not in self._rest:
             ready = select.select([self._from], [], [], max(deadline - time.monotonic(), 0))[0]
             assert ready, "the browser did not answer"

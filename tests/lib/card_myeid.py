@@ -15,7 +15,7 @@ import struct
 from typing import Any
 
 import card_reader
-from card_reader import Card, Refused, load_key, read_tlvs, store_key, write_tlv
+from card_reader import Card, Refused, load_key, read_tlvs, serialize_key, write_tlv
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
@@ -25,13 +25,13 @@ APPLICATION = (0x3F00, 0x5015)
 DATA = 0x01
 RSA_KEY = 0x11
 EC_KEY = 0x22
-FOLDER = 0x38
+DIRECTORY = 0x38
 CURVES = {256: ec.SECP256R1(), 384: ec.SECP384R1(), 521: ec.SECP521R1()}
 
 
-def make_folder(access: bytes) -> dict:
+def build_directory(access: bytes) -> dict:
     """Return a new dedicated file (a directory on the card) with these access conditions."""
-    return {"type": FOLDER, "size": 0, "access": access, "more": b"\0\0", "data": b"", "key": None}
+    return {"type": DIRECTORY, "size": 0, "access": access, "more": b"\0\0", "data": b"", "key": None}
 
 
 class MyEid(Card):
@@ -51,7 +51,7 @@ class MyEid(Card):
     def _initialise(data: bytes) -> dict:
         """Return the content of an empty card, with the access conditions in the initialisation data."""
         return {
-            "files": {MASTER: make_folder(data[2:5]), APPLICATION: make_folder(data[5:8])},
+            "files": {MASTER: build_directory(data[2:5]), APPLICATION: build_directory(data[5:8])},
             "pins": {},
             "active": False,
         }
@@ -68,7 +68,7 @@ class MyEid(Card):
 
     def _folder(self) -> tuple[int, ...]:
         """Return the path of the selected directory, or of the directory that contains the selected file."""
-        return self._current if self._file()["type"] == FOLDER else self._current[:-1]
+        return self._current if self._file()["type"] == DIRECTORY else self._current[:-1]
 
     def do_a4(self, p1: int, p2: int, body: bytes) -> bytes:
         """Handle SELECT, and return the file control information unless P2 declines it."""
@@ -244,7 +244,7 @@ class MyEid(Card):
             d = pow(e, -1, (p - 1) * (q - 1))
             crt_values = (d % (p - 1), d % (q - 1), pow(q, -1, p))
             public_numbers = rsa.RSAPublicNumbers(e, p * q)
-            file["key"] = store_key(rsa.RSAPrivateNumbers(p, q, d, *crt_values, public_numbers).private_key())
+            file["key"] = serialize_key(rsa.RSAPrivateNumbers(p, q, d, *crt_values, public_numbers).private_key())
 
     def do_ca(self, p1: int, p2: int, body: bytes) -> bytes:
         """Handle GET DATA: return the version, the capabilities, or a component of the selected public key."""
@@ -266,9 +266,9 @@ class MyEid(Card):
         file = self._file()
         self._allow(file["access"][1] & 15)
         if file["type"] == RSA_KEY:
-            file["key"] = store_key(rsa.generate_private_key(65537, file["size"]))
+            file["key"] = serialize_key(rsa.generate_private_key(65537, file["size"]))
         elif file["type"] == EC_KEY and file["size"] in CURVES:
-            file["key"] = store_key(ec.generate_private_key(CURVES[file["size"]]))
+            file["key"] = serialize_key(ec.generate_private_key(CURVES[file["size"]]))
         else:
             raise Refused("6a80")
 
@@ -303,7 +303,7 @@ class MyEid(Card):
         """Handle GENERAL AUTHENTICATE: compute an ECDH shared secret."""
         key, _algorithm = self._use_key()
         template = read_tlvs(read_tlvs(body)[0x7C])
-        return card_reader.agree(key, template[0x85])
+        return card_reader.compute_ecdh(key, template[0x85])
 
 
 if __name__ == "__main__":

@@ -13,23 +13,23 @@ from __future__ import annotations
 from typing import Any
 
 import card_reader
-from card_reader import Card, Refused, load_key, read_tlvs, store_key, write_tlv
+from card_reader import Card, Refused, load_key, read_tlvs, serialize_key, write_tlv
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.asymmetric.utils import decode_dss_signature
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 AID = bytes.fromhex("d2760001240103040000c0ffee010000")
-HISTORY = bytes.fromhex("0031e473fb11ff059000")
+HISTORICAL_BYTES = bytes.fromhex("0031e473fb11ff059000")
 SIGN = 0xB6
 DECRYPT = 0xB8
 AUTHENTICATE = 0xA4
 #: By role, the tag of the data object with the key's algorithm attributes.
-ALGORITHMS = {SIGN: 0xC1, DECRYPT: 0xC2, AUTHENTICATE: 0xC3}
+ALGORITHM_TAGS = {SIGN: 0xC1, DECRYPT: 0xC2, AUTHENTICATE: 0xC3}
 RSA = {bits: b"\x01" + bits.to_bytes(2, "big") + b"\0\x20\0" for bits in (2048, 3072, 4096)}
 #: The OID of P-256.
 CURVE = bytes.fromhex("2a8648ce3d030107")
 #: By tag, the supported algorithm attributes. 0x13 is ECDSA, and 0x12 is ECDH.
-KNOWN = {
+SUPPORTED_ALGORITHMS = {
     0xC1: [*RSA.values(), b"\x13" + CURVE],
     0xC2: [*RSA.values(), b"\x12" + CURVE],
     0xC3: [*RSA.values(), b"\x13" + CURVE],
@@ -41,7 +41,7 @@ ADMIN = "admin"
 def _encode_supported_algorithms() -> bytes:
     """Return the data object "algorithm information", which lists the algorithms of each role."""
     encoded = b""
-    for tag, supported in KNOWN.items():
+    for tag, supported in SUPPORTED_ALGORITHMS.items():
         for attributes in supported:
             encoded += write_tlv(tag, attributes)
     return encoded
@@ -54,7 +54,7 @@ class OpenPgp(Card):
 
     def make_new(self) -> dict:
         data = {0x5B: b"", 0x5F2D: b"", 0x5F35: b"9", 0x5E: b"", 0x5F50: b"", 0xC4: bytes.fromhex("007f7f7f030003")}
-        for tag in ALGORITHMS.values():
+        for tag in ALGORITHM_TAGS.values():
             data[tag] = RSA[2048]
         for tag in range(0xC7, 0xCD):  # fingerprints
             data[tag] = bytes(20)
@@ -85,7 +85,7 @@ class OpenPgp(Card):
 
         builders = {
             0x4F: lambda: AID,
-            0x5F52: lambda: HISTORY,
+            0x5F52: lambda: HISTORICAL_BYTES,
             0x65: lambda: b"".join(write_tlv(part, data[part]) for part in (0x5B, 0x5F2D, 0x5F35)),
             0x6E: self._describe,
             0x7A: lambda: write_tlv(0x93, bytes(3)),
@@ -103,18 +103,18 @@ class OpenPgp(Card):
         tries = self.content["tries"]
         status = data[0xC4][:4] + bytes([tries[USER], 0, tries[ADMIN]])
         inner = write_tlv(0xC0, bytes.fromhex("7d00ffffffffffff0001"))
-        inner += b"".join(write_tlv(tag, data[tag]) for tag in ALGORITHMS.values()) + write_tlv(0xC4, status)
+        inner += b"".join(write_tlv(tag, data[tag]) for tag in ALGORITHM_TAGS.values()) + write_tlv(0xC4, status)
         inner += write_tlv(0xC5, b"".join(data[tag] for tag in (0xC7, 0xC8, 0xC9)))
         inner += write_tlv(0xC6, b"".join(data[tag] for tag in (0xCA, 0xCB, 0xCC)))
         inner += write_tlv(0xCD, b"".join(data[tag] for tag in (0xCE, 0xCF, 0xD0)))
         lengths = write_tlv(0x7F66, bytes.fromhex("0202ffff0202ffff"))
-        return write_tlv(0x73, write_tlv(0x4F, AID) + write_tlv(0x5F52, HISTORY) + lengths + inner)
+        return write_tlv(0x73, write_tlv(0x4F, AID) + write_tlv(0x5F52, HISTORICAL_BYTES) + lengths + inner)
 
     def do_da(self, p1: int, p2: int, body: bytes) -> None:
         """Handle PUT DATA. Changing the algorithm of a role deletes its key."""
         tag = p1 << 8 | p2
         self._require(0x83)
-        roles = {algorithm: role for role, algorithm in ALGORITHMS.items()}
+        roles = {algorithm: role for role, algorithm in ALGORITHM_TAGS.items()}
         if tag in roles and body != self.content["data"][tag]:
             self.content["keys"].pop(roles[tag], None)
         if tag == 0x7F21:
@@ -151,12 +151,12 @@ class OpenPgp(Card):
         role = body[0]
         if p1 == 0x80:
             self._require(0x83)
-            algorithm = self.content["data"][ALGORITHMS[role]]
+            algorithm = self.content["data"][ALGORITHM_TAGS[role]]
             if algorithm[0] == 1:
                 key: Any = rsa.generate_private_key(65537, int.from_bytes(algorithm[1:3], "big"))
             else:
                 key = ec.generate_private_key(ec.SECP256R1())
-            self.content["keys"][role] = store_key(key)
+            self.content["keys"][role] = serialize_key(key)
         elif role not in self.content["keys"]:
             raise Refused("6a88")
 
@@ -180,7 +180,7 @@ class OpenPgp(Card):
             return card_reader.decrypt_padded(key, body[1:])
         cipher_object = read_tlvs(read_tlvs(body)[0xA6])
         peer_key = read_tlvs(cipher_object[0x7F49])
-        return card_reader.agree(key, peer_key[0x86])
+        return card_reader.compute_ecdh(key, peer_key[0x86])
 
     def do_88(self, p1: int, p2: int, body: bytes) -> bytes:
         """Handle INTERNAL AUTHENTICATE: sign with the authentication key."""

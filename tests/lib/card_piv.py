@@ -14,7 +14,7 @@ import secrets
 from typing import Any
 
 import card_reader
-from card_reader import Card, Refused, load_key, read_tlvs, store_key, write_tlv
+from card_reader import Card, Refused, load_key, read_tlvs, serialize_key, write_tlv
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
@@ -27,11 +27,11 @@ AUTHENTICATION = 0x9A
 SIGNATURE = 0x9C
 MANAGEMENT = 0x9D
 #: By key reference, the tag of the key's certificate.
-CERTIFICATES = {AUTHENTICATION: 0x5FC105, SIGNATURE: 0x5FC10A, MANAGEMENT: 0x5FC10B}
+CERTIFICATE_TAGS = {AUTHENTICATION: 0x5FC105, SIGNATURE: 0x5FC10A, MANAGEMENT: 0x5FC10B}
 DISCOVERY = bytes.fromhex("7e124f0ba0000003080000100001005f2f024000")
 
 
-def make_certificate(name: str, key: Any, signs: bool) -> bytes:
+def build_certificate(name: str, key: Any, signs: bool) -> bytes:
     """Return a self-signed DER certificate, either for digital signatures or for key encipherment."""
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
     now = datetime.datetime.now(datetime.timezone.utc)
@@ -65,9 +65,9 @@ class Piv(Card):
         }
         data = {0x5FC102: write_tlv(0x30, bytes(25)) + write_tlv(0x34, secrets.token_bytes(16)) + b"\xfe\0"}
         for reference, key in keys.items():
-            certificate = make_certificate(f"{reference:x}", key, reference != MANAGEMENT)
-            data[CERTIFICATES[reference]] = write_tlv(0x70, certificate) + b"\x71\x01\0\xfe\0"
-        return {"data": data, "keys": {reference: store_key(key) for reference, key in keys.items()}, "tries": 3}
+            certificate = build_certificate(f"{reference:x}", key, reference != MANAGEMENT)
+            data[CERTIFICATE_TAGS[reference]] = write_tlv(0x70, certificate) + b"\x71\x01\0\xfe\0"
+        return {"data": data, "keys": {reference: serialize_key(key) for reference, key in keys.items()}, "tries": 3}
 
     def reset(self) -> None:
         self._verified = False
@@ -123,7 +123,7 @@ class Piv(Card):
         if isinstance(key, rsa.RSAPrivateKey):
             result = card_reader.compute_rsa(key, template[0x81])
         elif 0x85 in template:
-            result = card_reader.agree(key, template[0x85])
+            result = card_reader.compute_ecdh(key, template[0x85])
         else:
             result = card_reader.sign_hash(key, template[0x81])
         return write_tlv(0x7C, write_tlv(0x82, result))

@@ -26,7 +26,7 @@ from cryptography.hazmat.primitives.asymmetric.utils import Prehashed
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, load_der_private_key
 
 #: The instructions that never change a card's content.
-READS = (0xA4, 0xA5, 0xB0, 0xC0, 0xCA, 0xCB, 0x84)
+READ_ONLY_INSTRUCTIONS = (0xA4, 0xA5, 0xB0, 0xC0, 0xCA, 0xCB, 0x84)
 _HASHES: dict[int, Any] = {20: hashes.SHA1, 28: hashes.SHA224, 32: hashes.SHA256, 48: hashes.SHA384, 64: hashes.SHA512}
 
 
@@ -70,7 +70,7 @@ def read_tlvs(data: bytes) -> dict[int, bytes]:
     return values
 
 
-def store_key(key: Any) -> bytes:
+def serialize_key(key: Any) -> bytes:
     """Serialize a private key as unencrypted PKCS#8, the form in which emulated cards store it."""
     return bytes(key.private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption()))
 
@@ -114,7 +114,7 @@ def sign_hash(key: ec.EllipticCurvePrivateKey, digest: bytes) -> bytes:
     return key.sign(digest, ec.ECDSA(Prehashed(_HASHES[len(digest)]())))
 
 
-def agree(key: ec.EllipticCurvePrivateKey, point: bytes) -> bytes:
+def compute_ecdh(key: ec.EllipticCurvePrivateKey, point: bytes) -> bytes:
     """Return the ECDH shared secret for the peer's uncompressed point."""
     return key.exchange(ec.ECDH(), ec.EllipticCurvePublicKey.from_encoded_point(key.curve, point))
 
@@ -183,10 +183,10 @@ class Card(abc.ABC):
         except Refused as refused:
             result = b""
             status = str(refused)
-        if command[1] not in READS:
+        if command[1] not in READ_ONLY_INSTRUCTIONS:
             self._save()
 
-        if len(result) > 256 and not _is_long(command):
+        if len(result) > 256 and not _has_extended_length(command):
             self._left = result[256:]
             result = result[:256]
             available = len(self._left) if len(self._left) < 256 else 0
@@ -200,16 +200,16 @@ class Card(abc.ABC):
         return left
 
 
-def _is_long(command: bytes) -> bool:
+def _has_extended_length(command: bytes) -> bool:
     """Return whether a command APDU has extended length fields, which allow the whole response to be sent at once."""
     return len(command) >= 7 and command[4] == 0
 
 
 def _read_body(command: bytes) -> bytes:
     """Return the data field of a command APDU with short or extended length fields (ISO 7816-4 section 5.2)."""
-    if len(command) <= 5 or (_is_long(command) and len(command) == 7):
+    if len(command) <= 5 or (_has_extended_length(command) and len(command) == 7):
         return b""
-    if _is_long(command):
+    if _has_extended_length(command):
         return command[7 : 7 + int.from_bytes(command[5:7], "big")]
     return command[5 : 5 + command[4]]
 

@@ -23,14 +23,14 @@ OPENSC = "/usr/lib/x86_64-linux-gnu/opensc-pkcs11.so"
 YKCS11 = "/usr/lib/x86_64-linux-gnu/libykcs11.so.2"
 #: The port of vpcd in Debian's configuration.
 _PORT = "35963"
-_START = """
+_START_SCRIPT = """
 ip link set lo up
 mount -t tmpfs none /run && mkdir /run/pcscd && mount --bind "$1/run" /run/pcscd
 "$2" "$3" "$1/card" "$4" &
 exec pcscd --foreground --info --config "$1/reader.conf"
 """
 #: Debian's configuration of vpcd, with the only reader name that Yubico's library accepts.
-_READER = """FRIENDLYNAME "Yubico YubiKey"
+_READER_CONFIGURATION = """FRIENDLYNAME "Yubico YubiKey"
 DEVICENAME   /dev/null:0x8C7B
 LIBPATH      /usr/lib/pcsc/drivers/serial/libifdvpcd.so
 CHANNELID    0x8C7B
@@ -38,14 +38,14 @@ CHANNELID    0x8C7B
 
 
 @contextmanager
-def _inserted(directory: Path, kind: str, environment: dict[str, str] | None = None) -> Iterator[tokens.Store]:
+def _insert_card(directory: Path, kind: str, environment: dict[str, str] | None = None) -> Iterator[tokens.Store]:
     """Run the card emulator ``card_KIND.py`` in its own reader. The card's content persists in the directory."""
     prerequisites.require("root", "iproute2", "pcscd", "vsmartcard-vpcd", "opensc", "opensc-pkcs11")
     (directory / "run").mkdir(parents=True, exist_ok=True)
-    (directory / "reader.conf").write_text(_READER)
+    (directory / "reader.conf").write_text(_READER_CONFIGURATION)
 
     program = Path(__file__).with_name(f"card_{kind}.py")
-    command = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "sh", "-c", _START, "sh"]
+    command = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "sh", "-c", _START_SCRIPT, "sh"]
     command += [str(directory), sys.executable, str(program), _PORT]
     log = directory / "reader.log"
     with tokens.running(command, log, environment) as process:
@@ -58,7 +58,7 @@ def _inserted(directory: Path, kind: str, environment: dict[str, str] | None = N
 def myeid(folder: Path, label: str = "anna", **environment: str) -> Iterator[tokens.Store]:
     """Provide an emulated MyEID card, initialised as the vendor's manual describes, with one PIN for all keys."""
     new = not (folder / "card").exists()
-    with _inserted(folder, "myeid", environment) as store:
+    with _insert_card(folder, "myeid", environment) as store:
         store.pins = {"pin": "1234", "so_pin": "12345678"}
         if new:
             officer = ["--so-pin", store.pins["so_pin"]]
@@ -94,7 +94,7 @@ def pulled_out(store: tokens.Store, changes: int) -> Iterator[Callable[[], int]]
 @contextmanager
 def openpgp(folder: Path) -> Iterator[tokens.Store]:
     """Provide an emulated OpenPGP card without keys."""
-    with _inserted(folder, "openpgp") as store:
+    with _insert_card(folder, "openpgp") as store:
         store.pins = {"pin": "123456", "so_pin": "12345678"}
         yield store
 
@@ -103,6 +103,6 @@ def openpgp(folder: Path) -> Iterator[tokens.Store]:
 def piv(folder: Path) -> Iterator[tokens.Store]:
     """Provide an emulated PIV card that resembles a YubiKey and already has three keys with certificates."""
     prerequisites.require("root", "ykcs11")
-    with _inserted(folder, "piv") as store:
+    with _insert_card(folder, "piv") as store:
         store.pins = {"pin": "123456"}
         yield store

@@ -10,7 +10,7 @@ import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vault_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import handed_messages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
@@ -18,13 +18,15 @@ class Office:
     """An archive of two keys, shared among three agents without ML-KEM keys. ``former`` lists the two who leave."""
 
     def __init__(self, folder):
-        self.scene = story.make_scene(folder)
+        self.scene = story.create_scene(folder)
         self.host = self.scene.machine("mail1")
         self.controller = self.scene.machine("controller")
         self.key_ids = [self.scene.generate(self.host, name) for name in ("a.key", "b.key")]
         for name in ("a.key", "b.key"):
             self.scene.archive(self.host, name)
-        story.make_certificate(folder / "office.key", folder / "office.pem", "office", "EC:P-256", "digitalSignature")
+        story.create_key_and_certificate(
+            folder / "office.key", folder / "office.pem", "office", "EC:P-256", "digitalSignature"
+        )
         self.former = self.scene.agents[:2]
 
     def open(self, check_mode=False):
@@ -81,7 +83,7 @@ class Office:
     def count_handed(self):
         """Count the statements in the vault that pass on shares without the post-quantum layer."""
         with self.open(True) as vault:
-            return len(handed_messages.read(vault, with_layer=False))
+            return len(share_statements.read(vault, with_layer=False))
 
     def audit(self):
         """Return the IDs of the audit's findings on the vault, and the IDs of the keys that are not quantum-safe."""
@@ -96,7 +98,7 @@ def read_agent_id(agent):
     return canonical.hash_bytes(story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public))
 
 
-def states(result):
+def list_states(result):
     """Return the state of each row in a module's result."""
     return [row["state"] for row in result["results"]]
 

@@ -32,7 +32,7 @@ def enrol(directory: Path) -> dict[str, story.Agent]:
         agents[path] = story.make_agent((directory / path).parent, Path(path).name, "EC:P-256")
     for name in ("dora", "pia"):
         agents[name].make_post_quantum_key()
-    story.make_certificate(
+    story.create_key_and_certificate(
         directory / "officer.key", directory / "officer.pem", "officer", "EC:P-256", "digitalSignature"
     )
     return agents

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Callable
 
 
-def calls_of(work: Callable[[], object]) -> int:
+def count_calls(work: Callable[[], object]) -> int:
     """Run ``work`` and return the number of Python function calls during the run."""
     counter = itertools.count()
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import story
-from outside import HostFolder, VaultFile, check_nothing_lost, look_at_host, look_at_vault
+from outside import HostState, VaultFile, check_nothing_lost, inspect_host, inspect_vault
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive_info
@@ -38,10 +38,10 @@ class Round:
         """Return the paths of the encryption keys."""
         return [self.host.folder / name for name in KEYS]
 
-    def look(self) -> tuple[HostFolder, VaultFile]:
+    def look(self) -> tuple[HostState, VaultFile]:
         """Inspect the host and the vault, assert that they are consistent, and return both inspections."""
-        host = look_at_host(self.host.folder)
-        vault = look_at_vault(self.scene.vault_path)
+        host = inspect_host(self.host.folder)
+        vault = inspect_vault(self.scene.vault_path)
         check_nothing_lost(host, vault)
         return host, vault
 

@@ -28,7 +28,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 
 #: A size in bytes. A client's TLS handshake messages after the first are shorter; the collection's requests are longer.
-_REQUEST = 150
+_MAX_HANDSHAKE_MESSAGE_SIZE = 150
 
 
 class Proxy:
@@ -192,7 +192,7 @@ class Connection:
             await self._passable()
             writer.write(data)
             await writer.drain()
-            if not first and len(data) > _REQUEST and self._network.next_is_cut(self._link):
+            if not first and len(data) > _MAX_HANDSHAKE_MESSAGE_SIZE and self._network.next_is_cut(self._link):
                 self._doomed = True
                 if random.random() < 0.5:
                     asyncio.get_running_loop().call_later(random.uniform(0, 0.01), self.end)
@@ -221,12 +221,12 @@ class Connection:
         if not self._network.isolated:
             return False
         if self.owner is None:
-            inode = _inode(self._port)
-            self.owner = {pid for pid in self._network.isolated if inode and _has(pid, inode)}
+            inode = _find_socket(self._port)
+            self.owner = {pid for pid in self._network.isolated if inode and _has_socket(pid, inode)}
         return bool(self.owner)
 
 
-def _inode(port: int) -> str:
+def _find_socket(port: int) -> str:
     """Return the ``/proc/PID/fd`` link text of the connected socket with this local port, or "" if there is none."""
     for line in Path("/proc/net/tcp").read_text().splitlines()[1:]:
         fields = line.split()
@@ -235,7 +235,7 @@ def _inode(port: int) -> str:
     return ""
 
 
-def _has(pid: int, inode: str) -> bool:
+def _has_socket(pid: int, inode: str) -> bool:
     """Return whether a process has this socket open."""
     for path in Path(f"/proc/{pid}/fd").glob("*"):
         with contextlib.suppress(OSError):
@@ -250,7 +250,7 @@ async def _serve(links: Mapping[str, Sequence[int]]) -> None:
 
     def acceptor(link: int, targets: Sequence[int]) -> Callable[..., Awaitable[None]]:
         async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            usable = [port for port in targets if port not in network.dropped and _listens(port)]
+            usable = [port for port in targets if port not in network.dropped and _has_listener(port)]
             if usable:
                 port = writer.get_extra_info("peername")[1]
                 await Connection(network, link, random.choice(usable), port).carry(reader, writer)
@@ -269,7 +269,7 @@ async def _serve(links: Mapping[str, Sequence[int]]) -> None:
         print(answer, flush=True)
 
 
-def _listens(port: int) -> bool:
+def _has_listener(port: int) -> bool:
     """Return whether a server listens on a local port. Only a listener, not a connection, prevents binding to it."""
     with socket.socket() as test:
         test.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -89,7 +89,7 @@ class Case:
         return sorted(path.name for path in self.worker.folder.glob("state/requests/*.json"))
 
 
-def work(folder: Path, agents: list[story.Agent]) -> Case:
+def create_case(folder: Path, agents: list[story.Agent]) -> Case:
     """Create a case: generate, certify and archive each generation of the owner's keys, then delete the key files."""
     scene = story.Scene(folder, agents)
     owner = scene.machine("owner")
@@ -114,7 +114,7 @@ def _certify(key: Path, certificate: Path, usage: str, work_directory: Path) -> 
     ca = work_directory / "ca"
     if not ca.exists():
         ca.mkdir()
-        story.make_certificate(ca / "ca.key", ca / "ca.pem", "CA", "EC:P-256", "keyCertSign")
+        story.create_key_and_certificate(ca / "ca.key", ca / "ca.pem", "CA", "EC:P-256", "keyCertSign")
     story.openssl("pkey", "-in", key, "-pubout", "-out", ca / "key.pub")
     (ca / "extensions").write_text(f"keyUsage=critical,{usage}\n")
     story.openssl("req", "-new", "-key", ca / "ca.key", "-subj", "/CN=alice", "-out", ca / "request")

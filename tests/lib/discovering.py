@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.modules.private_key_info impor
 _DEFAULTS = {
     name: option.get("default") for name, option in ARGUMENT_SPEC["search"]["options"].items() if name != "paths"
 }
-_BLOCK = re.compile(rb"  [0-9]+: (Pkey|Certificate)\n(-----BEGIN .*?-----END [A-Z ]+-----)", re.S)
+_PEM_BLOCK = re.compile(rb"  [0-9]+: (Pkey|Certificate)\n(-----BEGIN .*?-----END [A-Z ]+-----)", re.S)
 
 
 def look(*directories: object, state: object = "/nonexistent", keys: Sequence[dict] = (), **options: object) -> dict:
@@ -39,7 +39,7 @@ def look(*directories: object, state: object = "/nonexistent", keys: Sequence[di
 
 
 @dataclass
-class Opened:
+class FileContents:
     """The keys and certificates that openssl finds in one file.
 
     Attributes:
@@ -51,25 +51,25 @@ class Opened:
     certificates: list[str] = field(default_factory=list)
 
 
-def openssl_reads(folder: Path, passphrase: str) -> dict[str, Opened]:
+def read_with_openssl(folder: Path, passphrase: str) -> dict[str, FileContents]:
     """Return the keys and certificates in each file of a flat directory, by file name, using one openssl process."""
     providers = ["-provider", "default", "-provider", "legacy"]
     command = ["openssl", "storeutl", *providers, "-r", "-passin", f"pass:{passphrase}", folder]
     output = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False, timeout=600).stdout
-    files: dict[str, Opened] = {}
+    files: dict[str, FileContents] = {}
     for part in re.split(rb"^[0-9]+: Name: ", output, flags=re.M)[1:]:
         name, _line_end, rest = part.partition(b"\n")
-        file = files.setdefault(Path(name.decode()).name, Opened())
-        for kind, block in _BLOCK.findall(rest):
+        file = files.setdefault(Path(name.decode()).name, FileContents())
+        for kind, block in _PEM_BLOCK.findall(rest):
             if kind == b"Pkey":
-                file.keys.append(_key_id(block + b"\n"))
+                file.keys.append(_compute_key_id(block + b"\n"))
             else:
                 der = pem.unarmor(block)[2]
                 file.certificates.append(hashlib.sha256(der).hexdigest())
     return files
 
 
-def _key_id(block: bytes) -> str | None:
+def _compute_key_id(block: bytes) -> str | None:
     """Return the key ID of a PEM private key, or None if cryptography cannot load it."""
     try:
         key = serialization.load_pem_private_key(block, None, unsafe_skip_rsa_key_validation=True).public_key()

@@ -38,9 +38,9 @@ AGENT_USAGE = "1.3.6.1.4.1.311.10.3.4.1"
 #: By cipher, its CryptoAPI algorithm ID, key size in bytes, and strength in bits.
 CIPHERS = {"AES-256": (0x6610, 32, 256), "3DES": (0x6603, 24, 168), "DESX": (0x6604, 16, 128)}
 #: This adds a cipher that Windows does not write and ntfsdecrypt does not read.
-_ALL = {**CIPHERS, "AES-128": (0x660E, 16, 128)}
-_SECTOR = 512
-_WORD = 1 << 64
+_ALL_CIPHERS = {**CIPHERS, "AES-128": (0x660E, 16, 128)}
+_SECTOR_SIZE = 512
+_UINT64_MODULUS = 1 << 64
 
 
 @dataclass(frozen=True)
@@ -65,13 +65,13 @@ class EfsFile:
     streams: Mapping[str, bytes] = field(default_factory=dict, repr=False)
 
 
-def content_of(name: str, size: int) -> bytes:
+def build_content(name: str, size: int) -> bytes:
     """Return ``size`` bytes of non-repeating content that is derived from a name."""
     rows = (hashlib.sha512(f"{name} {number}".encode()).hexdigest() for number in range(size // 128 + 1))
     return "".join(rows).encode()[:size]
 
 
-def make_image(
+def create_image(
     image: Path, files: Sequence[EfsFile], size: int = 4 << 20, cluster: int = 4096, sector: int = 512
 ) -> None:
     """Create an NTFS image that contains these files."""
@@ -80,22 +80,22 @@ def make_image(
         stream.truncate(size)
     layout = ["-s", str(sector), "-c", str(cluster), "-p", "0", "-H", "0", "-S", "0"]
     _run("mkntfs", "-F", "-f", "-q", *layout, str(image))
-    with _mounted(image) as mount_point:
+    with _mount(image) as mount_point:
         for file in files:
-            _add(mount_point, file)
+            _add_file(mount_point, file)
 
 
-def _add(mount_point: Path, file: EfsFile) -> None:
+def _add_file(mount_point: Path, file: EfsFile) -> None:
     """Write a file and its hard links to the mounted volume, encrypted if it has users or agents."""
     path = mount_point / file.path
     path.parent.mkdir(parents=True, exist_ok=True)
     if file.users or file.agents:
-        _algorithm_id, key_size, _strength = _ALL[file.cipher]
+        _algorithm_id, key_size, _strength = _ALL_CIPHERS[file.cipher]
         key = os.urandom(key_size)
-        path.write_bytes(_raw(file.cipher, key, file.content))
+        path.write_bytes(_encrypt_stream(file.cipher, key, file.content))
         for name, content in file.streams.items():
-            path.with_name(f"{path.name}:{name}").write_bytes(_raw(file.cipher, key, content))
-        os.setxattr(path, "system.ntfs_efsinfo", _metadata(file, key))
+            path.with_name(f"{path.name}:{name}").write_bytes(_encrypt_stream(file.cipher, key, content))
+        os.setxattr(path, "system.ntfs_efsinfo", _build_efs_attribute(file, key))
     else:
         path.write_bytes(file.content)
 
@@ -104,7 +104,7 @@ def _add(mount_point: Path, file: EfsFile) -> None:
 
 
 @contextlib.contextmanager
-def _mounted(image: Path) -> Iterator[Path]:
+def _mount(image: Path) -> Iterator[Path]:
     """Mount an image and yield the mount point. After the block, all changes have been written to the image."""
     mount_point = image.with_name(f"{image.name}.mounted")
     mount_point.mkdir()
@@ -152,33 +152,33 @@ def _run(*command: str) -> None:
 # --- content ----------------------------------------------------------------------------------------------------------
 
 
-def _raw(cipher: str, key: bytes, content: bytes) -> bytes:
+def _encrypt_stream(cipher: str, key: bytes, content: bytes) -> bytes:
     """Encrypt a stream in the raw format of ntfs-3g: whole sectors, followed by the number of padding bytes."""
     if not content:
         return b""
 
-    padding_size = -len(content) % _SECTOR
+    padding_size = -len(content) % _SECTOR_SIZE
     padded = content + os.urandom(padding_size)
     sectors = []
-    for offset in range(0, len(padded), _SECTOR):
-        sectors.append(_sector(cipher, key, padded[offset : offset + _SECTOR], offset))
+    for offset in range(0, len(padded), _SECTOR_SIZE):
+        sectors.append(_encrypt_sector(cipher, key, padded[offset : offset + _SECTOR_SIZE], offset))
     return b"".join(sectors) + struct.pack("<H", padding_size)
 
 
-def _sector(cipher: str, key: bytes, plain: bytes, offset: int) -> bytes:
+def _encrypt_sector(cipher: str, key: bytes, plain: bytes, offset: int) -> bytes:
     """Encrypt one sector in CBC mode, with an IV that is derived from its byte offset in the stream."""
     if cipher.startswith("AES"):
-        iv = struct.pack("<Q", (0x5816657BE9161312 + offset) % _WORD)
-        iv += struct.pack("<Q", (0x1989ADBE44918961 + offset) % _WORD)
+        iv = struct.pack("<Q", (0x5816657BE9161312 + offset) % _UINT64_MODULUS)
+        iv += struct.pack("<Q", (0x1989ADBE44918961 + offset) % _UINT64_MODULUS)
         return Cipher(algorithms.AES(key), modes.CBC(iv)).encryptor().update(plain)
 
-    iv = struct.pack("<Q", (0x169119629891AD13 + offset) % _WORD)
+    iv = struct.pack("<Q", (0x169119629891AD13 + offset) % _UINT64_MODULUS)
     if cipher == "3DES":
         return Cipher(TripleDES(key), modes.CBC(iv)).encryptor().update(plain)
-    return _desx(key, plain, iv)
+    return _encrypt_desx(key, plain, iv)
 
 
-def _desx(key: bytes, plain: bytes, iv: bytes) -> bytes:
+def _encrypt_desx(key: bytes, plain: bytes, iv: bytes) -> bytes:
     """Encrypt with the EFS variant of DESX in CBC mode, which runs DES in the direction of decryption."""
     key_parts = struct.unpack("<4I", hashlib.md5(key + b"Dan Simon  \0").digest())
     whitening = hashlib.md5(key + b"Scott Field\0").digest()
@@ -201,9 +201,9 @@ def _xor(left: bytes, right: bytes) -> bytes:
 # --- $EFS -------------------------------------------------------------------------------------------------------------
 
 
-def _metadata(file: EfsFile, key: bytes) -> bytes:
+def _build_efs_attribute(file: EfsFile, key: bytes) -> bytes:
     """Build the $EFS attribute: a header, the key list of the users, and that of the data recovery agents."""
-    algorithm_id, _key_size, strength = _ALL[file.cipher]
+    algorithm_id, _key_size, strength = _ALL_CIPHERS[file.cipher]
     key_blob = struct.pack("<4I", len(key), strength, algorithm_id, 0) + key
     users = _build_key_list(file.users, key_blob)
     agents = _build_key_list(file.agents, key_blob)
@@ -219,13 +219,13 @@ def _metadata(file: EfsFile, key: bytes) -> bytes:
 
 def _build_key_list(certificates: Sequence[str], key_blob: bytes) -> bytes:
     """Build an EFS key list with one entry per PEM certificate, or return no bytes if there are no certificates."""
-    entries = [_entry(pem, key_blob) for pem in certificates]
+    entries = [_build_key_list_entry(pem, key_blob) for pem in certificates]
     if not entries:
         return b""
     return struct.pack("<I", len(entries)) + b"".join(entries)
 
 
-def _entry(pem: str, key_blob: bytes) -> bytes:
+def _build_key_list_entry(pem: str, key_blob: bytes) -> bytes:
     """Build an EFS key list entry: a SID, the certificate's identifiers, and the file key encrypted to it."""
     certificate = x509.load_pem_x509_certificate(pem.encode())
     thumbprint = hashlib.sha1(certificate.public_bytes(serialization.Encoding.DER)).digest()
@@ -240,10 +240,10 @@ def _entry(pem: str, key_blob: bytes) -> bytes:
 
     sid = struct.pack("<BB6s5I", 1, 5, (5).to_bytes(6, "big"), 21, 111, 222, 333, 1001)
     data_offset = 28 + len(sid)
-    credential_size = _padded(data_offset + len(certificate_data))
+    credential_size = _align_to_8(data_offset + len(certificate_data))
     credential = struct.pack("<6I4x", credential_size, 28, 3, len(certificate_data), data_offset, 0)
     credential += sid + certificate_data
-    credential += bytes(_padded(len(credential)) - len(credential))
+    credential += bytes(_align_to_8(len(credential)) - len(credential))
 
     public_key = certificate.public_key()
     encrypted = public_key.encrypt(key_blob, padding.PKCS1v15())[::-1]  # CryptoAPI's byte order
@@ -251,6 +251,6 @@ def _entry(pem: str, key_blob: bytes) -> bytes:
     return struct.pack("<4I4x", size, 20, len(encrypted), 20 + len(credential)) + credential + encrypted
 
 
-def _padded(size: int) -> int:
+def _align_to_8(size: int) -> int:
     """Round a size up to a multiple of 8."""
     return -(-size // 8) * 8

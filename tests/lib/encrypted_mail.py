@@ -47,7 +47,7 @@ class Person:
 
     def decryptor(self, with_certificate: bool = True) -> Decryptor:
         """Return a CMS decryptor with this person's private key."""
-        return _decryptor(self, with_certificate)
+        return _load_decryptor(self, with_certificate)
 
     @property
     def der(self) -> bytes:
@@ -71,18 +71,18 @@ class Person:
 
 
 @functools.lru_cache(maxsize=100)
-def _decryptor(owner: Person, with_certificate: bool) -> Decryptor:
+def _load_decryptor(owner: Person, with_certificate: bool) -> Decryptor:
     """Return a cached CMS decryptor with a person's private key and, optionally, certificate."""
     private_key = load_pem_private_key(owner.key.read_bytes(), None)
     return Decryptor(owner.name, private_key, [owner.der] if with_certificate else [])
 
 
-def person(folder: Path, name: str, kind: str = "rsa") -> Person:
+def create_person(folder: Path, name: str, kind: str = "rsa") -> Person:
     """Create a mail user with a new key and a self-signed certificate; ``kind`` is one of ``TYPES``."""
     key = folder / f"{name}.key"
     certificate = folder / f"{name}.pem"
     if kind == "rsa":
-        key.write_bytes(made_keys.rsa_key(2048))
+        key.write_bytes(made_keys.generate_rsa_key(2048))
     else:
         openssl("genpkey", "-algorithm", "EC", "-pkeyopt", f"ec_paramgen_curve:{CURVES[kind]}", "-out", key)
     key.chmod(0o600)
@@ -90,7 +90,7 @@ def person(folder: Path, name: str, kind: str = "rsa") -> Person:
     return Person(name, key, certificate)
 
 
-def altered(mail: bytes) -> bytes:
+def corrupt_mail(mail: bytes) -> bytes:
     """Return the mail with one character changed in its last full line of base64."""
     lines = mail.splitlines(keepends=True)
     index = max(number for number, line in enumerate(lines) if len(line.rstrip()) == 64)
@@ -106,7 +106,7 @@ def has_legacy_provider() -> bool:
     return listed.returncode == 0
 
 
-def attach(content: bytes) -> bytes:
+def build_mail_with_attachment(content: bytes) -> bytes:
     """Return a mail whose body is this content as a binary attachment."""
     head = b"Subject: x\nContent-Type: application/octet-stream; name=x\nContent-Transfer-Encoding: base64\n\n"
     return head + base64.encodebytes(content)

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import story
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from authorities import EC, Made, request, signed_by_openssl
+from authorities import EC, CaFiles, create_csr, signed_by_openssl
 from story import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.filter.by_issuer import by_issuer
@@ -39,7 +39,7 @@ class Estate:
 
     scene: story.Scene
     host: story.Machine
-    authority: Made
+    authority: CaFiles
 
     @property
     def issuer(self) -> dict:
@@ -49,7 +49,7 @@ class Estate:
     def plant(self, name: str, *extensions: str, kind: list[str] = EC) -> dict:
         """Create a key and its certificate with openssl, and return their item of ``keyops_keys``."""
         path = self.host.folder / name
-        csr = request(path.parent, path.name, *extensions, subject="/CN=www", kind=kind)
+        csr = create_csr(path.parent, path.name, *extensions, subject="/CN=www", kind=kind)
         Path(f"{path}.key").chmod(0o600)
         Path(f"{path}.pem").write_text(signed_by_openssl(self.authority, csr))
         return self.item(name)

@@ -56,7 +56,7 @@ def issue(
     return pair
 
 
-def join(path: Path, *parts: Path) -> Path:
+def concatenate_files(path: Path, *parts: Path) -> Path:
     """Concatenate files into one with the mode 0600."""
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(b"".join(part.read_bytes() for part in parts))

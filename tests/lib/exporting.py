@@ -98,7 +98,7 @@ class Host:
         return hashlib.sha256(spki).hexdigest()
 
 
-def keys_in(path: Path, password: str, *options: str) -> tuple[set[str], int]:
+def read_pkcs12(path: Path, password: str, *options: str) -> tuple[set[str], int]:
     """Read a PKCS#12 file with openssl, and return its key IDs and the number of its certificates."""
     command = ("pkcs12", "-in", path, "-passin", "stdin", "-nodes", *options)
     text = openssl(*command, stdin=password.encode()).decode()
@@ -113,6 +113,6 @@ def keys_in(path: Path, password: str, *options: str) -> tuple[set[str], int]:
     return key_ids, text.count("-----BEGIN CERTIFICATE-----")
 
 
-def password_in(path: Path, key: Path) -> str:
+def decrypt_password(path: Path, key: Path) -> str:
     """Decrypt a CMS message with openssl and the owner's key, and return the password in its first line."""
     return openssl("cms", "-decrypt", "-inform", "DER", "-in", path, "-inkey", key).decode().splitlines()[0]

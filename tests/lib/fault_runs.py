@@ -22,7 +22,7 @@ from functools import partial
 
 import story
 from killing import fork
-from outside import VaultFile, check_nothing_lost, look_at_host
+from outside import VaultFile, check_nothing_lost, inspect_host
 from outside_server import OutsideServer
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 WRITERS = 2
 BATCHES = 2
 KEYS = 2
-_NAMES = [f"{number}.key" for number in range(BATCHES * KEYS)]
+_KEY_FILE_NAMES = [f"{number}.key" for number in range(BATCHES * KEYS)]
 _USAGE = {"usage": "key_agreement", "accept_declared_usage": True}
 
 #: A function that returns the option ``vault``. It is called for each batch.
@@ -97,7 +97,7 @@ class Runs:
         before = self.server.look()
         self._check_told(before)
         for host in hosts:
-            check_nothing_lost(look_at_host(host.folder), before)
+            check_nothing_lost(inspect_host(host.folder), before)
 
         failed_hosts = {batch.host for batch in batches if batch.error}
         children = []
@@ -112,7 +112,7 @@ class Runs:
         after = self.server.look()
         self._check_told(after)
         for host in hosts:
-            inspection = look_at_host(host.folder)
+            inspection = inspect_host(host.folder)
             check_nothing_lost(inspection, after)
             assert set(inspection.receipts) == set(inspection.keys.values())
 
@@ -147,7 +147,7 @@ class Runs:
         """Archive keys on several new hosts at once while ``meanwhile`` runs, and return the outcomes and hosts."""
         hosts = [self.scene.machine(f"host{len(self.batches)}x{number}") for number in range(WRITERS)]
         for host in hosts:
-            _generate(host)
+            _generate_keys(host)
 
         children = [Child(partial(self._archive_batches, host)) for host in hosts]
         meanwhile()
@@ -157,7 +157,7 @@ class Runs:
         batches = []
         for host, (seconds, outcomes) in zip(hosts, results):
             durations.append(seconds)
-            keys = look_at_host(host.folder).keys
+            keys = inspect_host(host.folder).keys
             for names, error in outcomes:
                 batches.append(Batch(host.name, frozenset(keys[name] for name in names), error))
 
@@ -170,13 +170,13 @@ class Runs:
         begin = time.monotonic()
         outcomes = []
         for number in range(BATCHES):
-            answer = self._archive_keys(host, _NAMES[number * KEYS : (number + 1) * KEYS])
+            answer = self._archive_keys(host, _KEY_FILE_NAMES[number * KEYS : (number + 1) * KEYS])
             outcomes.append((answer["names"], answer["error"]))
         return time.monotonic() - begin, outcomes
 
     def _archive_again(self, host: story.Machine, times: int) -> list[dict]:
         """Archive all keys of a host this many times, and return the outcome of each call."""
-        return [self._archive_keys(host, _NAMES) for _attempt in range(times)]
+        return [self._archive_keys(host, _KEY_FILE_NAMES) for _attempt in range(times)]
 
     def _archive_keys(self, host: story.Machine, names: list[str]) -> dict:
         """Run key_archive for the named key files, and return the outcome as ``names``, ``changed`` and ``error``."""
@@ -205,8 +205,8 @@ class Child:
         return json.loads(answer)
 
 
-def _generate(host: story.Machine) -> None:
+def _generate_keys(host: story.Machine) -> None:
     """Generate the host's P-256 keys with openssl."""
-    for name in _NAMES:
+    for name in _KEY_FILE_NAMES:
         story.openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", host.folder / name)
         (host.folder / name).chmod(0o600)

@@ -11,38 +11,38 @@ import struct
 from pathlib import Path
 
 _ENTRY = struct.Struct("<HHI")
-_NOBODY = 0xFFFFFFFF
+_UNDEFINED_ID = 0xFFFFFFFF
 _GROUP = 8
 _MASK = 16
 _READ = 4
 
 
-def _list(group: int) -> bytes:
+def _encode_acl(group: int) -> bytes:
     """Encode the ACL that ``setfacl -m g:GROUP:r`` gives a file with the mode 0600."""
     entries = [
-        (1, 6, _NOBODY),  # the owner may read and write
-        (4, 0, _NOBODY),  # the owning group has no access
+        (1, 6, _UNDEFINED_ID),  # the owner may read and write
+        (4, 0, _UNDEFINED_ID),  # the owning group has no access
         (_GROUP, _READ, group),
-        (_MASK, _READ, _NOBODY),
-        (32, 0, _NOBODY),  # others have no access
+        (_MASK, _READ, _UNDEFINED_ID),
+        (32, 0, _UNDEFINED_ID),  # others have no access
     ]
     return struct.pack("<I", 2) + b"".join(_ENTRY.pack(*entry) for entry in entries)
 
 
 def let_group_read(path: str | Path, group: int) -> None:
     """Let one more group read the file."""
-    os.setxattr(path, "system.posix_acl_access", _list(group))
+    os.setxattr(path, "system.posix_acl_access", _encode_acl(group))
 
 
 def let_group_read_new_files(folder: str | Path, group: int) -> None:
     """Let the group read the files that are created in the directory from now on (``setfacl -d``)."""
-    os.setxattr(folder, "system.posix_acl_default", _list(group))
+    os.setxattr(folder, "system.posix_acl_default", _encode_acl(group))
 
 
-def group_reads(path: str | Path, group: int) -> bool:
+def group_can_read(path: str | Path, group: int) -> bool:
     """Return whether the file's ACL, with its mask applied, lets the group read the file."""
     if "system.posix_acl_access" not in os.listxattr(path):
         return False
     rows = _ENTRY.iter_unpack(os.getxattr(path, "system.posix_acl_access")[4:])
     rights = {(tag, number): right for tag, right, number in rows}
-    return bool(rights.get((_GROUP, group), 0) & rights[_MASK, _NOBODY] & _READ)
+    return bool(rights.get((_GROUP, group), 0) & rights[_MASK, _UNDEFINED_ID] & _READ)

@@ -18,9 +18,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate as certificates
 
 NOW = datetime.datetime(2026, 11, 22, 8, 0, 0, tzinfo=datetime.timezone.utc)
-_FORM = "%Y-%m-%dT%H:%M:%SZ"
+_TIME_FORMAT = "%Y-%m-%dT%H:%M:%SZ"
 #: By the name of a key usage in RFC 5280, its parameter of ``x509.KeyUsage``.
-_NAMES = {
+_KEY_USAGE_PARAMETER_BY_NAME = {
     "digitalSignature": "digital_signature",
     "nonRepudiation": "content_commitment",
     "keyEncipherment": "key_encipherment",
@@ -28,7 +28,7 @@ _NAMES = {
     "keyAgreement": "key_agreement",
     "keyCertSign": "key_cert_sign",
 }
-_ALL = (*_NAMES.values(), "crl_sign", "encipher_only", "decipher_only")
+_KEY_USAGE_PARAMETERS = (*_KEY_USAGE_PARAMETER_BY_NAME.values(), "crl_sign", "encipher_only", "decipher_only")
 
 
 def key_id_of(key: object) -> str:
@@ -72,7 +72,7 @@ def certificate(
 ) -> x509.Certificate:
     """Issue a certificate for a key. ``issuer`` is a common name and a private key; without it, the key signs."""
     issuer_name, signer = issuer or (subject, key)
-    builder = x509.CertificateBuilder().subject_name(_name(subject)).issuer_name(_name(issuer_name))
+    builder = x509.CertificateBuilder().subject_name(_build_name(subject)).issuer_name(_build_name(issuer_name))
     builder = builder.public_key(key.public_key()).serial_number(x509.random_serial_number())
     builder = builder.not_valid_before(start).not_valid_after(start + datetime.timedelta(days=days))
     if usage is not None:
@@ -85,9 +85,9 @@ def certificate(
     return builder.sign(signer, hashes.SHA256())
 
 
-def request(key: object, usage: tuple[str, ...] | None = None, subject: str = "somebody") -> object:
+def build_csr(key: object, usage: tuple[str, ...] | None = None, subject: str = "somebody") -> object:
     """Build a CSR for a key."""
-    builder = x509.CertificateSigningRequestBuilder().subject_name(_name(subject))
+    builder = x509.CertificateSigningRequestBuilder().subject_name(_build_name(subject))
     if usage is not None:
         builder = builder.add_extension(_key_usage(usage), critical=True)
     return builder.sign(key, hashes.SHA256())
@@ -95,12 +95,12 @@ def request(key: object, usage: tuple[str, ...] | None = None, subject: str = "s
 
 def _key_usage(usage: tuple[str, ...]) -> x509.KeyUsage:
     """Build a key usage extension from the names that RFC 5280 gives its bits."""
-    enabled = {_NAMES[name] for name in usage}
-    bits = {name: name in enabled for name in _ALL}
+    enabled = {_KEY_USAGE_PARAMETER_BY_NAME[name] for name in usage}
+    bits = {name: name in enabled for name in _KEY_USAGE_PARAMETERS}
     return x509.KeyUsage(**bits)
 
 
-def _name(text: str) -> x509.Name:
+def _build_name(text: str) -> x509.Name:
     """Build a distinguished name that has only this common name."""
     return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, text)])
 
@@ -138,7 +138,7 @@ class Host:
             "mode": "0600",
             "owner": "root",
             "group": "root",
-            "modified": NOW.strftime(_FORM),
+            "modified": NOW.strftime(_TIME_FORMAT),
             "hard_links": 1,
             "uid": 0,
             "gid": 0,
@@ -167,8 +167,8 @@ class Host:
                 "issuer": issued.issuer.rfc4514_string(),
                 "serial": f"{issued.serial_number:x}",
                 "self_signed": False,
-                "not_before": _text(issued, "before"),
-                "not_after": _text(issued, "after"),
+                "not_before": _format_validity_time(issued, "before"),
+                "not_after": _format_validity_time(issued, "after"),
                 "ca": bool(more.get("ca")),
             }
         )
@@ -176,7 +176,7 @@ class Host:
 
     def request(self, path: str, key: object, usage: tuple[str, ...] | None = None) -> str:
         """Add the row of a CSR file and return the key ID."""
-        self.requests.append(self._row(path, key, usage, request(key, usage)))
+        self.requests.append(self._row(path, key, usage, build_csr(key, usage)))
         return key_id_of(key)
 
     def _row(self, path: str, key: object, usage: tuple[str, ...] | None, signed: object) -> dict:
@@ -209,6 +209,6 @@ class Host:
         }
 
 
-def _text(issued: x509.Certificate, which: str) -> str:
+def _format_validity_time(issued: x509.Certificate, which: str) -> str:
     """Format the start (``which`` is "before") or the end ("after") of a certificate's validity as a timestamp."""
-    return certificates.read_moment(issued, f"not_valid_{which}").strftime(_FORM)
+    return certificates.get_validity_time(issued, f"not_valid_{which}").strftime(_TIME_FORMAT)

@@ -21,11 +21,11 @@ from pathlib import Path
 import yaml
 
 #: The properties of an option that affect a play. Descriptions may change.
-_PARTS = ("type", "elements", "default", "choices", "required", "aliases")
+_OPTION_PARTS = ("type", "elements", "default", "choices", "required", "aliases")
 #: The types of plugins that a play can name, in addition to modules.
-_KINDS = ("filter", "lookup", "test", "callback")
+_PLUGIN_TYPES = ("filter", "lookup", "test", "callback")
 #: The options that only the collection itself sets.
-_INTERNAL = {"step", "relay"}
+_INTERNAL_OPTIONS = {"step", "relay"}
 #: The file that lists the variables which users can set in a checkout.
 _VARIABLE_NAMES = "plugins/plugin_utils/**/variable_names.py"
 #: Prints click's description of keyops-agent. It runs in its own process, which imports the checkout's code.
@@ -44,12 +44,12 @@ def describe(checkout: Path) -> dict:
     runtime = yaml.safe_load((checkout / "meta" / "runtime.yml").read_text())
     routing = runtime.get("plugin_routing", {}).get("modules", {})
     renamed = {name: entry["redirect"].removeprefix("keyops.lifecycle.") for name, entry in routing.items()}
-    modules = {name: _module(entry) for name, entry in documented["module"].items()}
+    modules = {name: _describe_plugin(entry) for name, entry in documented["module"].items()}
     redirects = {name: modules[target] for name, target in renamed.items()}
 
     plugins = {}
-    for kind in _KINDS:
-        plugins[kind] = {name: _module(entry) for name, entry in documented[kind].items()}
+    for kind in _PLUGIN_TYPES:
+        plugins[kind] = {name: _describe_plugin(entry) for name, entry in documented[kind].items()}
 
     action_groups = {}
     for name, members in runtime["action_groups"].items():
@@ -61,11 +61,11 @@ def describe(checkout: Path) -> dict:
     return {
         "modules": {**modules, **redirects},
         "plugins": plugins,
-        "roles": {name: _role(entry) for name, entry in documented["role"].items()},
+        "roles": {name: _describe_role(entry) for name, entry in documented["role"].items()},
         "playbooks": sorted(path.stem for path in (checkout / "playbooks").glob("[!_]*.yml")),
         "variables": sorted(list_variables()),
         "action_groups": action_groups,
-        "error_classes": _error_classes(checkout / "plugins" / "module_utils" / "_errors.py"),
+        "error_classes": _read_error_classes(checkout / "plugins" / "module_utils" / "_errors.py"),
         "keyops-agent": _describe_agent_command(checkout),
     }
 
@@ -121,41 +121,45 @@ def _describe_type(value_type: dict) -> dict:
     return described
 
 
-def _module(entry: dict) -> dict:
+def _describe_plugin(entry: dict) -> dict:
     """Reduce the documentation of a module or plugin to its public options and return values."""
-    options = {name: option for name, option in entry["doc"].get("options", {}).items() if name not in _INTERNAL}
-    return {"options": _options(options), "returns": _returned(entry.get("return") or {})}
+    options = {
+        name: option for name, option in entry["doc"].get("options", {}).items() if name not in _INTERNAL_OPTIONS
+    }
+    return {"options": _describe_options(options), "returns": _describe_return_values(entry.get("return") or {})}
 
 
-def _role(entry: dict) -> dict:
+def _describe_role(entry: dict) -> dict:
     """Reduce the documentation of a role to the options of each entry point."""
-    return {name: _options(point.get("options") or {}) for name, point in sorted(entry["entry_points"].items())}
+    return {
+        name: _describe_options(point.get("options") or {}) for name, point in sorted(entry["entry_points"].items())
+    }
 
 
-def _options(options: dict) -> dict:
-    return {name: _option(option) for name, option in sorted(options.items())}
+def _describe_options(options: dict) -> dict:
+    return {name: _describe_option(option) for name, option in sorted(options.items())}
 
 
-def _option(option: dict) -> dict:
+def _describe_option(option: dict) -> dict:
     """Reduce the documentation of an option and its suboptions to the properties that affect a play."""
-    described = {part: option[part] for part in _PARTS if option.get(part) is not None}
+    described = {part: option[part] for part in _OPTION_PARTS if option.get(part) is not None}
     suboptions = option.get("suboptions") or option.get("options")
     if suboptions:
-        described["options"] = _options(suboptions)
+        described["options"] = _describe_options(suboptions)
     return described
 
 
-def _returned(values: dict) -> dict:
+def _describe_return_values(values: dict) -> dict:
     """Reduce the documentation of return values to their types and nested values."""
     described = {}
     for name, value in sorted(values.items()):
         described[name] = {"type": value["type"]}
         if value.get("contains"):
-            described[name]["contains"] = _returned(value["contains"])
+            described[name]["contains"] = _describe_return_values(value["contains"])
     return described
 
 
-def _error_classes(path: Path) -> dict[str, str]:
+def _read_error_classes(path: Path) -> dict[str, str]:
     """Return the base class of each error class in a file. Plays depend on these names through ``error_class``."""
     classes = (node for node in ast.parse(path.read_text()).body if isinstance(node, ast.ClassDef))
     return {node.name: ast.unparse(node.bases[0]) for node in classes}

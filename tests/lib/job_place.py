@@ -12,17 +12,19 @@ import sys
 from pathlib import Path
 
 RUNNER = Path(__file__).parents[2] / "roles" / "schedule" / "files" / "keyops_job"
-GOOD = {"keys": {"archived": 2, "present": 1}, "hosts": {"failed": 0}, "log": None}
+GOOD_STATISTICS = {"keys": {"archived": 2, "present": 1}, "hosts": {"failed": 0}, "log": None}
 
 
-class Place:
+class ScheduledJob:
     """A scheduled job whose fake playbook writes the statistics ``numbers`` and exits with ``status``.
 
     ``environment`` goes into the job's environment file. If it is given, the playbook writes the secret ID that it
     received to the file ``used``. The failure hook writes its reason and status to the file ``told``.
     """
 
-    def __init__(self, folder: Path, numbers: str = json.dumps(GOOD), status: int = 0, **environment: str) -> None:
+    def __init__(
+        self, folder: Path, numbers: str = json.dumps(GOOD_STATISTICS), status: int = 0, **environment: str
+    ) -> None:
         self.folder = folder
         for name in ("state/job", "log/job", "metrics"):
             (folder / name).mkdir(parents=True)

@@ -92,7 +92,7 @@ def kill_all_with(mark: str) -> int:
     Ansible's workers leave their parent's process group and session, so only the variable identifies them.
     """
     killed: set[int] = set()
-    while pids := processes_with(mark) - killed:
+    while pids := find_processes_with(mark) - killed:
         for pid in pids:
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
@@ -100,7 +100,7 @@ def kill_all_with(mark: str) -> int:
     return len(killed)
 
 
-def processes_with(mark: str) -> set[int]:
+def find_processes_with(mark: str) -> set[int]:
     """Return the IDs of the other live processes whose environment contains ``mark`` (``NAME=value``)."""
     pids = set()
     for path in Path("/proc").glob("[0-9]*/environ"):

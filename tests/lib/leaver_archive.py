@@ -12,12 +12,12 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import mail_forms
-from mail_forms import Post, Sent
+from mail_forms import MailGenerator, SampleMail
 
-Write = Callable[[Path, Sequence[Sent]], object]
+MailWriter = Callable[[Path, Sequence[SampleMail]], object]
 
 
-def _write_files(ending: str, pack: Callable[[bytes], bytes] = lambda mail: mail, folder: str = "") -> Write:
+def _build_file_writer(ending: str, pack: Callable[[bytes], bytes] = lambda mail: mail, folder: str = "") -> MailWriter:
     """Return a function that writes one file per mail.
 
     Args:
@@ -26,7 +26,7 @@ def _write_files(ending: str, pack: Callable[[bytes], bytes] = lambda mail: mail
         folder: The subdirectory. With ``{}`` in it, the mails are spread over seven subdirectories.
     """
 
-    def write(path: Path, mails: Sequence[Sent]) -> None:
+    def write(path: Path, mails: Sequence[SampleMail]) -> None:
         for number, mail in enumerate(mails):
             directory = path / folder.format(number % 7)
             directory.mkdir(parents=True, exist_ok=True)
@@ -35,20 +35,20 @@ def _write_files(ending: str, pack: Callable[[bytes], bytes] = lambda mail: mail
     return write
 
 
-def _write_mailbox(path: Path, mails: Sequence[Sent]) -> None:
+def _write_mailbox(path: Path, mails: Sequence[SampleMail]) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(b"".join(b"From - Mon Jan  1 00:00:00 2024\n" + mail.content + b"\n" for mail in mails))
 
 
-def _write_wild_mailbox(path: Path, mails: Sequence[Sent]) -> None:
-    path.write_bytes(mail_forms.write_mailbox(mails))
+def _write_irregular_mailbox(path: Path, mails: Sequence[SampleMail]) -> None:
+    path.write_bytes(mail_forms.build_mailbox(mails))
 
 
-def _write_packed_mailbox(path: Path, mails: Sequence[Sent]) -> None:
-    path.write_bytes(gzip.compress(mail_forms.write_mailbox(mails)))
+def _write_gzip_mailbox(path: Path, mails: Sequence[SampleMail]) -> None:
+    path.write_bytes(gzip.compress(mail_forms.build_mailbox(mails)))
 
 
-def _write_export(path: Path, mails: Sequence[Sent]) -> None:
+def _write_thunderbird_export(path: Path, mails: Sequence[SampleMail]) -> None:
     """Write two mail folders and an index file in Thunderbird's layout."""
     middle = len(mails) // 2
     _write_mailbox(path / "Inbox", mails[:middle])
@@ -57,23 +57,23 @@ def _write_export(path: Path, mails: Sequence[Sent]) -> None:
 
 
 #: The writer of each storage format. ``export`` also writes an index file, which contains no mail.
-FORMS: dict[str, Write] = {
+FORMS: dict[str, MailWriter] = {
     "inbox": _write_mailbox,
-    "odd-inbox": _write_wild_mailbox,
-    "old.mbox.gz": _write_packed_mailbox,
-    "export": _write_export,
-    "Maildir": _write_files(".host:2,S", folder="cur"),
-    "Maildir-gzip": _write_files(".host:2,S", gzip.compress, "cur"),
-    "eml": _write_files(".eml", folder="{}/deep"),
-    "windows-eml": _write_files(".eml", lambda mail: b"\xef\xbb\xbf" + mail.replace(b"\n", b"\r\n")),
-    "emlx": _write_files(".emlx", mail_forms.write_emlx, "{}.mbox/Messages"),
-    "mac": _write_files("", lambda mail: mail.replace(b"\n", b"\r")),
-    "twice-converted": _write_files(".eml", lambda mail: mail.replace(b"\n", b"\r\r\n")),
-    "getmail": _write_files("", lambda mail: b"Received: by getmail6\n\n\xef\xbb\xbf" + mail, "new"),
+    "odd-inbox": _write_irregular_mailbox,
+    "old.mbox.gz": _write_gzip_mailbox,
+    "export": _write_thunderbird_export,
+    "Maildir": _build_file_writer(".host:2,S", folder="cur"),
+    "Maildir-gzip": _build_file_writer(".host:2,S", gzip.compress, "cur"),
+    "eml": _build_file_writer(".eml", folder="{}/deep"),
+    "windows-eml": _build_file_writer(".eml", lambda mail: b"\xef\xbb\xbf" + mail.replace(b"\n", b"\r\n")),
+    "emlx": _build_file_writer(".emlx", mail_forms.build_emlx, "{}.mbox/Messages"),
+    "mac": _build_file_writer("", lambda mail: mail.replace(b"\n", b"\r")),
+    "twice-converted": _build_file_writer(".eml", lambda mail: mail.replace(b"\n", b"\r\r\n")),
+    "getmail": _build_file_writer("", lambda mail: b"Received: by getmail6\n\n\xef\xbb\xbf" + mail, "new"),
 }
 
 
-def write_archive(folder: Path, post: Post, count: int) -> dict[str, list[Sent]]:
+def write_archive(folder: Path, post: MailGenerator, count: int) -> dict[str, list[SampleMail]]:
     """Write ``count`` mails, spread over all storage formats, and return the mails by format.
 
     One mail in a hundred is encrypted to another recipient and cannot be decrypted.

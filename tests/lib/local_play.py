@@ -138,7 +138,7 @@ class Controller:
         return self.start(host, tasks, *arguments).finish()
 
 
-def changes(output: str, host: story.Machine) -> list[int]:
+def parse_changed_counts(output: str, host: story.Machine) -> list[int]:
     """Return the host's count of changed tasks from each play recap in the output."""
     return [int(number) for number in re.findall(rf"^{host.name} +: ok=.* changed=(\d+)", output, re.MULTILINE)]
 
@@ -148,21 +148,23 @@ def task(module: str, **options: object) -> dict:
     return {"name": module, f"keyops.lifecycle.{module}": options}
 
 
-def archiving(host: story.Machine, scene: story.Scene, names: list[str]) -> dict:
+def build_archive_task(host: story.Machine, scene: story.Scene, names: list[str]) -> dict:
     """Return the task that archives the host's key files with these names."""
     keys = [{"key": str(host.folder / name)} for name in names]
     options = {"key_owner": host.name, "recovery_groups": scene.groups(), "state_dir": str(host.folder / "state")}
     return task("key_archive", keys=keys, **options)
 
 
-def recovering(host: story.Machine, scene: story.Scene, key_ids: dict[str, str]) -> list[dict]:
+def build_recovery_tasks(host: story.Machine, scene: story.Scene, key_ids: dict[str, str]) -> list[dict]:
     """Return the tasks that request, approve and recover keys; ``key_ids`` maps each new file name to a key ID."""
     request_items = [{"key_id": key_id} for key_id in key_ids.values()]
     recovery_items = [{"key_id": key_id, "key": str(host.folder / name)} for name, key_id in key_ids.items()]
-    return recovering_to(host, scene, request_items, recovery_items)
+    return build_recovery_tasks_for_items(host, scene, request_items, recovery_items)
 
 
-def recovering_to(host: story.Machine, scene: story.Scene, asked: list[dict], back: list[dict]) -> list[dict]:
+def build_recovery_tasks_for_items(
+    host: story.Machine, scene: story.Scene, asked: list[dict], back: list[dict]
+) -> list[dict]:
     """Return the tasks for a recovery request, the approvals of the first two agents, and the recovery.
 
     Args:

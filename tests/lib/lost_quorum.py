@@ -14,7 +14,7 @@ from pathlib import Path
 import company
 import pytest
 import story
-from made_keys import make_certificate
+from made_keys import create_key_and_certificate
 from post import Post
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -24,21 +24,23 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 _NAMES = ("anna", "ben", "carl", "dora", "emil", "finn", "gina", "hugo", "nina", "otto")
-_WITH_LAYER = ("pia", "quinn", "rosa", "sam")
+_POST_QUANTUM_NAMES = ("pia", "quinn", "rosa", "sam")
 
 
 def enrol(directory: Path) -> dict[str, story.Agent]:
     """Return agents whose certificates outlast every waiting period, and create the officer's key."""
     people = {}
-    for name in (*_NAMES, *_WITH_LAYER):
+    for name in (*_NAMES, *_POST_QUANTUM_NAMES):
         own = directory / name
         own.mkdir(mode=0o700, parents=True)
         for kind, usage in (("encryption", "keyAgreement"), ("signing", "digitalSignature")):
-            make_certificate(own / f"{kind}.key", own / f"{kind}.pem", f"{name} {kind}", "EC:P-256", usage, days=900)
+            create_key_and_certificate(
+                own / f"{kind}.key", own / f"{kind}.pem", f"{name} {kind}", "EC:P-256", usage, days=900
+            )
         people[name] = story.Agent(name, own)
-    for name in _WITH_LAYER:
+    for name in _POST_QUANTUM_NAMES:
         people[name].make_post_quantum_key()
-    make_certificate(
+    create_key_and_certificate(
         directory / "officer.key", directory / "officer.pem", "officer", "EC:P-256", "digitalSignature", 900
     )
     return people
@@ -111,7 +113,7 @@ class Firm(company.Company):
     def count_shares(self, revision: Record) -> int:
         """Return how many shares of a revision are stored, with or without the post-quantum layer."""
         with self.open() as vault:
-            return len(stored_shares.find(vault, retired_revisions.list_shares([revision])))
+            return len(stored_shares.find(vault, retired_revisions.list_share_paths([revision])))
 
     def count_first_shares(self, host: str = "mail1") -> int:
         """Return how many shares of the first revision of a host's key are stored."""
@@ -207,7 +209,7 @@ class Officer(Post):
         return result
 
 
-def join(lines: Iterable[str]) -> str:
+def join_lines(lines: Iterable[str]) -> str:
     """Return wrapped lines as one line."""
     return " ".join(" ".join(lines).split())
 

@@ -22,7 +22,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 _EXPONENT = 65537
 _CURVES = {"P-256": ec.SECP256R1, "P-384": ec.SECP384R1, "P-521": ec.SECP521R1}
-_BITS = {
+_KEY_USAGE_BITS = {
     "digitalSignature": "digital_signature",
     "keyEncipherment": "key_encipherment",
     "dataEncipherment": "data_encipherment",
@@ -32,23 +32,23 @@ _BITS = {
 _rsa_keys: dict[int, Iterator[bytes]] = {}
 
 
-def rsa_key(bits: int) -> bytes:
+def generate_rsa_key(bits: int) -> bytes:
     """Return an RSA key in PEM (PKCS#8) that this process has not returned before."""
-    return next(_rsa_keys.setdefault(bits, _make_rsa_keys(bits)))
+    return next(_rsa_keys.setdefault(bits, _generate_rsa_keys(bits)))
 
 
-def _make_rsa_keys(bits: int) -> Iterator[bytes]:
+def _generate_rsa_keys(bits: int) -> Iterator[bytes]:
     """Yield distinct RSA keys in PEM without end, by pairing each new prime with every earlier one."""
     primes: list[int] = []
     while True:
         numbers = rsa.generate_private_key(_EXPONENT, bits).private_numbers()
         for prime in (numbers.p, numbers.q):
             for other in primes:
-                yield _join(max(prime, other), min(prime, other))
+                yield _build_rsa_key(max(prime, other), min(prime, other))
             primes.append(prime)
 
 
-def _join(p: int, q: int) -> bytes:
+def _build_rsa_key(p: int, q: int) -> bytes:
     """Return the RSA key with these primes in PEM (PKCS#8)."""
     d = pow(_EXPONENT, -1, (p - 1) * (q - 1))
     fields = {
@@ -66,7 +66,9 @@ def _join(p: int, q: int) -> bytes:
     return pem.armor("PRIVATE KEY", keys.PrivateKeyInfo.wrap(key, "rsa").dump())
 
 
-def make_certificate(key: Path, certificate: Path, name: str, algorithm: str, usage: str, days: int = 30) -> None:
+def create_key_and_certificate(
+    key: Path, certificate: Path, name: str, algorithm: str, usage: str, days: int = 30
+) -> None:
     """Write a new private key and a self-signed certificate for it.
 
     Args:
@@ -83,11 +85,11 @@ def make_certificate(key: Path, certificate: Path, name: str, algorithm: str, us
             serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
         )
         key.write_bytes(key_pem)
-        certificate.write_bytes(_certify(private_key, name, usage, days))
+        certificate.write_bytes(_issue_self_signed(private_key, name, usage, days))
         return
 
     if kind == "RSA":
-        key.write_bytes(rsa_key(int(size)))
+        key.write_bytes(generate_rsa_key(int(size)))
     else:
         curve_options = ["-pkeyopt", f"ec_paramgen_curve:{size}"] if size else []
         _openssl("genpkey", "-algorithm", kind, *curve_options, "-out", key)
@@ -100,11 +102,11 @@ def _openssl(*arguments: object) -> None:
     assert done.returncode == 0, done.stderr
 
 
-def _certify(key: ec.EllipticCurvePrivateKey, name: str, usage: str, days: int) -> bytes:
+def _issue_self_signed(key: ec.EllipticCurvePrivateKey, name: str, usage: str, days: int) -> bytes:
     """Return a self-signed end-entity certificate in PEM."""
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
-    set_bits = {_BITS[bit] for bit in usage.split(",")}
-    all_bits = (*_BITS.values(), "content_commitment", "crl_sign", "encipher_only", "decipher_only")
+    set_bits = {_KEY_USAGE_BITS[bit] for bit in usage.split(",")}
+    all_bits = (*_KEY_USAGE_BITS.values(), "content_commitment", "crl_sign", "encipher_only", "decipher_only")
     usage_flags = {bit: bit in set_bits for bit in all_bits}
     now = datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0)
     identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())

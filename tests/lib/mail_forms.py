@@ -25,7 +25,7 @@ from encrypted_mail import Person
 DECRYPTED = "decrypted"
 KEPT = "kept"
 FAILED = "failed"
-_CONTENTS = 12
+_BODY_COUNT = 12
 #: The kinds of mail, repeated according to their frequency. ``stranger`` is encrypted to another recipient.
 KINDS = (
     "encrypted",
@@ -42,7 +42,7 @@ KINDS = (
 
 
 @dataclass(frozen=True)
-class Sent:
+class SampleMail:
     """A test mail and the expected result of decrypting it.
 
     Attributes:
@@ -58,16 +58,16 @@ class Sent:
     text: bytes
 
 
-class Post:
+class MailGenerator:
     """A generator of mails that are encrypted to ``owner``, encrypted to another recipient, or unencrypted."""
 
     def __init__(self, owner: Person, stranger: Person) -> None:
-        secrets = [b"secret %d of the owner" % number for number in range(_CONTENTS)]
-        self.own = [(secret, owner.encrypt(_write_entity(secret), "-aes-256-cbc")) for secret in secrets]
-        self.foreign = stranger.encrypt(_write_entity(b"not for the owner"), "-aes-256-cbc")
+        secrets = [b"secret %d of the owner" % number for number in range(_BODY_COUNT)]
+        self.own = [(secret, owner.encrypt(_build_text_entity(secret), "-aes-256-cbc")) for secret in secrets]
+        self.foreign = stranger.encrypt(_build_text_entity(b"not for the owner"), "-aes-256-cbc")
         self._count = 0
 
-    def write(self, kind: str = "") -> Sent:
+    def write(self, kind: str = "") -> SampleMail:
         """Return a new mail of this kind (see ``KINDS``), by default of a random kind."""
         if not kind:
             kind = random.choice(KINDS)
@@ -76,43 +76,46 @@ class Post:
         head = b"Message-ID: %s\nFrom: a@example.com\nSubject: %s\n" % (identifier.encode(), kind.encode())
         if kind == "plain":
             body = b"Hello,\n\nFrom Monday on I am away.\nFrom \n\nplain text of %d\n" % self._count
-            return Sent(identifier, head + b"\n" + body, KEPT, b"plain text of %d\n" % self._count)
+            return SampleMail(identifier, head + b"\n" + body, KEPT, b"plain text of %d\n" % self._count)
         if kind == "stranger":
             encoded = base64.encodebytes(self.foreign)
-            return Sent(identifier, head + _ENCRYPTED + encoded, FAILED, encoded[:60])
+            return SampleMail(identifier, head + _ENCRYPTED_HEADERS + encoded, FAILED, encoded[:60])
         secret, message = random.choice(self.own)
-        return Sent(identifier, head + _FORMS[kind](message), DECRYPTED, secret)
+        return SampleMail(identifier, head + _FORMS[kind](message), DECRYPTED, secret)
 
 
-def _write_entity(text: bytes) -> bytes:
+def _build_text_entity(text: bytes) -> bytes:
     """Return a MIME entity of type text/plain that contains the text."""
     return b"Content-Type: text/plain\r\n\r\nFrom here:\r\n%s\r\n" % text
 
 
-_ENCRYPTED = b"Content-Type: application/pkcs7-mime; name=smime.p7m\nContent-Transfer-Encoding: base64\n\n"
+_ENCRYPTED_HEADERS = b"Content-Type: application/pkcs7-mime; name=smime.p7m\nContent-Transfer-Encoding: base64\n\n"
 
 
 def _attach(message: bytes) -> bytes:
     """Return a multipart/mixed entity with the CMS message as an attachment."""
-    parts = (b"Content-Type: text/plain\n\nFrom Monday on, see there.\n", _ENCRYPTED + base64.encodebytes(message))
+    parts = (
+        b"Content-Type: text/plain\n\nFrom Monday on, see there.\n",
+        _ENCRYPTED_HEADERS + base64.encodebytes(message),
+    )
     inner = b"".join(b"--b\n" + part for part in parts)
     return b'Content-Type: multipart/mixed; boundary="b"\n\n' + inner + b"--b--\n"
 
 
 def _forward(message: bytes) -> bytes:
     """Return a multipart/mixed entity with an encrypted mail attached as message/rfc822."""
-    mail = b"Subject: the first\n" + _ENCRYPTED + base64.encodebytes(message)
-    return _attach(b"").replace(_ENCRYPTED, b"Content-Type: message/rfc822\n\n" + mail)
+    mail = b"Subject: the first\n" + _ENCRYPTED_HEADERS + base64.encodebytes(message)
+    return _attach(b"").replace(_ENCRYPTED_HEADERS, b"Content-Type: message/rfc822\n\n" + mail)
 
 
-def _sign_around(message: bytes) -> bytes:
+def _wrap_in_signature(message: bytes) -> bytes:
     """Return a multipart/signed entity that wraps the CMS message and has a dummy signature."""
     head = b'Content-Type: multipart/signed; protocol="application/pkcs7-signature"; boundary="s"\n\n--s\n'
     signature = b"\n--s\nContent-Type: application/pkcs7-signature\n\nMII=\n--s--\n"
-    return head + _ENCRYPTED + base64.encodebytes(message) + signature
+    return head + _ENCRYPTED_HEADERS + base64.encodebytes(message) + signature
 
 
-def _write_tnef(message: bytes) -> bytes:
+def _build_tnef(message: bytes) -> bytes:
     """Return a TNEF entity (winmail.dat) with the CMS message as its attachment."""
 
     def attribute(level: int, name: int, data: bytes) -> bytes:
@@ -125,18 +128,20 @@ def _write_tnef(message: bytes) -> bytes:
 
 
 _FORMS: dict[str, Callable[[bytes], bytes]] = {
-    "encrypted": lambda message: _ENCRYPTED + base64.encodebytes(message),
+    "encrypted": lambda message: _ENCRYPTED_HEADERS + base64.encodebytes(message),
     "attached": _attach,
     "forwarded": _forward,
-    "footer": lambda message: _ENCRYPTED + base64.encodebytes(message) + b"\n-- \nA gateway's footer: keep it!\n",
-    "signed": _sign_around,
-    "tnef": _write_tnef,
+    "footer": lambda message: (
+        _ENCRYPTED_HEADERS + base64.encodebytes(message) + b"\n-- \nA gateway's footer: keep it!\n"
+    ),
+    "signed": _wrap_in_signature,
+    "tnef": _build_tnef,
 }
 FOOTER = b"A gateway's footer: keep it!"
 
 #: Variants in mbox files: of a mail's "From " line, of the first bytes of the file, and of the line endings.
-FIRST_LINES = (b"From a@example.com Mon Jan  1 00:00:00 2024\n", b"From - Mon Jan  1 00:00:00 2024\n", b"From \n")
-IN_FRONT = (b"", b"\xef\xbb\xbf", b"\n", b">")
+FROM_LINES = (b"From a@example.com Mon Jan  1 00:00:00 2024\n", b"From - Mon Jan  1 00:00:00 2024\n", b"From \n")
+MAILBOX_PREFIXES = (b"", b"\xef\xbb\xbf", b"\n", b">")
 LINE_ENDS: tuple[Callable[[bytes], bytes], ...] = (
     lambda mail: mail,
     lambda mail: mail.replace(b"\n", b"\r\n"),
@@ -146,11 +151,11 @@ LINE_ENDS: tuple[Callable[[bytes], bytes], ...] = (
 )
 
 
-def write_mailbox(mails: Sequence[Sent]) -> bytes:
+def build_mailbox(mails: Sequence[SampleMail]) -> bytes:
     """Return an mbox file in which each mail has random irregularities that real mail programs produce."""
-    pieces = [random.choice(IN_FRONT)]
+    pieces = [random.choice(MAILBOX_PREFIXES)]
     for mail in mails:
-        from_line = random.choice(FIRST_LINES)
+        from_line = random.choice(FROM_LINES)
         quoted_from_line = random.choice((b"", b">From b@example.com\n"))
         convert_line_endings = random.choice(LINE_ENDS)
         separator = random.choice((b"", b"\n"))
@@ -158,7 +163,7 @@ def write_mailbox(mails: Sequence[Sent]) -> bytes:
     return b"".join(pieces)
 
 
-def write_emlx(mail: bytes) -> bytes:
+def build_emlx(mail: bytes) -> bytes:
     """Return a mail in Apple Mail's .emlx format."""
     return b'%-10d\n%s<?xml version="1.0"?>\n<plist><dict/></plist>\n' % (len(mail), mail)
 
@@ -175,7 +180,7 @@ COMPRESSIONS: dict[str, Callable[[bytes], bytes]] = {
 }
 
 
-def read_below(folder: Path) -> bytes:
+def read_normalized(folder: Path) -> bytes:
     """Return the decompressed content of a file, or of all files under a directory, with normalized line endings."""
     paths = sorted(folder.rglob("*"))
     if not paths:

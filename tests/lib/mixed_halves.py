@@ -10,18 +10,18 @@ from pathlib import Path
 
 from asn1crypto import keys, pem
 
-_PRIVATE = {
+_PRIVATE_FIELDS = {
     "rsa": ("private_exponent", "prime1", "prime2", "exponent1", "exponent2", "coefficient"),
     "ec": ("private_key",),
 }
 
 
-def with_half_of(path: Path, other: Path) -> None:
+def replace_private_numbers(path: Path, other: Path) -> None:
     """Replace the private numbers in a key file with those of ``other``. Its public key and key ID are unchanged."""
     key = _read_private_key(path)
     other_key = _read_private_key(other)
     numbers = key["private_key"].parsed
-    for name in _PRIVATE[key.algorithm]:
+    for name in _PRIVATE_FIELDS[key.algorithm]:
         numbers[name] = other_key["private_key"].parsed[name]
     key["private_key"] = numbers
     path.write_bytes(pem.armor("PRIVATE KEY", key.dump()))

@@ -17,7 +17,7 @@ from asn1crypto import core, keys
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from made_keys import rsa_key
+from made_keys import generate_rsa_key
 from story import Scene, openssl
 
 ENCRYPTS = ("key_encipherment",)
@@ -30,7 +30,7 @@ SCHEMES = {
     "Windows, triple DES": ("-certpbe", "PBE-SHA1-3DES", "-keypbe", "PBE-SHA1-3DES", "-macalg", "sha1"),
     "OpenSSL 1, Java 8": ("-legacy", "-certpbe", "PBE-SHA1-RC2-40", "-keypbe", "PBE-SHA1-3DES"),
 }
-_BITS = (
+_KEY_USAGE_BITS = (
     "digital_signature",
     "content_commitment",
     "key_encipherment",
@@ -41,7 +41,7 @@ _BITS = (
     "encipher_only",
     "decipher_only",
 )
-_CA = ec.generate_private_key(ec.SECP256R1())
+_CA_KEY = ec.generate_private_key(ec.SECP256R1())
 _PEM = serialization.Encoding.PEM
 
 
@@ -57,8 +57,8 @@ class Key:
         return hashlib.sha256(self.public_key).hexdigest()
 
 
-def make_key(bits: int = 2048) -> Key:
-    pem = rsa_key(bits)
+def generate_key(bits: int = 2048) -> Key:
+    pem = generate_rsa_key(bits)
     return Key(pem, openssl("pkey", "-pubout", "-outform", "DER", stdin=pem))
 
 
@@ -69,16 +69,16 @@ def certify(key: Key, bits: tuple[str, ...] = ENCRYPTS, *names: x509.GeneralName
     issuer = x509.Name.from_rfc4514_string("CN=Old CA")
     subject_name = x509.Name.from_rfc4514_string(subject)
     expiry = start.replace(year=2017)
-    usage_flags = {bit: bit in bits for bit in _BITS}
+    usage_flags = {bit: bit in bits for bit in _KEY_USAGE_BITS}
 
     builder = x509.CertificateBuilder(issuer, subject_name, public_key, x509.random_serial_number(), start, expiry)
     builder = builder.add_extension(x509.KeyUsage(**usage_flags), critical=True)
     if names:
         builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
-    return builder.sign(_CA, hashes.SHA256()).public_bytes(_PEM)
+    return builder.sign(_CA_KEY, hashes.SHA256()).public_bytes(_PEM)
 
 
-def mark(key: Key, bits: str) -> bytes:
+def add_key_usage_attribute(key: Key, bits: str) -> bytes:
     """Return the key in PKCS#8 DER with a keyUsage attribute as Windows writes it; ``bits`` is one byte in hex."""
     info = keys.PrivateKeyInfo.load(openssl("pkcs8", "-topk8", "-nocrypt", "-outform", "DER", stdin=key.pem))
     attributes = bytes.fromhex(f"a00d300b0603551d0f3104030200{bits}")
@@ -138,7 +138,7 @@ class Archive:
 
 
 @dataclass(frozen=True)
-class Expected:
+class ExpectedRow:
     """The expected row of the import report for one file."""
 
     state: str
@@ -146,7 +146,7 @@ class Expected:
     key_id: str
 
 
-def fill(archive: Archive, owners: int) -> dict[str, Expected]:
+def fill_archive(archive: Archive, owners: int) -> dict[str, ExpectedRow]:
     """Add two PKCS#12 files per owner, and return the expected report rows by file name.
 
     Of every twenty files, two have a dual-use key and one has a wrong password in the list.
@@ -154,7 +154,7 @@ def fill(archive: Archive, owners: int) -> dict[str, Expected]:
     expected = {}
     schemes = list(SCHEMES.values())
     for number in range(2 * owners):
-        key = make_key()
+        key = generate_key()
         owner = f"user{number // 2}@example.com"
         name = f"user{number // 2}-{2015 + number % 2}.pfx"
         state = {7: "dual-use", 12: "dual-use", 19: "failed"}.get(number % 20, "archived")
@@ -166,7 +166,7 @@ def fill(archive: Archive, owners: int) -> dict[str, Expected]:
         archive.add(name, key, certificate, *scheme, owner=listed_owner)
         if state == "failed":
             archive.rows[-1][2] = secrets.token_urlsafe(12)
-        expected[name] = Expected(state, owner, key.key_id)
+        expected[name] = ExpectedRow(state, owner, key.key_id)
     return expected
 
 
@@ -175,15 +175,15 @@ def read_report(path: Path) -> list[dict[str, str]]:
         return list(csv.DictReader(file))
 
 
-def check_report(path: Path, expected: dict[str, Expected]) -> None:
+def check_report(path: Path, expected: dict[str, ExpectedRow]) -> None:
     """Assert that the import report has one row per file, with its state and, unless it failed, owner and key ID."""
     rows = read_report(path)
     assert [row["file"] for row in rows] == list(expected)
     for row in rows:
         expected_row = expected[row["file"]]
         if expected_row.state == "failed":
-            expected_row = Expected("failed", "", "")
-        assert Expected(row["state"], row["owner"], row["key_id"]) == expected_row
+            expected_row = ExpectedRow("failed", "", "")
+        assert ExpectedRow(row["state"], row["owner"], row["key_id"]) == expected_row
 
 
 def recover_history(scene: Scene, owner: str) -> set[str]:

@@ -36,7 +36,7 @@ from typing import Any
 import prerequisites
 
 #: The timeout in seconds for any operation of a healthy cluster on a busy machine.
-PATIENCE = 300.0
+TIMEOUT = 300.0
 #: The range from which the servers' ports are chosen.
 PORTS = (10_000, 32_000)
 #: The default server: ``openbao``, or a name that tests/tools/vault-server knows.
@@ -324,7 +324,7 @@ class Cluster:
         for index in range(count):
             nodes.append({"name": f"node{index + 1}", "port": ports[2 * index], "cluster_port": ports[2 * index + 1]})
 
-        _make_certificates(self.folder)
+        _create_certificates(self.folder)
         for node in nodes:
             self._configure(node, nodes)
         (self.folder / "cluster.json").write_text(json.dumps(nodes, indent=2))
@@ -364,13 +364,13 @@ class Cluster:
 
     def _initialise(self, node: Node) -> None:
         """Initialize the cluster through one node, and store the unseal key and the root token."""
-        response = self.call(node, "PUT", "sys/init", {"secret_shares": 1, "secret_threshold": 1}, patience=PATIENCE)
+        response = self.call(node, "PUT", "sys/init", {"secret_shares": 1, "secret_threshold": 1}, patience=TIMEOUT)
         for name, content in (("unseal-key", response["keys_base64"][0]), ("root-token", response["root_token"])):
             (self.folder / name).touch(mode=0o600)
             (self.folder / name).write_text(content)
 
 
-def _make_certificates(directory: Path) -> None:
+def _create_certificates(directory: Path) -> None:
     """Create a test CA and one TLS certificate for all nodes, with openssl."""
     # Python 3.13 requires keyUsage in the CA certificate, and authorityKeyIdentifier in the certificates it issues.
     names = "subjectAltName=IP:127.0.0.1,DNS:localhost\nextendedKeyUsage=serverAuth\nauthorityKeyIdentifier=keyid\n"
@@ -417,7 +417,7 @@ def _reap(pid: int) -> None:
         return  # another process started it
 
 
-def wait(done: Callable[[], bool], complaint: str, patience: float = PATIENCE) -> None:
+def wait(done: Callable[[], bool], complaint: str, patience: float = TIMEOUT) -> None:
     """Poll ``done`` at growing intervals until it is true; raise TimeoutError(complaint) after ``patience`` seconds."""
     begin = time.monotonic()
     while not done():

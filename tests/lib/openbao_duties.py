@@ -13,7 +13,7 @@ from openbao_cluster import Cluster
 from privileges import run_role
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vault_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import handed_messages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
@@ -55,7 +55,7 @@ class Server:
     def list_plain(self) -> frozenset[str]:
         """Return the paths of the shares without a post-quantum layer, and of the statements that contain any."""
         with open_vault(self.log_in("auditor"), True) as vault:
-            return vault.exists(vault.list("shares/")) | handed_messages.read(vault, with_layer=False).keys()
+            return vault.exists(vault.list("shares/")) | share_statements.read(vault, with_layer=False).keys()
 
 
 def _read_agent_id(agent: story.Agent) -> str:

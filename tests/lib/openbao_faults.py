@@ -24,7 +24,7 @@ from cutting_proxy import Proxy
 from openbao_cluster import Cluster, Node, free_ports, wait
 
 #: The size of each node's file system in MiB.
-DISK = 192
+DISK_MIB = 192
 
 
 class FaultyCluster(Cluster):
@@ -90,7 +90,7 @@ class FaultyCluster(Cluster):
         for node in self.nodes:
             self.kill(node)
             if self._has_small_disks:
-                subprocess.run(["umount", _disk(node)], check=True)
+                subprocess.run(["umount", _get_mount_point(node)], check=True)
         if self.proxy:
             self.proxy.__exit__()
         super().down()
@@ -107,7 +107,7 @@ class FaultyCluster(Cluster):
         super()._configure(node, nodes)
         directory = self.folder / node["name"]
         if self._has_small_disks:
-            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK}m", "tmpfs", directory / "raft"], check=True)
+            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_MIB}m", "tmpfs", directory / "raft"], check=True)
         relay_port = free_ports(1)[0]
         self._relays[node["name"]] = relay_port
 
@@ -195,12 +195,14 @@ class FaultyCluster(Cluster):
     def full_disks(self) -> Iterator[None]:
         """Shrink each node's file system until it is full; on exit, restore the size and restart the crashed nodes."""
         for node in self.nodes:
-            wait(lambda node=node: _resize(node, _used(node)), f"the disk of {node.name} is never full")  # type: ignore[misc]
+            wait(
+                lambda node=node: _resize_disk(node, _count_used_bytes(node)), f"the disk of {node.name} is never full"
+            )  # type: ignore[misc]
         try:
             yield
         finally:
             for node in self.nodes:
-                assert _resize(node, DISK << 20)
+                assert _resize_disk(node, DISK_MIB << 20)
                 self.start(node)
             for node in self.nodes:
                 self.unseal(node)
@@ -218,17 +220,17 @@ class FaultyCluster(Cluster):
         return count
 
 
-def _disk(node: Node) -> Path:
+def _get_mount_point(node: Node) -> Path:
     return node.folder / "raft"
 
 
-def _used(node: Node) -> int:
+def _count_used_bytes(node: Node) -> int:
     """Return the number of bytes in use on a node's file system."""
-    disk = os.statvfs(_disk(node))
+    disk = os.statvfs(_get_mount_point(node))
     return (disk.f_blocks - disk.f_bfree) * disk.f_bsize
 
 
-def _resize(node: Node, size: int) -> bool:
+def _resize_disk(node: Node, size: int) -> bool:
     """Resize a node's file system to ``size`` bytes, and return whether that worked. It fails if more is in use."""
-    command = ["mount", "-o", f"remount,size={size}", _disk(node)]
+    command = ["mount", "-o", f"remount,size={size}", _get_mount_point(node)]
     return subprocess.run(command, check=False, capture_output=True).returncode == 0

@@ -31,10 +31,10 @@ def main(vault: str, owner: str, *agents: str) -> None:
     with tempfile.TemporaryDirectory() as name:
         directory = Path(name)
         for agent in map(Path, agents):
-            _unlock(openssl, agent, directory / agent.name)
+            _decrypt_agent_keys(openssl, agent, directory / agent.name)
 
         with contextlib.closing(Terminal(directory, programs, VAULT=vault)) as terminal:
-            newest = _list_newest(terminal.run("list"), owner)
+            newest = _parse_newest_revisions(terminal.run("list"), owner)
             for key_id, (revision, share_indexes) in newest.items():
                 terminal.run("take", KEY_ID=key_id, REVISION=revision, GROUP=0)
                 for agent in map(Path, agents):
@@ -48,7 +48,7 @@ def main(vault: str, owner: str, *agents: str) -> None:
                 sys.stdout.write(f"{key_id}\n")
 
 
-def _unlock(openssl: str, agent: Path, directory: Path) -> None:
+def _decrypt_agent_keys(openssl: str, agent: Path, directory: Path) -> None:
     """Write unencrypted copies of an agent's keys into a new directory, so that no command prompts for a passphrase."""
     directory.mkdir()
     for key in agent.glob("*.key"):
@@ -57,7 +57,7 @@ def _unlock(openssl: str, agent: Path, directory: Path) -> None:
         subprocess.run(list(map(str, command)), check=True)
 
 
-def _list_newest(listed: str, owner: str) -> dict[str, tuple[int, dict[str, str]]]:
+def _parse_newest_revisions(listed: str, owner: str) -> dict[str, tuple[int, dict[str, str]]]:
     """Parse the vault listing; return, by key ID, the newest revision and its first group's share indexes by agent."""
     newest: dict[str, tuple[int, dict[str, str]]] = {}
     for entry in listed.split("\n\n"):

@@ -27,8 +27,8 @@ _ATTACHMENTS = 0x671
 _TEXT = 0x1F
 _BINARY = 0x102
 _NUMBER = 0x03
-_LARGEST_BLOCK = 8176
-_LARGEST_VALUE = 3000
+_MAX_BLOCK_SIZE = 8176
+_MAX_HEAP_VALUE_SIZE = 3000
 _BLOCKS = 0x80
 _NODES = 0x81
 
@@ -43,13 +43,13 @@ class Mail:
     message_class: str = "IPM.Note"
 
 
-def encrypted(subject: str, message: bytes) -> Mail:
+def build_encrypted_mail(subject: str, message: bytes) -> Mail:
     """Return an S/MIME mail that consists of this CMS message."""
     attached = (("smime.p7m", "application/pkcs7-mime", message),)
     return Mail(subject, attachments=attached, message_class="IPM.Note.SMIME")
 
 
-class _Form(NamedTuple):
+class _Layout(NamedTuple):
     """The binary layout of one version of the file format.
 
     Attributes:
@@ -77,10 +77,10 @@ OLD = 14
 USUAL = 23
 #: The format version of .ost files since Outlook 2013, whose blocks are compressed.
 COMPRESSED = 36
-_FORMS = {
-    OLD: _Form("I", 512, 496, "<BBBB", "<IIHH", "<IIII", (164, 460)),
-    USUAL: _Form("Q", 512, 488, "<BBBB4x", "<QQHH4x", "<QQQI4x", (180, 512)),
-    COMPRESSED: _Form("Q", 4096, 4056, "<HHBB10x", "<QQHH4x", "<QQQI4x", (180, 512)),
+_LAYOUTS = {
+    OLD: _Layout("I", 512, 496, "<BBBB", "<IIHH", "<IIII", (164, 460)),
+    USUAL: _Layout("Q", 512, 488, "<BBBB4x", "<QQHH4x", "<QQQI4x", (180, 512)),
+    COMPRESSED: _Layout("Q", 4096, 4056, "<HHBB10x", "<QQHH4x", "<QQQI4x", (180, 512)),
 }
 
 
@@ -103,14 +103,14 @@ class _File:
     next_block: int = 4
 
     @property
-    def form(self) -> _Form:
-        return _FORMS[self.version]
+    def form(self) -> _Layout:
+        return _LAYOUTS[self.version]
 
     def add_data(self, data: bytes) -> int:
         """Store data, and return the ID of its only block or of the internal block that lists its blocks."""
         block_ids = []
-        for start in range(0, max(len(data), 1), _LARGEST_BLOCK):  # empty data also gets a block
-            piece = data[start : start + _LARGEST_BLOCK]
+        for start in range(0, max(len(data), 1), _MAX_BLOCK_SIZE):  # empty data also gets a block
+            piece = data[start : start + _MAX_BLOCK_SIZE]
             if self.table:
                 piece = piece.translate(self.table)
             block_ids.append(self._add(piece, 0))
@@ -143,7 +143,7 @@ class _File:
             data = min(data, zlib.compress(data), key=len)
         self.blocks.append((block_id, offset, len(data), count_or_size))
 
-        trailer = struct.pack("<HH", len(data), _sign(offset, block_id)) + self._end(block_id, data)
+        trailer = struct.pack("<HH", len(data), _compute_block_signature(offset, block_id)) + self._end(block_id, data)
         padding = bytes(-(len(data) + len(trailer)) % 64)
         self.content += data + padding + trailer
         return block_id
@@ -175,7 +175,7 @@ class _File:
 
         counts = struct.pack(self.form.counts, count, self.form.room // size, size, level)
         page = rows.ljust(self.form.room, b"\0") + counts
-        trailer = struct.pack("<BBH", kind, kind, _sign(offset, page_id)) + self._end(page_id, page)
+        trailer = struct.pack("<BBH", kind, kind, _compute_block_signature(offset, page_id)) + self._end(page_id, page)
         self.content += (page + trailer).ljust(self.form.page, b"\0")
         return page_id, offset
 
@@ -204,7 +204,7 @@ def write(
     """
     permutation = None
     if is_permuted:
-        permutation = bytes(data_file.PLAIN.index(byte) for byte in range(256))
+        permutation = bytes(data_file.DECODING_TABLE.index(byte) for byte in range(256))
     file = _File(version, permutation)
     _add_node(file, _STORE, 0, {(0x3001, _TEXT): "Outlook", (0x35E0, _BINARY): bytes(20) + struct.pack("<I", _TOP)})
     _add_node(file, _ROOT, _ROOT, {(0x3001, _TEXT): ""})
@@ -225,11 +225,11 @@ def write(
     nodes = [(row[0], struct.pack(file.form.node, *row)) for row in sorted(file.nodes)]
     node_root = file.add_tree(_NODES, nodes)
     block_root = file.add_tree(_BLOCKS, blocks)
-    header = _make_header(file, node_root + block_root)
+    header = _build_header(file, node_root + block_root)
     path.write_bytes(header + file.content[564:])
 
 
-def _make_header(file: _File, trees: tuple[int, ...]) -> bytes:
+def _build_header(file: _File, trees: tuple[int, ...]) -> bytes:
     """Return the file header; ``trees`` has the ID and offset of the node B-tree's root, then of the block B-tree's."""
     root_offset, sentinel_offset = file.form.places
     header = bytearray(564)
@@ -251,10 +251,10 @@ def _add_mail(file: _File, number: int, folder: int, mail: Mail) -> None:
             (0x3707, _TEXT): name,
             (0x370E, _TEXT): kind,
         }
-        data_block, subnode_block = _make_node(file, properties, [])
+        data_block, subnode_block = _store_node_blocks(file, properties, [])
         nodes.append((index << 5 | 5, data_block, subnode_block))
     if nodes:
-        table = _make_table([node[0] for node in nodes])
+        table = _build_attachment_table([node[0] for node in nodes])
         table_block = file.add_data(table)
         nodes.append((_ATTACHMENTS, table_block, 0))
 
@@ -267,16 +267,16 @@ def _add_mail(file: _File, number: int, folder: int, mail: Mail) -> None:
         (0x0E07, _NUMBER): 1,
         (0x1000, _TEXT): mail.text,
     }
-    data_block, subnode_block = _make_node(file, properties, nodes)
+    data_block, subnode_block = _store_node_blocks(file, properties, nodes)
     file.nodes.append((number, data_block, subnode_block, folder))
 
 
 def _add_node(file: _File, number: int, parent: int, properties: dict) -> None:
-    data_block, subnode_block = _make_node(file, properties, [])
+    data_block, subnode_block = _store_node_blocks(file, properties, [])
     file.nodes.append((number, data_block, subnode_block, parent))
 
 
-def _make_node(file: _File, properties: dict, subnodes: list[tuple[int, int, int]]) -> tuple[int, int]:
+def _store_node_blocks(file: _File, properties: dict, subnodes: list[tuple[int, int, int]]) -> tuple[int, int]:
     """Store a node's properties and its list of subnodes, and return the IDs of these two blocks."""
     values = []
     rows = b""
@@ -286,7 +286,7 @@ def _make_node(file: _File, properties: dict, subnodes: list[tuple[int, int, int
             rows += struct.pack("<HHI", name, kind, value)
             continue
         content = value.encode("utf-16-le") if kind == _TEXT else value
-        if len(content) > _LARGEST_VALUE:
+        if len(content) > _MAX_HEAP_VALUE_SIZE:
             reference = (0x400 + len(subnodes)) << 5 | 0x1F
             value_block = file.add_data(content)
             subnodes.append((reference, value_block, 0))
@@ -295,13 +295,13 @@ def _make_node(file: _File, properties: dict, subnodes: list[tuple[int, int, int
             reference = (len(values) + 2) << 5 if content else 0
         rows += struct.pack("<HHI", name, kind, reference)
 
-    heap = _make_heap(0xBC, [struct.pack("<BBBBI", 0xB5, 2, 6, 0, 2 << 5), rows, *values])
+    heap = _build_heap(0xBC, [struct.pack("<BBBBI", 0xB5, 2, 6, 0, 2 << 5), rows, *values])
     data_block = file.add_data(heap)
     subnode_block = file.add_nodes(subnodes)
     return data_block, subnode_block
 
 
-def _make_table(node_ids: list[int]) -> bytes:
+def _build_attachment_table(node_ids: list[int]) -> bytes:
     """Return an attachment table with one row for each of these nodes."""
     columns = b""
     for tag, offset in ((0x67F20003, 0), (0x67F30003, 4)):
@@ -309,10 +309,10 @@ def _make_table(node_ids: list[int]) -> bytes:
     table_info = struct.pack("<BB4HIII", 0x7C, 2, 8, 8, 8, 9, 2 << 5, 4 << 5, 0) + columns
     index = b"".join(struct.pack("<II", node_id, position) for position, node_id in enumerate(node_ids))
     rows = b"".join(struct.pack("<IIB", node_id, 1, 0xC0) for node_id in node_ids)
-    return _make_heap(0x7C, [table_info, struct.pack("<BBBBI", 0xB5, 4, 4, 0, 3 << 5), index, rows])
+    return _build_heap(0x7C, [table_info, struct.pack("<BBBBI", 0xB5, 4, 4, 0, 3 << 5), index, rows])
 
 
-def _make_heap(kind: int, values: list[bytes]) -> bytes:
+def _build_heap(kind: int, values: list[bytes]) -> bytes:
     """Return a heap-on-node: a header, the values, and their offsets. The first value is the heap's root."""
     offsets = [12]
     for value in values:
@@ -328,7 +328,7 @@ def _pack(kind: str, numbers: Sequence[int]) -> bytes:
     return struct.pack(f"<{len(numbers)}{kind}", *numbers)
 
 
-def _sign(offset: int, block_id: int) -> int:
+def _compute_block_signature(offset: int, block_id: int) -> int:
     """Return the 16-bit signature of a block or page ([MS-PST] section 5.5)."""
     mixed = (offset ^ block_id) & 0xFFFFFFFF
     return (mixed >> 16 ^ mixed) & 0xFFFF

@@ -20,9 +20,9 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
 
-_RECEIPT = {"place", "format", "key_id", "usage", "sealed_key", "log_number", "log_digest"}
-_OPEN_REQUEST = {"format", "envelope", "one_time_key", "recovered"}
-_HIDDEN = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
+_RECEIPT_FIELDS = {"place", "format", "key_id", "usage", "sealed_key", "log_number", "log_digest"}
+_PENDING_REQUEST_FIELDS = {"format", "envelope", "one_time_key", "recovered"}
+_TEMPORARY_FILE_NAME = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
 
 
 def digest(content: bytes) -> str:
@@ -40,7 +40,7 @@ def key_id(path: Path) -> str:
 
 
 @dataclass
-class HostFolder:
+class HostState:
     """The observed content of a host's directory.
 
     Attributes:
@@ -54,13 +54,13 @@ class HostFolder:
     requests: set[str] = field(default_factory=set)
 
 
-def look_at_host(folder: Path) -> HostFolder:
+def inspect_host(folder: Path) -> HostState:
     """Read a host's keys, receipts and recovery requests.
 
     Assert that each file is complete, that key and state files have mode 0600, and that the only hidden files are
     the collection's temporary files.
     """
-    host = HostFolder()
+    host = HostState()
     key_files = []
     for path in sorted(folder.glob("*.key")):
         if path.is_file() and path.name != "requester.key":
@@ -72,15 +72,15 @@ def look_at_host(folder: Path) -> HostFolder:
     for path in [*folder.glob("*.key"), *folder.glob("state/*/*")]:
         assert stat.S_IMODE(path.stat().st_mode) == 0o600, path
     for path in [*folder.glob(".*"), *folder.glob("state/*/.*")]:
-        assert _HIDDEN.fullmatch(path.name), path
+        assert _TEMPORARY_FILE_NAME.fullmatch(path.name), path
 
     for path in folder.glob("state/receipts/*.json"):
         receipt = json.loads(path.read_bytes())
-        assert set(receipt) == _RECEIPT, path
+        assert set(receipt) == _RECEIPT_FIELDS, path
         assert receipt["key_id"] == path.stem, path
         host.receipts[path.stem] = receipt
     for path in folder.glob("state/requests/*.json"):
-        assert set(json.loads(path.read_bytes())) == _OPEN_REQUEST, path
+        assert set(json.loads(path.read_bytes())) == _PENDING_REQUEST_FIELDS, path
         host.requests.add(path.stem)
     return host
 
@@ -108,12 +108,12 @@ class VaultFile:
         referenced = set()
         for record in self.records():
             referenced.add(f"sealed/{record['sealed_key']}")
-            referenced |= _shares(record)
+            referenced |= _list_share_paths(record)
         stored = self.below("sealed").keys() | self.below("shares").keys()
         return sorted(stored - referenced)
 
 
-def look_at_vault(path: Path) -> VaultFile:
+def inspect_vault(path: Path) -> VaultFile:
     """Read an SQLite vault, and assert that the database, the records and the event log are intact.
 
     A missing or empty file counts as an empty vault.
@@ -141,7 +141,7 @@ def check_vault(vault: VaultFile) -> VaultFile:
     return vault
 
 
-def _shares(record: dict) -> set[str]:
+def _list_share_paths(record: dict) -> set[str]:
     """Return the vault paths of the shares that a record refers to."""
     paths = set()
     for group in record["groups"]:
@@ -152,7 +152,7 @@ def _shares(record: dict) -> set[str]:
 
 def _check_record(vault: VaultFile, item: dict) -> None:
     """Assert that a record's sealed key and shares exist and match their digests; otherwise the key would be lost."""
-    names = _shares(item) | {f"sealed/{item['sealed_key']}"}
+    names = _list_share_paths(item) | {f"sealed/{item['sealed_key']}"}
     for name in names:
         assert name in vault.objects, f"record {item['key_id'][:16]}.../{item['number']} names {name}, which is lost"
         assert digest(vault.objects[name]) == name.rsplit("/", 1)[1], f"{name} does not have its digest"
@@ -168,7 +168,7 @@ def _check_chain(vault: VaultFile) -> None:
         previous = digest(content)
 
 
-def check_nothing_lost(host: HostFolder, vault: VaultFile) -> None:
+def check_nothing_lost(host: HostState, vault: VaultFile) -> None:
     """Assert that the vault has the record of every receipt, and the event that the receipt names as event log head."""
     recorded = {(item["key_id"], item["sealed_key"]) for item in vault.records()}
     for key, receipt in host.receipts.items():

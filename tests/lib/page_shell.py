@@ -20,7 +20,7 @@ _REQUEST_ID = re.compile(r"Request ID: +([0-9a-f]{64})")
 _STATUS = re.compile(r"@status (\d+)@\r\n")
 #: A block that follows ``<!-- fails -->`` must fail in its last command.
 _BLOCK = re.compile(r"(<!-- fails -->\n)?```(?:sh|console)\n(.*?)```", re.DOTALL)
-_PATIENCE = 600
+_TIMEOUT = 600
 
 
 class Shell:
@@ -48,7 +48,7 @@ class Shell:
     def close(self) -> None:
         os.close(self._commands)
         os.close(self._terminal)
-        self._process.wait(timeout=_PATIENCE)
+        self._process.wait(timeout=_TIMEOUT)
 
     def follow(self, text: str) -> str:
         """Run every shell code block in this Markdown text, and return their output."""
@@ -72,7 +72,7 @@ class Shell:
         output = ""
         status = None
         while not status:
-            assert select.select([self._terminal], [], [], _PATIENCE)[0], output
+            assert select.select([self._terminal], [], [], _TIMEOUT)[0], output
             output += os.read(self._terminal, 1 << 16).decode(errors="replace")
             prompt = _PROMPT.search(output)
             if prompt:

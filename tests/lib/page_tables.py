@@ -47,42 +47,42 @@ _KEYS_DESCRIPTION = re.compile(r"(?<=^ {6}keyops_keys:\n) {8}description:.*\n(?:
 _LISTED = re.compile(r"^(\| \[?`(\w+)`[^|]*\|)[^|]*", re.MULTILINE)
 
 
-def refusals() -> str:
+def render_refusals() -> str:
     """Return the table of the reasons to refuse archiving a key, in the order in which they are checked."""
     steps = _STEP.findall(eligibility.__doc__ or "")
-    rows = [[number, f"`{name}`", _markdown(text)] for number, name, text in steps]
-    return _table(["step", "class", "when"], rows)
+    rows = [[number, f"`{name}`", _render_cell(text)] for number, name, text in steps]
+    return _render_table(["step", "class", "when"], rows)
 
 
-def findings() -> str:
+def render_findings() -> str:
     """Return the table of the kinds of audit finding."""
     rows = ([kind.id, f"`{kind.slug}`", kind.severity, kind.title, kind.remedy] for kind in finding_kinds.KINDS)
-    return _table(["ID", "slug", "severity", "what", "remedy"], rows)
+    return _render_table(["ID", "slug", "severity", "what", "remedy"], rows)
 
 
-def errors() -> str:
+def render_errors() -> str:
     """Return the table of error classes, in the order of their definition."""
     rows = []
     for cls in vars(_errors).values():
         is_error = isinstance(cls, type) and issubclass(cls, _errors.KeyopsError)
         if is_error and cls is not _errors.KeyopsError:
-            rows.append([f"`{cls.__name__}`", f"`{_kind(cls)}`", _markdown(inspect.getdoc(cls) or "")])
-    return _table(["class", "kind", "meaning"], rows)
+            rows.append([f"`{cls.__name__}`", f"`{_get_error_category(cls)}`", _render_cell(inspect.getdoc(cls) or "")])
+    return _render_table(["class", "kind", "meaning"], rows)
 
 
-def _kind(cls: type) -> str:
+def _get_error_category(cls: type) -> str:
     """Return the name of the direct subclass of KeyopsError that an error class is or derives from."""
     root_index = cls.__mro__.index(_errors.KeyopsError)
     return cls.__mro__[root_index - 1].__name__
 
 
-def key_options() -> str:
+def render_key_options() -> str:
     """Return the table of the options of an item of keyops_keys."""
     rows = []
     for name, option in key_schema.OPTIONS.items():
         consumers = ", ".join(f"`{module}`" for module in option.consumers)
-        rows.append([f"`{name}`", _markdown(option.description), consumers])
-    return _table(["option", "meaning", "used by"], rows)
+        rows.append([f"`{name}`", _render_cell(option.description), consumers])
+    return _render_table(["option", "meaning", "used by"], rows)
 
 
 def _describe_keyops_keys() -> str:
@@ -98,34 +98,34 @@ def _describe_keyops_keys() -> str:
     return "\n".join(lines) + "\n"
 
 
-def entry_points(role: str) -> dict[str, Any]:
+def read_entry_points(role: str) -> dict[str, Any]:
     """Return a role's argument specs by entry point."""
     return yaml.safe_load((CHECKOUT / "roles" / role / "meta" / "argument_specs.yml").read_text())["argument_specs"]
 
 
-def purpose(role: str) -> str:
+def render_purpose(role: str) -> str:
     """Return the Markdown description of a role and of its other entry points."""
     paragraphs = []
-    for name, entry in entry_points(role).items():
+    for name, entry in read_entry_points(role).items():
         lead = "" if name == "main" else f"With `tasks_from: {name}.yml`: "
         paragraphs += [f"{lead}{entry['short_description']}.", _from_markup(entry["description"], "\n\n")]
     return "\n\n".join(paragraphs) + "\n"
 
 
-def variables(role: str) -> str:
+def render_variables(role: str) -> str:
     """Return the table of the variables of all entry points of a role."""
     options = {}
-    for entry in entry_points(role).values():
+    for entry in read_entry_points(role).values():
         options.update(entry["options"])
 
     rows = []
     for name, option in options.items():
         description = _from_markup(option["description"], "<br>").replace("|", "\\|")
-        rows.append([f"`{name}`", option.get("type", "str"), _default(option), description])
-    return _table(["Variable", "Type", "Default", "Description"], rows)
+        rows.append([f"`{name}`", option.get("type", "str"), _render_default(option), description])
+    return _render_table(["Variable", "Type", "Default", "Description"], rows)
 
 
-def _default(option: dict[str, Any]) -> str:
+def _render_default(option: dict[str, Any]) -> str:
     """Return the table cell that shows an option's default."""
     if option.get("required"):
         return "required"
@@ -141,10 +141,10 @@ def _from_markup(description: str | list[str], separator: str) -> str:
     return _MARKUP.sub(lambda match: "`" + re.sub(r"\\(.)", r"\1", match[1]) + "`", text)
 
 
-def _summary(kind: str, name: str) -> str:
+def _read_short_description(kind: str, name: str) -> str:
     """Return the short description of a role or plugin."""
     if kind == "Role":
-        return entry_points(name)["main"]["short_description"]
+        return read_entry_points(name)["main"]["short_description"]
     directory = "modules" if kind == "Module" else kind.lower()
     source = (CHECKOUT / "plugins" / directory / f"{name}.py").read_text()
     documentation = source.split('DOCUMENTATION = r"""')[1].split('"""')[0]
@@ -153,7 +153,7 @@ def _summary(kind: str, name: str) -> str:
 
 def _with_summaries(table: re.Match[str]) -> str:
     """Return a table of plugins or roles with their short descriptions in the column "Purpose"."""
-    return _LISTED.sub(lambda row: f"{row[1]} {_summary(table[1], row[2])} ", table[0])
+    return _LISTED.sub(lambda row: f"{row[1]} {_read_short_description(table[1], row[2])} ", table[0])
 
 
 def _list_role_tables(roles: list[str]) -> dict[tuple[str, str], Callable[[], str]]:
@@ -161,18 +161,18 @@ def _list_role_tables(roles: list[str]) -> dict[tuple[str, str], Callable[[], st
     tables = {}
     for role in roles:
         page = f"roles/{role}/README.md"
-        tables[page, "purpose"] = partial(purpose, role)
-        tables[page, "variables"] = partial(variables, role)
+        tables[page, "purpose"] = partial(render_purpose, role)
+        tables[page, "variables"] = partial(render_variables, role)
     return tables
 
 
 ROLES = sorted(path.parents[1].name for path in CHECKOUT.glob("roles/*/meta/argument_specs.yml"))
 #: The generator of each table, by page and table name.
 TABLES: dict[tuple[str, str], Callable[[], str]] = {
-    ("docs/reference/usage.md", "refusals"): refusals,
-    ("docs/reference/audit.md", "findings"): findings,
-    ("docs/reference/errors.md", "errors"): errors,
-    ("docs/reference/fleet.md", "key_options"): key_options,
+    ("docs/reference/usage.md", "refusals"): render_refusals,
+    ("docs/reference/audit.md", "findings"): render_findings,
+    ("docs/reference/errors.md", "errors"): render_errors,
+    ("docs/reference/fleet.md", "key_options"): render_key_options,
     **_list_role_tables(ROLES),
 }
 MODULES_PAGE = "docs/reference/modules.md"
@@ -181,7 +181,7 @@ ARGUMENT_SPECS = [f"roles/{role}/meta/argument_specs.yml" for role in ROLES]
 PAGES = ARGUMENT_SPECS + sorted({page for page, _name in TABLES} | {MODULES_PAGE})
 
 
-def updated(page: str, text: str) -> str:
+def update_page(page: str, text: str) -> str:
     """Return the text of a page with its generated parts brought up to date.
 
     Raises:
@@ -206,13 +206,13 @@ def updated(page: str, text: str) -> str:
     return text
 
 
-def _markdown(text: str) -> str:
+def _render_cell(text: str) -> str:
     """Convert docstring text to a one-line Markdown table cell. A single sentence loses its full stop."""
     line = " ".join(text.split()).replace("``", "`")
     return line if ". " in line else line.removesuffix(".")
 
 
-def _table(header: list[str], rows: Iterable[list[str]]) -> str:
+def _render_table(header: list[str], rows: Iterable[list[str]]) -> str:
     lines = [f"| {' | '.join(cells)} |\n" for cells in (header, *rows)]
     lines.insert(1, "|---" * len(header) + "|\n")
     return "".join(lines)
@@ -221,6 +221,6 @@ def _table(header: list[str], rows: Iterable[list[str]]) -> str:
 if __name__ == "__main__":
     for page in PAGES:
         path = CHECKOUT / page
-        path.write_text(updated(page, path.read_text()))
-    for name in readme.NAMES:  # test_readme.py fails when a copy is out of date
+        path.write_text(update_page(page, path.read_text()))
+    for name in readme.PAGE_NAMES:  # test_readme.py fails when a copy is out of date
         shutil.copyfile(CHECKOUT / "docs" / name, CHECKOUT / "plugins/plugin_utils/_vault/pages" / f"{name}.txt")

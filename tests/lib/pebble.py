@@ -78,7 +78,7 @@ def _send(method: str, url: str, **options: object) -> requests.Response:
     return response
 
 
-def _listens(port: int) -> bool:
+def _is_listening(port: int) -> bool:
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
@@ -93,14 +93,14 @@ def generate_tls(folder: Path) -> ssl.SSLContext:
 
 
 @contextlib.contextmanager
-def _running(command: list[str], log: Path, port: int, **environment: str) -> Iterator[None]:
+def _run_server(command: list[str], log: Path, port: int, **environment: str) -> Iterator[None]:
     """Start a server process and wait until it listens on the port; kill it on exit."""
     with (
         log.open("wb") as stream,
         subprocess.Popen(command, stdout=stream, stderr=stream, env={**os.environ, **environment}) as process,
     ):
         try:
-            wait(lambda: process.poll() is not None or _listens(port), f"{command[0]} does not start")
+            wait(lambda: process.poll() is not None or _is_listening(port), f"{command[0]} does not start")
             assert process.poll() is None, log.read_text()
             yield
         finally:
@@ -148,10 +148,10 @@ def start_pebble(folder: Path, reuses_authorizations: bool = False) -> Iterator[
         "PEBBLE_AUTHZREUSE": "100" if reuses_authorizations else "0",
     }
     with (
-        _running(resolver, folder / "dns.log", dns_management),
-        _running(server, folder / "pebble.log", port, **behaviour),
+        _run_server(resolver, folder / "dns.log", dns_management),
+        _run_server(server, folder / "pebble.log", port, **behaviour),
     ):
-        wait(lambda: _listens(management), "pebble's management interface does not start")
+        wait(lambda: _is_listening(management), "pebble's management interface does not start")
         pebble = Pebble(folder, settings, f"https://127.0.0.1:{management}", f"http://127.0.0.1:{dns_management}")
         pebble.root.write_text(_send("GET", f"{pebble.management_url}/roots/0", verify=settings["ca_cert"]).text)
         yield pebble

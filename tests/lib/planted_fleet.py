@@ -55,7 +55,7 @@ POLICY = {
 }
 
 
-def command(*arguments: object, **options: object) -> subprocess.CompletedProcess:
+def run_command(*arguments: object, **options: object) -> subprocess.CompletedProcess:
     """Run a command in the environment of the audit's test fleet, and return the result without checking it."""
     prerequisites.require(*prerequisites.FLEET)
     extra_environment = options.pop("env", {})
@@ -64,9 +64,9 @@ def command(*arguments: object, **options: object) -> subprocess.CompletedProces
     return subprocess.run(argv, env=environment, capture_output=True, timeout=600, check=False, **options)
 
 
-def on_host(host: str, text: str, stdin: bytes = b"") -> str:
+def run_on_host(host: str, text: str, stdin: bytes = b"") -> str:
     """Run a shell command as root on a host, assert success, and return its standard output."""
-    done = command("ssh", "-F", FLEET / "ssh_config", host, f"sudo sh -c '{text}'", input=stdin)
+    done = run_command("ssh", "-F", FLEET / "ssh_config", host, f"sudo sh -c '{text}'", input=stdin)
     assert done.returncode == 0, done.stderr.decode()
     return done.stdout.decode()
 
@@ -113,11 +113,11 @@ class HostFiles:
     def send(self, host: str) -> None:
         """Close the archive and extract it on a host."""
         self._tar.close()
-        on_host(host, "tar -x -C / -f - --no-same-permissions -p", self.content.getvalue())
+        run_on_host(host, "tar -x -C / -f - --no-same-permissions -p", self.content.getvalue())
 
 
 @dataclass
-class Planted:
+class PlantedFleet:
     """The prepared fleet and the findings that its audit must report.
 
     Attributes:
@@ -150,20 +150,20 @@ class Planted:
         file.write_text(json.dumps(variables))
         argv = ["ansible-playbook", "-i", self.folder / "inventory.json", "-e", f"@{file}", playbook]
         env = ["env", f"XDG_CACHE_HOME={self.folder / 'cache'}", "ANSIBLE_NOCOLOR=1", "ANSIBLE_PIPELINING=1"]
-        return command(CHECKOUT / "tests/tools/with-env", *env, *argv, cwd=self.folder)
+        return run_command(CHECKOUT / "tests/tools/with-env", *env, *argv, cwd=self.folder)
 
 
-def plant(folder: Path) -> Planted:
+def plant(folder: Path) -> PlantedFleet:
     """Start the fleet, and create the defects on its hosts and in the vault."""
-    up = command(CHECKOUT / "tests/fleet/up", 3)
+    up = run_command(CHECKOUT / "tests/fleet/up", 3)
     assert up.returncode == 0, up.stderr.decode()
-    world = Planted(folder)
+    world = PlantedFleet(folder)
     anchor = ec.generate_private_key(ec.SECP256R1())
     hosts = {name: HostFiles() for name in ("host1", "host2", "host3")}
     _plant_files(world, hosts, anchor)
     agent = story.make_agent(folder / "agents", "ann", "EC:P-256")
     _write_inventory(world, agent, made.certificate(anchor, "root", ("keyCertSign",), ca=True))
-    _archive_really(world)
+    _archive_with_modules(world)
     with open_vault({"backend": "sqlite", "path": str(world.vault_path)}) as vault:
         _plant_vault(world, vault, hosts)
     for name, files in hosts.items():
@@ -175,12 +175,12 @@ def plant(folder: Path) -> Planted:
     return world
 
 
-def _expect(world: Planted, kind: str, host: str, location: str) -> None:
+def _expect(world: PlantedFleet, kind: str, host: str, location: str) -> None:
     """Add a finding that the audit must report."""
     world.expected.append((kind, host, location))
 
 
-def _plant_files(world: Planted, hosts: dict[str, HostFiles], anchor: object) -> None:
+def _plant_files(world: PlantedFleet, hosts: dict[str, HostFiles], anchor: object) -> None:
     """Add key and certificate files that cause findings; ``anchor`` is the private key of the trusted CA."""
     first, second, third = hosts.values()
     new = made.new_key
@@ -225,7 +225,7 @@ def _plant_files(world: Planted, hosts: dict[str, HostFiles], anchor: object) ->
         _expect(world, "KL027", host, "/gone")
 
 
-def _plant_signing(world: Planted, files: HostFiles, anchor: object) -> None:
+def _plant_signing(world: PlantedFleet, files: HostFiles, anchor: object) -> None:
     """Add a key with a CA-issued signing certificate. ``_plant_vault`` later adds an archive record for it."""
     key = made.new_key()
     world.ids["signs"] = made.key_id_of(key)
@@ -243,9 +243,11 @@ def _write_blocklist(directory: Path, number: int) -> None:
     (directory / "badkeysdata.json").write_text(json.dumps({"blocklists": [{"id": 1, "name": "planted"}]}))
 
 
-def _write_inventory(world: Planted, agent: story.Agent, anchor: object) -> None:
+def _write_inventory(world: PlantedFleet, agent: story.Agent, anchor: object) -> None:
     """Write an inventory of the fleet and one unreachable host; ``anchor`` is the trusted CA certificate."""
-    listing = command(CHECKOUT / "tests/tools/with-env", "ansible-inventory", "-i", FLEET / "inventory.yml", "--list")
+    listing = run_command(
+        CHECKOUT / "tests/tools/with-env", "ansible-inventory", "-i", FLEET / "inventory.yml", "--list"
+    )
     inventory = json.loads(listing.stdout)
     hosts = dict(inventory["_meta"]["hostvars"])
     hosts["host1"]["keyops_keys"] = [
@@ -276,7 +278,7 @@ def _write_inventory(world: Planted, agent: story.Agent, anchor: object) -> None
     )
 
 
-def _archive_really(world: Planted) -> None:
+def _archive_with_modules(world: PlantedFleet) -> None:
     """Generate and archive one key with the collection's modules. ``_plant_vault`` later freezes it."""
     world.vault_path.parent.mkdir(mode=0o700)
     tasks = [
@@ -304,7 +306,7 @@ def _archive_really(world: Planted) -> None:
     world.ids["real"] = (world.folder / "id").read_text()
 
 
-def _agent(name: str, days: int) -> RecordedAgent:
+def _build_agent(name: str, days: int) -> RecordedAgent:
     """Return a recovery agent whose certificates expire in ``days`` days, or have expired if that is negative."""
     key = made.new_key()
     certificate = made.certificate(key, f"{name} agent", _AGREES, start=_NOW - 400 * _DAY, days=400 + days)
@@ -312,7 +314,7 @@ def _agent(name: str, days: int) -> RecordedAgent:
     return RecordedAgent(name, made.key_id_of(key), der, der, "1" * 64, canonical.hash_bytes(name.encode()))
 
 
-def _record(key: object, location: str, agents: tuple[RecordedAgent, ...]) -> Record:
+def _build_record(key: object, location: str, agents: tuple[RecordedAgent, ...]) -> Record:
     """Return the first archive record of a key at ``HOST:PATH``, with the recovery group ``founders``."""
     host, path = location.split(":")
     return Record(
@@ -330,7 +332,7 @@ def _record(key: object, location: str, agents: tuple[RecordedAgent, ...]) -> Re
     )
 
 
-def _add_group(world: Planted, host: str, agents: tuple[RecordedAgent, ...]) -> None:
+def _add_group(world: PlantedFleet, host: str, agents: tuple[RecordedAgent, ...]) -> None:
     """Configure these agents in the inventory as the recovery group ``founders`` of one host."""
     path = world.folder / "inventory.json"
     listed = []
@@ -343,9 +345,9 @@ def _add_group(world: Planted, host: str, agents: tuple[RecordedAgent, ...]) -> 
     path.write_text(json.dumps(inventory))
 
 
-def _plant_vault(world: Planted, vault: object, hosts: dict[str, HostFiles]) -> None:
+def _plant_vault(world: PlantedFleet, vault: object, hosts: dict[str, HostFiles]) -> None:
     """Create the defects that involve the vault: expired agents, an incomplete record, a freeze and a stray receipt."""
-    agents = (_agent("old-ann", -30), _agent("old-ben", 10), _agent("cleo", 300))
+    agents = (_build_agent("old-ann", -30), _build_agent("old-ben", 10), _build_agent("cleo", 300))
     _add_group(world, "host3", agents)
     signing_key = world.keys["signs"]
     quorum_key = made.new_key()
@@ -353,12 +355,12 @@ def _plant_vault(world: Planted, vault: object, hosts: dict[str, HostFiles]) -> 
     unrecorded_key = made.new_key()
 
     for key, location in ((signing_key, "host2:/srv/signs.key"), (quorum_key, "host3:/srv/quorum.key")):
-        record = _record(key, location, agents)
+        record = _build_record(key, location, agents)
         shares = {paths.share(agent.agent_id, agent.share): agent.name.encode() for agent in agents}
         vault.create({paths.sealed_key(record.sealed_key): b"sealed" + made.spki(key), **shares})
         story.add_record(vault, record)
 
-    incomplete_record = _record(incomplete_key, "host3:/srv/half.key", agents)
+    incomplete_record = _build_record(incomplete_key, "host3:/srv/half.key", agents)
     story.add_record(vault, incomplete_record)
     _expect(world, "KL028", "", paths.record(incomplete_record.key_id, 1))
     _expect(world, "KL010", "host3", "/srv/half.key")
@@ -386,7 +388,7 @@ def _plant_vault(world: Planted, vault: object, hosts: dict[str, HostFiles]) -> 
     _expect(world, "KL020", "host3", "")
 
 
-def _plant_objects(world: Planted, vault: object, key_id: str) -> None:
+def _plant_objects(world: PlantedFleet, vault: object, key_id: str) -> None:
     """Store an orphaned sealed key, a revision after a gap, an invalid record and an invalid event."""
     orphan = paths.sealed_key("0" * 64)
     junk = "events/somebody"

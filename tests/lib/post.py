@@ -19,7 +19,7 @@ from keyops_agent import cli, dialogue, directory
 
 def code_of(agent) -> str:
     """Return the authentication code that an agent reads out to a colleague on the telephone."""
-    return spoken_code.write(spoken_code.hash_agent(*directory.read(agent.folder).ids))
+    return spoken_code.format_code(spoken_code.hash_agent(*directory.read(agent.folder).key_ids))
 
 
 class Post:
@@ -73,11 +73,14 @@ class Post:
         output.mkdir()
 
         def ask(question, is_secret=False):
-            dialogue.say(f"{question}:")
+            dialogue.print_lines(f"{question}:")
             return self.call(question.removeprefix("Code from "))
 
         found = [directory.read(agent.folder) for agent in own]
-        with mock.patch.object(dialogue, "ask", ask), mock.patch.object(directory, "list_own", lambda _chosen: found):
+        with (
+            mock.patch.object(dialogue, "ask", ask),
+            mock.patch.object(directory, "list_agent_directories", lambda _chosen: found),
+        ):
             argv = ["answer", *map(str, files), "--output", str(output), *arguments]
             result = CliRunner().invoke(cli.main, argv, catch_exceptions=False)
         self.said.append(result.output)

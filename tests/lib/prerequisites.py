@@ -122,7 +122,7 @@ def _can_create_namespaces() -> bool:
     return _is_root() or _succeeds("unshare", "--map-root-user", "--mount", "--net", "true")
 
 
-def _ask_tool(name: str, argument: str) -> bool:
+def _tool_reports_available(name: str, argument: str) -> bool:
     """Return whether a script in tests/tools reports the argument as available. Raise if the script itself fails."""
     result = subprocess.run([CHECKOUT / "tests/tools" / name, argument], stdout=subprocess.DEVNULL, check=False)
     if result.returncode == UNAVAILABLE:
@@ -133,7 +133,7 @@ def _ask_tool(name: str, argument: str) -> bool:
 
 def _has_conda_program(pattern: str) -> bool:
     """Return whether a program is below .build/, or can be installed there from conda-forge."""
-    return any((CHECKOUT / ".build").glob(pattern)) or _ask_tool("conda-forge", "--available")
+    return any((CHECKOUT / ".build").glob(pattern)) or _tool_reports_available("conda-forge", "--available")
 
 
 def _has_actionlint() -> bool:
@@ -144,7 +144,7 @@ def _has_hashicorp_vault() -> bool:
     return bool(os.environ.get("KEYOPS_HASHICORP_VAULT")) or _has_conda_program("servers/vault-*/bin/vault")
 
 
-_OTHERS = {
+_OTHER_PREREQUISITES = {
     "root": Prerequisite("root", "run the tests as root", _is_root),
     "namespaces": Prerequisite(
         "user namespaces", "allow unprivileged user namespaces, or run the tests as root", _can_create_namespaces
@@ -157,7 +157,7 @@ _OTHERS = {
 
 
 def look_up(name: str) -> Prerequisite:
-    """Return a prerequisite: a Debian package, ``python-VERSION``, ``openssl-VERSION``, or a key of ``_OTHERS``."""
+    """Return a prerequisite: a Debian package, ``python-VERSION``, ``openssl-VERSION``, or one of the others."""
     if name in PACKAGES:
         items = PACKAGES[name]
         return Prerequisite(", ".join(items), f"apt-get install {name}", partial(_are_installed, items))
@@ -166,12 +166,12 @@ def look_up(name: str) -> Prerequisite:
     product, _separator, version = name.partition("-")
     if product == "python":
         remedy = f"put python{version} on the PATH, or {_FROM_CONDA_FORGE}"
-        return Prerequisite(f"Python {version}", remedy, partial(_ask_tool, "find-python", version))
+        return Prerequisite(f"Python {version}", remedy, partial(_tool_reports_available, "find-python", version))
     if product == "openssl":
         program = f"{name}/bin/openssl"
         remedy = f"link it to .build/{program}, or {_FROM_CONDA_FORGE}"
         return Prerequisite(f"OpenSSL {version}", remedy, partial(_has_conda_program, program))
-    return _OTHERS[name]
+    return _OTHER_PREREQUISITES[name]
 
 
 @cache

@@ -70,7 +70,7 @@ class Login:
 
 
 @dataclass(frozen=True)
-class Done:
+class CommandResult:
     """The exit status, standard output and standard error of one ``bao`` command."""
 
     code: int
@@ -86,7 +86,7 @@ class Done:
         return False
 
 
-class Trier:
+class PermissionTester:
     """A client that attempts operations on the first node of a cluster, to find out which are allowed."""
 
     def __init__(self, cluster: Cluster, mount: str) -> None:
@@ -95,7 +95,7 @@ class Trier:
         self.root = Login("root", cluster.root_token)
         self._context = ssl.create_default_context(cafile=str(cluster.ca_cert))
 
-    def bao(self, login: Login | None, *arguments: str, data: object = None) -> Done:
+    def bao(self, login: Login | None, *arguments: str, data: object = None) -> CommandResult:
         """Run the ``bao`` command, and pass ``data`` as JSON on its standard input."""
         variables = {"BAO_ADDR": self._cluster.nodes[0].url, "BAO_CACERT": str(self._cluster.ca_cert)}
         if login:
@@ -111,7 +111,7 @@ class Trier:
         result = subprocess.run(
             command, env=environment, input=stdin, capture_output=True, text=True, timeout=600, check=False
         )
-        return Done(result.returncode, result.stdout, result.stderr)
+        return CommandResult(result.returncode, result.stdout, result.stderr)
 
     def log_in(self, name: str, approle: str) -> Login:
         """Log in to an AppRole with a new secret ID, which is generated with the root token."""

@@ -12,7 +12,7 @@ import signal
 from collections.abc import Iterator
 from pathlib import Path
 
-_CHUNK = 1 << 22
+_CHUNK_SIZE = 1 << 22
 #: These mappings belong to the kernel, not to the process.
 _NOT_READABLE = ("[vvar]", "[vvar_vclock]", "[vsyscall]")
 
@@ -23,14 +23,14 @@ def search(pid: int, needles: dict[str, bytes]) -> set[str]:
     try:
         longest = max(len(needle) for needle in needles.values())
         found: set[str] = set()
-        for chunk in _memory(pid, longest):
+        for chunk in _read_memory_chunks(pid, longest):
             found |= {name for name, needle in needles.items() if needle in chunk}
         return found
     finally:
         os.kill(pid, signal.SIGCONT)
 
 
-def _memory(pid: int, overlap: int) -> Iterator[bytes]:
+def _read_memory_chunks(pid: int, overlap: int) -> Iterator[bytes]:
     """Yield a process's readable memory in chunks. Within a mapping, the chunks overlap by ``overlap`` bytes."""
     with Path(f"/proc/{pid}/mem").open("rb", buffering=0) as memory:
         for line in Path(f"/proc/{pid}/maps").read_text().splitlines():
@@ -38,8 +38,8 @@ def _memory(pid: int, overlap: int) -> Iterator[bytes]:
             if permissions[0] != "r" or name in _NOT_READABLE:
                 continue
             tail = b""
-            for address in range(int(start, 16), int(end, 16), _CHUNK):
+            for address in range(int(start, 16), int(end, 16), _CHUNK_SIZE):
                 memory.seek(address)
-                chunk = memory.read(min(_CHUNK, int(end, 16) - address))
+                chunk = memory.read(min(_CHUNK_SIZE, int(end, 16) - address))
                 yield tail + chunk
                 tail = chunk[-overlap:]

@@ -31,13 +31,13 @@ from leak_hunt.hunter import Haystack, files_below, search
 from leak_hunt.needles import Secret
 
 
-def judge(evidence: Path, sealed: Path) -> None:
+def verify_recovered_content(evidence: Path, sealed: Path) -> None:
     """Assert that every message and file equals its plaintext, and that undecryptable messages are still encrypted."""
     known = json.loads((evidence / "expected.json").read_text())
     expected = known["expected"]
     failing = known["failing"]
-    for kind, mails in (("maildir", maildir(sealed)), ("mbox", mbox(sealed))):
-        by_number = dict(numbered(mails))
+    for kind, mails in (("maildir", read_maildir(sealed)), ("mbox", read_mbox(sealed))):
+        by_number = dict(pair_with_numbers(mails))
         assert set(by_number) == {int(number) for number in (*expected[kind], *failing[kind])}, kind
         for number, content in expected[kind].items():
             head, _blank, body = base64.b64decode(content).partition(b"\r\n\r\n")
@@ -59,19 +59,19 @@ def judge(evidence: Path, sealed: Path) -> None:
     print(f"{sum(map(len, expected.values()))} came out, {len(failed)} failed")
 
 
-def maildir(sealed: Path) -> Iterator[bytes]:
+def read_maildir(sealed: Path) -> Iterator[bytes]:
     """Yield the messages of the recovered Maildir."""
     for path in sorted(sealed.glob("maildir/*/*")):
         yield path.read_bytes()
 
 
-def mbox(sealed: Path) -> Iterator[bytes]:
+def read_mbox(sealed: Path) -> Iterator[bytes]:
     """Yield the messages of the recovered mbox file, with the quoting of "From " lines removed."""
     for mail in re.split(rb"(?:^|\n)From .*\n", (sealed / "archive.mbox").read_bytes())[1:]:
         yield re.sub(rb"(?m)^>(>*From )", rb"\1", mail)
 
 
-def numbered(mails: Iterator[bytes]) -> Iterator[tuple[int, bytes]]:
+def pair_with_numbers(mails: Iterator[bytes]) -> Iterator[tuple[int, bytes]]:
     """Yield each message with the number in its Message-ID, and assert that no number occurs twice."""
     seen = set()
     for mail in mails:
@@ -82,7 +82,7 @@ def numbered(mails: Iterator[bytes]) -> Iterator[tuple[int, bytes]]:
         yield number, mail
 
 
-def hunt(scenario: Path, fleet: Fleet, hosts: list[str]) -> None:
+def assert_no_leaks(scenario: Path, fleet: Fleet, hosts: list[str]) -> None:
     """Assert that no part of a private key, nor the passphrase, is on a host, in the vault or in the plays' output."""
     secrets: list[Secret] = []
     for path in sorted((scenario / "secrets/keys").glob("*.key")):
@@ -105,8 +105,8 @@ def main() -> None:
     scenario = Path(sys.argv[1])
     fleet_name, host, sealed = sys.argv[2:]
     fleet = Fleet(fleet_name, 2)
-    judge(scenario / "evidence", fleet.root(host) / sealed.lstrip("/"))
-    hunt(scenario, fleet, ["host1", "host2"])
+    verify_recovered_content(scenario / "evidence", fleet.root(host) / sealed.lstrip("/"))
+    assert_no_leaks(scenario, fleet, ["host1", "host2"])
 
 
 if __name__ == "__main__":

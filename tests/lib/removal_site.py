@@ -43,13 +43,13 @@ PASSWORD = "a long password for a test"
 
 
 @functools.cache
-def _enrol(directory: Path) -> dict[str, story.Agent]:
+def _create_agents(directory: Path) -> dict[str, story.Agent]:
     names = ("anna", "ben", "carl", "dora", "emil")
     return {name: story.make_agent(directory, name, "EC:P-256", wrapping="RSA:2048") for name in names}
 
 
 @functools.cache
-def _create_ca(directory: Path) -> authorities.Made:
+def _create_ca(directory: Path) -> authorities.CaFiles:
     return authorities.authority(directory)
 
 
@@ -70,7 +70,7 @@ class Site:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        self.firm = company.Company(directory, _enrol(directory.parent / "removal-agents"))
+        self.firm = company.Company(directory, _create_agents(directory.parent / "removal-agents"))
         self.ca = _create_ca(directory.parent / "removal-ca")
         self.host = self.firm.scene.machine("mail1")
         self.host.hosts = ["mail1", "mail2"]

@@ -12,7 +12,7 @@ import random
 
 import gathered_facts as fake_facts
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     accepted_findings,
@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     audit_outcome,
     gathered_facts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Moment, VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import AuditTime, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 
 #: Strings that a hostile certificate or file name may contain. They set ``window.hacked`` if a browser executes them.
@@ -38,7 +38,7 @@ _ALGORITHMS = {
     "key_agreement": ("ec-p256", "x25519"),
     None: ("rsa-1024", "ec-p521"),
 }
-_BITS = {
+_KEY_USAGE_BITS = {
     "signature": ["digitalSignature"],
     "authentication": ["digitalSignature"],
     "key_transport": ["keyEncipherment"],
@@ -46,7 +46,7 @@ _BITS = {
 }
 
 
-def gathered_fleet(hosts: int, keys: int, seed: int = 1) -> dict:
+def build_fleet_facts(hosts: int, keys: int, seed: int = 1) -> dict:
     """Return fake audit facts for ``hosts`` hosts with ``keys`` keys in total, most of which have no finding.
 
     No real keys are generated, so that this is fast.
@@ -56,15 +56,15 @@ def gathered_fleet(hosts: int, keys: int, seed: int = 1) -> dict:
     fleet = {f"{names[number % 8]}{number // 8 + 1}.example.com": fake_facts.Host() for number in range(hosts)}
     host_list = list(fleet.values())
     for number in range(keys):
-        _add(host_list[number % hosts], number, rng)
+        _add_random_key(host_list[number % hosts], number, rng)
     return {name: host.result() for name, host in fleet.items()}
 
 
-def _add(host: fake_facts.Host, number: int, rng: random.Random) -> None:
+def _add_random_key(host: fake_facts.Host, number: int, rng: random.Random) -> None:
     """Add the facts of a random key, and usually of a certificate for it, to a host."""
     usage = rng.choices(list(_ALGORITHMS), (4, 8, 5, 3, 1))[0]
     algorithm = rng.choice(_ALGORITHMS[usage])
-    public_key = _public_key(algorithm, rng.getrandbits(256))
+    public_key = _build_fake_public_key(algorithm, rng.getrandbits(256))
     key_id = hashlib.sha256(public_key).hexdigest()
     day = f"20{rng.randint(22, 26)}-0{rng.randint(1, 9)}-1{rng.randint(0, 9)}T00:00:00Z"
     path = f"/etc/keyops/service-{number}.key"
@@ -79,7 +79,7 @@ def _add(host: fake_facts.Host, number: int, rng: random.Random) -> None:
             "algorithm": algorithm,
             "container": "pkcs8",
             "encrypted": rng.random() < 0.1,
-            "public_key": _pem(public_key),
+            "public_key": _encode_public_key_pem(public_key),
             "mode": rng.choices(("0600", "0640", "0644"), (30, 3, 1))[0],
             "owner": "root",
             "group": "root",
@@ -97,7 +97,7 @@ def _add(host: fake_facts.Host, number: int, rng: random.Random) -> None:
                 "paths": [f"/etc/keyops/service-{number}.pem"],
                 "key_id": key_id,
                 "subject": f"CN=service {number}",
-                "key_usage": _BITS[usage],
+                "key_usage": _KEY_USAGE_BITS[usage],
                 "extended_key_usage": None,
                 "ca": False,
                 "content": None,
@@ -107,31 +107,31 @@ def _add(host: fake_facts.Host, number: int, rng: random.Random) -> None:
         )
 
 
-def _public_key(algorithm: str, number: int) -> bytes:
+def _build_fake_public_key(algorithm: str, number: int) -> bytes:
     """Return a well-formed SubjectPublicKeyInfo that holds ``number`` instead of a real key, which is faster."""
     kind, _separator, size = algorithm.partition("-")
     if kind == "rsa":
         return identity.encode_rsa_public_key(1 << (int(size) - 1) | number, 65537)
-    oid = BY_WORD[algorithm].oid
+    oid = BY_NAME[algorithm].oid
     if kind == "ec":
         return identity.encode_ec_public_key(oid, b"\x04" + number.to_bytes(64, "big"))
     return identity.encode_subject_public_key_info(der.oid(oid), number.to_bytes(32, "big"))
 
 
-def _pem(public_key: bytes) -> str:
+def _encode_public_key_pem(public_key: bytes) -> str:
     return f"-----BEGIN PUBLIC KEY-----\n{base64.b64encode(public_key).decode()}\n-----END PUBLIC KEY-----\n"
 
 
-def rendered(hosts: int = 8, keys: int = 120, hostile: bool = True) -> tuple[dict, list[dict]]:
+def build_outcome_and_history(hosts: int = 8, keys: int = 120, hostile: bool = True) -> tuple[dict, list[dict]]:
     """Return an audit outcome, and a history whose last entry is the summary of that outcome."""
-    fleet = gathered_fleet(hosts, keys)
+    fleet = build_fleet_facts(hosts, keys)
     if hostile:
-        _plant(next(iter(fleet.values())))
+        _insert_hostile_strings(next(iter(fleet.values())))
     fleet["lost.example.com"] = {"failed": True, "msg": "Failed to connect to the host via ssh"}
 
-    settings = all_findings.Wanted(
+    settings = all_findings.AuditSettings(
         policy_loading.load_policy("nist-sp800-57"),
-        Moment(fake_facts.NOW, fake_facts.datetime.timedelta(days=30)),
+        AuditTime(fake_facts.NOW, fake_facts.datetime.timedelta(days=30)),
         weak_keys="off",
     )
     observed = gathered_facts.read_hosts(fleet, {})
@@ -139,8 +139,8 @@ def rendered(hosts: int = 8, keys: int = 120, hostile: bool = True) -> tuple[dic
     encryption_keys = []
     for host in observed:
         encryption_keys += [key for key in host.keys if key.usage in encryption_usages]
-    vault = VaultSeen(records={}, head=(4711, "ab" * 32))
-    evaluation = all_findings.judge_fleet(observed, vault, settings)
+    vault = ObservedVault(records={}, head=(4711, "ab" * 32))
+    evaluation = all_findings.evaluate_fleet(observed, vault, settings)
 
     first = next(finding for finding in evaluation.findings if finding.kind.id == "KL003")
     item = {"id": "KL003", "fingerprint": first.fingerprint, "reason": HOSTILE[0], "expires": "2027-01-01"}
@@ -153,10 +153,10 @@ def rendered(hosts: int = 8, keys: int = 120, hostile: bool = True) -> tuple[dic
         row["archived"] = number % 5 != 0
     outcome["summary"]["archived"] = len(encryption_keys) - len(encryption_keys) // 5
     outcome["responses"] = []
-    return outcome, _history(outcome)
+    return outcome, _build_history(outcome)
 
 
-def _plant(result: dict) -> None:
+def _insert_hostile_strings(result: dict) -> None:
     """Put the ``HOSTILE`` strings into the paths and subjects of a host's first keys and certificates."""
     for number, text in enumerate(HOSTILE):
         result["results"][number]["key"] = f"/srv/{text}.key"
@@ -164,7 +164,7 @@ def _plant(result: dict) -> None:
         result["certificates"][number]["paths"] = [f"/srv/{text}.pem"]
 
 
-def _history(outcome: dict) -> list[dict]:
+def _build_history(outcome: dict) -> list[dict]:
     """Return ten invented monthly summaries with a falling number of findings, followed by the outcome's summary."""
     summary = outcome["summary"]
     rng = random.Random(2)

@@ -26,7 +26,7 @@ class Office:
     """
 
     def __init__(self, folder):
-        self.scene = story.make_scene(folder, agents=5)
+        self.scene = story.create_scene(folder, agents=5)
         self.gone = self.scene.machine("gone")
         self.live = self.scene.machine("live")
         self.key_id = self.scene.generate(self.gone)
@@ -64,7 +64,7 @@ class Office:
         """Return the names of all objects in the vault."""
         names = []
         with open_vault({"path": str(self.path)}) as vault:
-            for prefix in paths.FOLDERS:
+            for prefix in paths.PREFIXES:
                 names.extend(vault.list(f"{prefix}/", limit=5000))
         return names
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import story
-from outside import digest, key_id, look_at_vault
+from outside import digest, inspect_vault, key_id
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
@@ -28,7 +28,7 @@ EFFECTS = (
     (Draft, "link"),
     (Draft, "rename"),
     (safe_files, "remove"),
-    (rotation_files, "keep"),
+    (rotation_files, "create_hard_link"),
     (rotation_files, "move"),
 )
 #: The usage and algorithm of each key: two encryption keys (``plain`` has no certificate) and one signing key.
@@ -40,7 +40,7 @@ KEYS = {
 
 
 @dataclass
-class Rotated:
+class RotationHost:
     """A host with keys that are archived and certified as their usage requires.
 
     Attributes:
@@ -147,7 +147,7 @@ class Rotated:
         Each key file holds a complete key, old or new. No new encryption key is in use before it is archived, and no
         old encryption key is lost.
         """
-        vault = look_at_vault(self.scene.vault_path)
+        vault = inspect_vault(self.scene.vault_path)
         for name, (content, original_id) in self.made.items():
             path = self.host.folder / f"{name}.key"
             current_id = key_id(path)
@@ -159,7 +159,7 @@ class Rotated:
 
     def check_finished(self) -> dict[str, str]:
         """Assert that every key was rotated once and no stray file remains, and return the new key IDs by name."""
-        vault = look_at_vault(self.scene.vault_path)
+        vault = inspect_vault(self.scene.vault_path)
         directory = self.host.folder
         new_ids = {}
         for name, (content, original_id) in self.made.items():
@@ -223,7 +223,7 @@ class Rotated:
             self.host.run("key_archive", keys=keys, key_owner=self.host.name, recovery_groups=self.scene.groups())
 
 
-def make_authority(folder: Path) -> Path:
+def create_ca(folder: Path) -> Path:
     """Create a CA, and return the path of the file that holds both its key and its certificate."""
     path = folder / "authority.pem"
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc"]

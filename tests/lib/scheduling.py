@@ -30,7 +30,7 @@ _VARIABLES = ("ANSIBLE_COLLECTIONS_PATH", "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH", "
 
 
 @dataclass
-class Desk:
+class ScheduleController:
     """A controller on which the role schedule installs its files below ``folder``.
 
     Attributes:
@@ -59,7 +59,7 @@ class Desk:
         """Create the passphrase-protected key that signs events, and its certificate."""
         plain = self.folder / "plain.key"
         self.log_key = self.folder / "log.key"
-        story.make_certificate(plain, self.folder / "log.pem", "log", "EC:P-256", "digitalSignature")
+        story.create_key_and_certificate(plain, self.folder / "log.pem", "log", "EC:P-256", "digitalSignature")
         passphrase_line = self.passphrase.encode() + b"\n"
         story.openssl("pkey", "-in", plain, "-aes256", "-passout", "stdin", "-out", self.log_key, stdin=passphrase_line)
         plain.unlink()
@@ -234,7 +234,7 @@ def read_objects(vault: Path, folder: str) -> list[bytes]:
         return [row[0] for row in connection.execute("SELECT content FROM object WHERE path GLOB ?", (f"{folder}/*",))]
 
 
-def cut_log(vault: Path) -> None:
+def delete_last_event(vault: Path) -> None:
     """Delete the last event from a SQLite vault, after dropping the triggers that prevent this."""
     with closing(sqlite3.connect(vault)) as connection:
         triggers = connection.execute("SELECT name FROM sqlite_master WHERE type = 'trigger'").fetchall()

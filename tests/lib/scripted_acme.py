@@ -74,7 +74,7 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 @contextlib.contextmanager
-def start_scripted(folder: Path) -> Iterator[Script]:
+def start_scripted_server(folder: Path) -> Iterator[Script]:
     """Run the server with its TLS files in the new directory ``folder``, and yield its script, which is still empty."""
     folder.mkdir()
     with ThreadingHTTPServer(("127.0.0.1", 0), _Handler) as server:

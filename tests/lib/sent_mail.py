@@ -28,13 +28,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from efs_image import CIPHERS as EFS_CIPHERS
-from efs_image import EfsFile, content_of, make_image
+from efs_image import EfsFile, build_content, create_image
 
 CIPHERS = ("-aes-256-cbc", "-aes-128-cbc", "-des3", "-aes-256-gcm")
 #: Every third message is stored in the mbox file.
-IN_MBOX = 3
+MBOX_INTERVAL = 3
 #: Every tenth message is signed by its sender before it is encrypted.
-SIGNED = 10
+SIGNED_INTERVAL = 10
 
 
 def openssl(*arguments: object, stdin: bytes = b"") -> bytes:
@@ -76,7 +76,7 @@ class Sender:
     def message(self, number: int, stranger: bool) -> tuple[bytes, bytes]:
         """Return an S/MIME message and its plaintext. With ``stranger``, an unrelated recipient replaces the owner."""
         content = self.content(number)
-        if number % SIGNED == 0:
+        if number % SIGNED_INTERVAL == 0:
             signer = ["-signer", self.certificate, "-inkey", self.key]
             content = openssl("cms", "-sign", "-nodetach", "-outform", "SMIME", *signer, stdin=content)
             content = content.replace(b"\r\n", b"\n").replace(b"\n", b"\r\n")  # as it will be encrypted
@@ -99,7 +99,7 @@ class Sender:
         return [CIPHERS[number % len(CIPHERS)], "-recip", self.certificate, *options]
 
 
-def broken(message: bytes, number: int) -> bytes:
+def corrupt_message(message: bytes, number: int) -> bytes:
     """Corrupt a message. Depending on ``number``, truncate it, damage the CMS header, or flip ciphertext bits."""
     header, separator, body = message.partition(b"\n\n")
     lines = body.splitlines(keepends=True)
@@ -110,19 +110,19 @@ def broken(message: bytes, number: int) -> bytes:
     return header + separator + b"".join(lines)
 
 
-def make_volume(image: Path, certificates: list[Path]) -> dict[str, str]:
+def create_efs_volume(image: Path, certificates: list[Path]) -> dict[str, str]:
     """Create an NTFS image with an EFS file per certificate and cipher, and return the base64 plaintexts by path."""
     files = []
     for certificate in certificates:
         for cipher in EFS_CIPHERS:
             path = f"Users/alice/{certificate.stem}/{cipher}.bin"
-            content = content_of(f"{certificate.stem} {cipher}", 30_000)
+            content = build_content(f"{certificate.stem} {cipher}", 30_000)
             files.append(EfsFile(path, content, [certificate.read_text()], (), cipher))
-    make_image(image, files)
+    create_image(image, files)
     return {file.path: base64.b64encode(file.content).decode() for file in files}
 
 
-def make(certificates: Path, folder: Path, count: int, volume: str = "") -> dict:
+def create_mail_and_files(certificates: Path, folder: Path, count: int, volume: str = "") -> dict:
     """Create the mail, the CMS files and the optional NTFS image, and return the content of ``expected.json``."""
     for name in ("mail/maildir/cur", "mail/maildir/new", "mail/maildir/tmp", "files", "sender"):
         (folder / name).mkdir(parents=True)
@@ -143,9 +143,9 @@ def make(certificates: Path, folder: Path, count: int, volume: str = "") -> dict
     failing: dict[str, list] = {"maildir": [], "mbox": []}
     with (folder / "mail/archive.mbox").open("wb") as mbox:
         for number, (message, content) in enumerate(messages):
-            kind = "mbox" if number % IN_MBOX == 0 else "maildir"
+            kind = "mbox" if number % MBOX_INTERVAL == 0 else "maildir"
             if number in corrupted:
-                message = broken(message, number)
+                message = corrupt_message(message, number)
             if kind == "mbox":
                 mbox.write(b"From sender@example.org Mon Nov  2 10:00:00 2026\n" + message.rstrip(b"\n") + b"\n\n")
             else:
@@ -161,11 +161,11 @@ def make(certificates: Path, folder: Path, count: int, volume: str = "") -> dict
         expected["files"][number] = base64.b64encode(content).decode()
     if volume:
         with_rsa = [path for path in recipients if b"rsaEncryption" in path.with_suffix(".txt").read_bytes()]
-        expected["volume"] = make_volume(folder / volume, with_rsa)
+        expected["volume"] = create_efs_volume(folder / volume, with_rsa)
     known = {"expected": expected, "failing": failing}
     (folder / "expected.json").write_text(json.dumps(known))
     return known
 
 
 if __name__ == "__main__":
-    make(Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]), *sys.argv[4:])
+    create_mail_and_files(Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]), *sys.argv[4:])

@@ -19,15 +19,15 @@ _BYTES = 3
 _TEMPLATE = 4
 _MECHANISMS = 5
 #: Values of these kinds have a length prefix. This is the size in bytes of the unit that the prefix counts.
-_COUNTED = {_BYTES: 1, _TEMPLATE: 1, _MECHANISMS: 8}
+_LENGTH_UNITS = {_BYTES: 1, _TEMPLATE: 1, _MECHANISMS: 8}
 _CLASS = 0x0
 _KEY_TYPE = 0x100
 _PRIVATE_KEY = 3
 #: The attributes with key material: CKA_EC_PARAMS, CKA_VALUE, and CKA_MODULUS to CKA_COEFFICIENT.
-_NUMBERS = (0x180, 0x11, *range(0x120, 0x129))
+_KEY_MATERIAL_ATTRIBUTES = (0x180, 0x11, *range(0x120, 0x129))
 
 
-def _read(content: bytes) -> list[tuple[int, int, bytes]]:
+def _parse_attributes(content: bytes) -> list[tuple[int, int, bytes]]:
     """Parse an object file into the type, kind and value of each attribute."""
     offset = 8
     attributes = []
@@ -37,37 +37,37 @@ def _read(content: bytes) -> list[tuple[int, int, bytes]]:
         offset += 16
         size = {_BOOL: 1, _NUMBER: 8}.get(kind)
         if size is None:
-            size = _COUNTED[kind] * int.from_bytes(content[offset : offset + 8], "big")
+            size = _LENGTH_UNITS[kind] * int.from_bytes(content[offset : offset + 8], "big")
             offset += 8
         attributes.append((attribute_type, kind, content[offset : offset + size]))
         offset += size
     return attributes
 
 
-def _written(generation: bytes, attributes: list[tuple[int, int, bytes]]) -> bytes:
+def _encode_object(generation: bytes, attributes: list[tuple[int, int, bytes]]) -> bytes:
     """Encode a generation number and attributes as an object file."""
     parts = [generation]
     for attribute_type, kind, value in attributes:
         parts.append(attribute_type.to_bytes(8, "big"))
         parts.append(kind.to_bytes(8, "big"))
-        if kind in _COUNTED:
-            length = len(value) // _COUNTED[kind]
+        if kind in _LENGTH_UNITS:
+            length = len(value) // _LENGTH_UNITS[kind]
             parts.append(length.to_bytes(8, "big"))
         parts.append(value)
     return b"".join(parts)
 
 
-def take_numbers(path: Path) -> bool:
+def erase_key_material(path: Path) -> bool:
     """Erase the key material in an object file if it holds a private key, and return whether it holds one."""
     content = path.read_bytes()
-    attributes = _read(content)
-    assert _written(content[:8], attributes) == content
+    attributes = _parse_attributes(content)
+    assert _encode_object(content[:8], attributes) == content
     if (_CLASS, _NUMBER, _PRIVATE_KEY.to_bytes(8, "big")) not in attributes:
         return False
 
     emptied = []
     for attribute_type, kind, value in attributes:
-        new_value = b"" if attribute_type in _NUMBERS else value
+        new_value = b"" if attribute_type in _KEY_MATERIAL_ATTRIBUTES else value
         emptied.append((attribute_type, kind, new_value))
-    path.write_bytes(_written(content[:8], emptied))
+    path.write_bytes(_encode_object(content[:8], emptied))
     return True

@@ -21,7 +21,7 @@ from pathlib import Path
 import tokens
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from cryptography.hazmat.primitives import serialization
-from made_keys import make_certificate
+from made_keys import create_key_and_certificate
 from ordinary_user import drop_unreadable_ssh_files
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _vault_match
@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_post_quantum_key import run as make_key
 from ansible_collections.keyops.lifecycle.plugins.modules import agent_post_quantum_key
@@ -48,7 +48,7 @@ _PLUGINS = "ansible_collections.keyops.lifecycle.plugins"
 
 
 @functools.cache
-def _parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callable[[ControllerTask], dict]]:
+def _load_module_parts(module: str) -> tuple[dict, Callable[[HostTask], FlowResult], Callable[[ControllerTask], dict]]:
     """Return a module's argument spec and the ``run`` functions of its host side and its controller side."""
     definition = importlib.import_module(f"{_PLUGINS}.modules.{module}")
     controller = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{module}")
@@ -111,7 +111,7 @@ class Machine:
         Raises:
             KeyopsError: The error that the user would see. A HostFailed is converted back to its original class.
         """
-        spec, flow, process = _parts(module)
+        spec, flow, process = _load_module_parts(module)
         if "state_dir" in spec:
             options.setdefault("state_dir", str(self.folder / "state"))
         vault_options = options.pop("vault", {"backend": "sqlite", "path": str(self.vault_path)})
@@ -138,7 +138,7 @@ class Machine:
                 failed = HostFailed({"failed": True, "msg": str(error), "error_class": type(error).__name__})
                 raise failed from error
             results, back = json.loads(json.dumps([outcome.results, outcome.relay]))
-            assert digest_of(results, back) == digest_of(outcome.results, outcome.relay)
+            assert compute_result_digest(results, back) == compute_result_digest(outcome.results, outcome.relay)
             if self.on_reply:
                 results, back = self.on_reply(step, results, back)
             raw = {**outcome.extra, "changed": outcome.changed, "results": results, "warnings": outcome.warnings}
@@ -333,11 +333,11 @@ def make_agent(
     if wrapping:
         keys.append(("wrapping", wrapping, "keyEncipherment"))
     for kind, key_type, usage in keys:
-        make_certificate(folder / f"{kind}.key", folder / f"{kind}.pem", f"{name} {kind}", key_type, usage)
+        create_key_and_certificate(folder / f"{kind}.key", folder / f"{kind}.pem", f"{name} {kind}", key_type, usage)
     return Agent(name, folder)
 
 
-def signing_entry(private_key: object, **changed: object) -> SigningKey:
+def build_signing_entry(private_key: object, **changed: object) -> SigningKey:
     """Build the signing register's entry for a private key object of cryptography. ``changed`` overrides fields."""
     public_key = private_key.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
@@ -397,7 +397,7 @@ class Scene:
         key = host.folder / "requester.key"
         certificate = host.folder / "requester.pem"
         if not key.exists():
-            make_certificate(key, certificate, "requester", "EC:P-256", "digitalSignature")
+            create_key_and_certificate(key, certificate, "requester", "EC:P-256", "digitalSignature")
         return {"signing_key": str(key), "signing_certificate": str(certificate)}
 
     def ask(self, host: Machine, key_ids: list[str], owner: str | None = None, **options: object) -> str:
@@ -413,7 +413,7 @@ class Scene:
         return host.run("key_recovery", request_id=request_id, keys=[item], **options)
 
 
-def make_scene(folder: Path, agents: int = 3) -> Scene:
+def create_scene(folder: Path, agents: int = 3) -> Scene:
     """Create a simulated fleet with new recovery agents below a directory."""
     scene = Scene(folder)
     scene.agents = [make_agent(folder / "agents", f"agent-{number}", "EC:P-256") for number in range(1, agents + 1)]

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.modules import csr, private_key
 
-SEALED = "cd" * 32
+SEALED_KEY_DIGEST = "cd" * 32
 
 
 @dataclass
@@ -64,7 +64,7 @@ class TokenHost:
 
     def archived(self, row: dict) -> None:
         """Write a receipt for the key in a result row, as if the key had been archived."""
-        receipt = Receipt(row["key_id"], row["usage"], SEALED, 1, "ef" * 32)
+        receipt = Receipt(row["key_id"], row["usage"], SEALED_KEY_DIGEST, 1, "ef" * 32)
         _receipts.write_receipts(str(self.state), [receipt])
 
     def tool(self, *arguments: str) -> subprocess.CompletedProcess[str]:

@@ -27,12 +27,12 @@ from typing import IO
 
 from killing import fork
 
-_LIMIT = 600
+_TIMEOUT_SECONDS = 600
 _servers: dict[tuple, subprocess.Popen[str]] = {}
 
 
 @dataclass(frozen=True)
-class Ended:
+class ProcessResult:
     """The result of a process that has exited.
 
     Attributes:
@@ -45,7 +45,7 @@ class Ended:
     seconds: float
 
 
-def run(prefix: list[str], code: str, stdin: str, environment: dict[str, str]) -> Ended:
+def run(prefix: list[str], code: str, stdin: str, environment: dict[str, str]) -> ProcessResult:
     """Run Python code in a separate process, with the given standard input and environment."""
     # The process ID keeps a forked test process from using its parent's server.
     server_key = (os.getpid(), threading.get_ident(), *prefix)
@@ -61,7 +61,7 @@ def run(prefix: list[str], code: str, stdin: str, environment: dict[str, str]) -
     server.stdin.flush()
     answer = server.stdout.readline()
     assert answer, "the server of token processes has ended"
-    return Ended(*json.loads(answer))
+    return ProcessResult(*json.loads(answer))
 
 
 def _serve() -> None:
@@ -73,7 +73,7 @@ def _serve() -> None:
             files[0].write(stdin)
             files[0].seek(0)
             gc.freeze()  # Otherwise, garbage collection in the child would copy all memory pages.
-            pid = fork(partial(_become, code, environment, files))
+            pid = fork(partial(_execute_in_child, code, environment, files))
             _pid, status, usage = os.wait4(pid, 0)
             for file in files:
                 file.seek(0)
@@ -86,13 +86,13 @@ def _serve() -> None:
         sys.stdout.flush()
 
 
-def _become(code: str, environment: dict[str, str], files: list[IO[str]]) -> None:
+def _execute_in_child(code: str, environment: dict[str, str], files: list[IO[str]]) -> None:
     """Execute the code in the forked process, and report the modules that the server should import for later ones.
 
     Args:
         files: The files for standard input, standard output, standard error and the names of the imported modules.
     """
-    signal.alarm(_LIMIT)
+    signal.alarm(_TIMEOUT_SECONDS)
     os.environ.clear()
     os.environ.update(environment)
     for number, file in enumerate(files[:3]):

@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
-_MAKE = """
+_GENERATE_PROGRAM = """
 import base64, json, sys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, library, objects, session
 asked = json.load(sys.stdin)
@@ -45,7 +45,7 @@ with session.opened(token, asked["pin"], writable=True) as opened:
         made.append(base64.b64encode(kept.private.public_key).decode())
 print(json.dumps({"made": made}))
 """
-_REMOVE = """
+_REMOVE_PROGRAM = """
 import json, sys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library, objects, session
 asked = json.load(sys.stdin)
@@ -59,7 +59,7 @@ print(json.dumps({"removed": len(mine)}))
 
 
 #: A program that exports a private key from its token, wrapped to a key that the test holds.
-_OUT = """
+_EXPORT_PROGRAM = """
 import base64, json, sys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library, objects, session, wrapping
 asked = json.load(sys.stdin)
@@ -110,13 +110,13 @@ class Host:
     def make(self, *specs: dict, token: str = "ops") -> list[bytes]:
         """Generate extractable keys from specs (``algorithm``, ``usage``, ``label``); return the DER public keys."""
         keys = [{"extractable": True, **spec} for spec in specs]
-        answer = self.store.python(_MAKE, library=self.store.library, token=token, pin=self.pin, keys=keys)
-        return [canonical.decode(text) for text in answer["made"]]
+        answer = self.store.python(_GENERATE_PROGRAM, library=self.store.library, token=token, pin=self.pin, keys=keys)
+        return [canonical.decode_base64(text) for text in answer["made"]]
 
     def remove(self, label: str, token: str) -> int:
         """Destroy the token objects with a label, and return how many there were."""
         about = {"library": self.store.library, "token": token, "pin": self.pin, "label": label}
-        return self.store.python(_REMOVE, **about)["removed"]
+        return self.store.python(_REMOVE_PROGRAM, **about)["removed"]
 
     def tool(self, *arguments: str, token: str = "ops", stdin: str = "") -> str:
         """Run ``pkcs11-tool`` logged in to a token, assert that it succeeds, and return its output."""
@@ -144,21 +144,23 @@ class Host:
         return self.tool("--list-objects", token=token)
 
 
-def taken_out(host: Host, label: str) -> Any:
+def export_private_key(host: Host, label: str) -> Any:
     """Export an extractable private key from the token ``ops``, and return it as a key object of cryptography."""
     transport_key = rsa.generate_private_key(65537, 2048)
     public_key = transport_key.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
     source = {"library": host.store.library, "token": "ops", "pin": host.pin, "label": label}
-    exported = host.store.python(_OUT, to=canonical.encode(public_key), **source)
+    exported = host.store.python(_EXPORT_PROGRAM, to=canonical.encode_base64(public_key), **source)
 
-    session_key = transport_key.decrypt(canonical.decode(exported["key"]), wrapped_key_open.make_oaep(exported["hash"]))
-    pkcs8 = wrapped_key_open.unwrap(session_key, exported["wrapping"], canonical.decode(exported["blob"]))
+    session_key = transport_key.decrypt(
+        canonical.decode_base64(exported["key"]), wrapped_key_open.build_oaep_padding(exported["hash"])
+    )
+    pkcs8 = wrapped_key_open.unwrap(session_key, exported["wrapping"], canonical.decode_base64(exported["blob"]))
     return serialization.load_der_private_key(pkcs8, None)
 
 
-def encrypted(folder: Path, public_key: bytes, text: bytes) -> Path:
+def encrypt_with_openssl(folder: Path, public_key: bytes, text: bytes) -> Path:
     """Encrypt the text to an RSA public key with openssl, and return the path of the ciphertext."""
     key = folder / "public.der"
     path = folder / "encrypted"
@@ -170,7 +172,7 @@ def encrypted(folder: Path, public_key: bytes, text: bytes) -> Path:
     return path
 
 
-def decrypted(host: Host, path: Path, public_key: bytes, token: str) -> bytes:
+def decrypt_on_token(host: Host, path: Path, public_key: bytes, token: str) -> bytes:
     """Decrypt a file with ``pkcs11-tool`` and the token's RSA key that matches ``public_key``."""
     result = path.with_suffix(".out")
     arguments = ["--decrypt", "--mechanism", "RSA-PKCS", "--id", canonical.hash_bytes(public_key)[:40]]
@@ -178,7 +180,7 @@ def decrypted(host: Host, path: Path, public_key: bytes, token: str) -> bytes:
     return result.read_bytes()
 
 
-def agreed(host: Host, folder: Path, public_key: bytes, token: str, curve: str = "P-256") -> bool:
+def derives_same_secret(host: Host, folder: Path, public_key: bytes, token: str, curve: str = "P-256") -> bool:
     """Return whether the token's EC key and a new openssl key derive the same ECDH secret."""
     other = folder / "other.pem"
     own = folder / "own.der"
@@ -194,7 +196,9 @@ def agreed(host: Host, folder: Path, public_key: bytes, token: str, curve: str =
     return result.read_bytes() == secret
 
 
-def agents(folder: Path, names: tuple[str, ...] = ("agent-1", "agent-2", "agent-3")) -> list[story.Agent]:
+def create_wrapping_agents(
+    folder: Path, names: tuple[str, ...] = ("agent-1", "agent-2", "agent-3")
+) -> list[story.Agent]:
     """Create up to three recovery agents with wrapping certificates and different types of encryption key."""
     kinds = ("RSA:2048", "EC:P-256", "EC:P-384")
     return [story.make_agent(folder, name, kind, wrapping="RSA:2048") for name, kind in zip(names, kinds)]
@@ -226,7 +230,7 @@ def archive_as_another_token(
     for agent in groups[0].agents:
         wrapping_key = x509.load_der_x509_certificate(agent.wrapping_certificate).public_key()
         mac = CMAC(algorithms.AES(session_key))
-        mac.update(wrapped_key.write_statement(key_id, owner, "office", agent.agent_id))
+        mac.update(wrapped_key.build_mac_input(key_id, owner, "office", agent.agent_id))
         method = padding.OAEP(padding.MGF1(hashes.SHA256()), hashes.SHA256(), None)
         keys["office", agent.agent_id] = wrapped_key.WrappedKey(
             wrapping,
@@ -240,8 +244,8 @@ def archive_as_another_token(
     blob = _WRAP[wrapping](session_key, content)
     sealed = seal_token_key(wrapped_key.TokenKey(facts, wrapping, blob, keys), "key_agreement", owner, groups)
     with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, False) as vault:
-        vault.create(new_archives.objects_of(sealed))
-        story.add_record(vault, new_archives.record_of(sealed, facts, host="mail2", place="pkcs11:token=t;object=o"))
+        vault.create(new_archives.build_vault_objects(sealed))
+        story.add_record(vault, new_archives.build_record(sealed, facts, host="mail2", place="pkcs11:token=t;object=o"))
     return public_key
 
 

@@ -219,7 +219,7 @@ def tpm(folder: Path) -> Iterator[Store]:
     )
     for name in ("state", "store"):
         (folder / name).mkdir(parents=True)
-    port = _two_free_ports()
+    port = _find_two_free_ports()
     bus = folder / "bus"
     swtpm = ["swtpm", "socket", "--tpm2", "--tpmstate", f"dir={folder}/state", "--flags", "not-need-init,startup-clear"]
     swtpm += ["--server", f"type=tcp,port={port},disconnect", "--ctrl", f"type=tcp,port={port + 1}"]
@@ -233,7 +233,7 @@ def tpm(folder: Path) -> Iterator[Store]:
     }
     with ExitStack() as stack:
         chip = stack.enter_context(running(swtpm, folder / "swtpm.log"))
-        wait_for(lambda: _answers(port), chip, folder / "swtpm.log")
+        wait_for(lambda: _is_port_open(port), chip, folder / "swtpm.log")
         dbus = ["dbus-daemon", "--session", "--nofork", "--nopidfile", f"--address={address}"]
         started = stack.enter_context(running(dbus, folder / "dbus.log"))
         wait_for(bus.exists, started, folder / "dbus.log")
@@ -276,13 +276,13 @@ def wait_for(
         time.sleep(0.05)
 
 
-def _answers(port: int) -> bool:
+def _is_port_open(port: int) -> bool:
     """Return whether a loopback TCP port accepts connections."""
     with socket.socket() as connection:
         return connection.connect_ex(("127.0.0.1", port)) == 0
 
 
-def _two_free_ports() -> int:
+def _find_two_free_ports() -> int:
     """Return the first of two consecutive free ports. swtpm's control channel is expected on the second."""
     for _attempt in range(50):
         # This range is below the system's ephemeral ports.

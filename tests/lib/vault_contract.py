@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 KEY = "5" * 64
 
-NO_NAMES = [
+INVALID_NAMES = [
     "",
     "events",
     "events/",
@@ -92,7 +92,7 @@ class VaultContract:
         assert vault.exists(["sealed/a"]) == frozenset()
 
     def test_refuses_what_is_no_name(self, vault):
-        for path in NO_NAMES:
+        for path in INVALID_NAMES:
             with pytest.raises(ObjectNameError):
                 vault.create({"events/1": b"", path: b""})
             for operation in (vault.exists, vault.read, vault.destroy):

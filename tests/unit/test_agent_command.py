@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import read_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_agent
 from keyops_agent import cli, directory, passphrases
 
 OLD, NEW = "old passphrase", "neu: größer"
@@ -55,7 +55,7 @@ def own(enrolled, tmp_path):
 
 def test_enrolling_again_changes_nothing(own):
     before = read_files(own, "*.*")
-    assert read_agent("a group", yaml.safe_load(before["agent.yml"]), times.now()).name == "Müller, Anna"
+    assert parse_agent("a group", yaml.safe_load(before["agent.yml"]), times.now()).name == "Müller, Anna"
     assert run(own, "enrol", "Müller, Anna").exit_code == 0 and run(own, "enrol", "ben").exit_code == 1
     assert read_files(own, "*.*") == before
 
@@ -65,7 +65,7 @@ def test_expired_certificates_are_renewed_for_the_same_keys(own, monkeypatch):
     monkeypatch.setattr(times, "now", lambda: later)
     assert "renew" in run(own, "check").output
     assert run(own, "renew").exit_code == 0 and run(own, "check").exit_code == 0 and read_files(own) == keys
-    assert read_agent("a group", yaml.safe_load((own / "agent.yml").read_text()), later)
+    assert parse_agent("a group", yaml.safe_load((own / "agent.yml").read_text()), later)
 
 
 @pytest.mark.parametrize("name", ["encryption", "signing", "wrapping", "post-quantum"])
@@ -77,10 +77,10 @@ def test_a_damaged_key_fails_the_check_and_keeps_all_passphrases(own, name):
 
 
 def test_a_new_passphrase(own):
-    parts = {name: key_file.read_parts(content, OLD) for name, content in read_files(own).items()}
+    parts = {name: key_file.read_pkcs8_fields(content, OLD) for name, content in read_files(own).items()}
     assert run(own, "passphrase", typed=["wrong", NEW, NEW]).exit_code == 1
     assert run(own, "passphrase", typed=["wrong", OLD, NEW, NEW]).exit_code == 0
-    assert {name: key_file.read_parts(content, NEW) for name, content in read_files(own).items()} == parts
+    assert {name: key_file.read_pkcs8_fields(content, NEW) for name, content in read_files(own).items()} == parts
     story.openssl("pkey", "-in", own / "signing.key", "-passin", "stdin", "-noout", stdin=NEW.encode())
 
 

@@ -42,14 +42,14 @@ _SOURCE = re.compile(r"(?<![\w*/.<>{}$-])(?!(?:[\w.-]+/)*NAME\.)(?:[\w.-]+/)*[\w
 def test_tables_are_those_of_the_code(page: str) -> None:
     text = (CHECKOUT / page).read_text()
     remedy = "run tests/tools/with-env python tests/lib/page_tables.py"
-    assert page_tables.updated(page, text) == text, remedy
+    assert page_tables.update_page(page, text) == text, remedy
 
 
 @pytest.mark.parametrize("role", page_tables.ROLES)
 def test_the_example_of_a_role_sets_its_required_variables_and_no_unknown_ones(role: str) -> None:
     example = (CHECKOUT / "roles" / role / "README.md").read_text().split("```yaml\n")[1].split("```")[0]
     (play,) = yaml.safe_load(example)
-    options = page_tables.entry_points(role)["main"]["options"]
+    options = page_tables.read_entry_points(role)["main"]["options"]
     assert f"keyops.lifecycle.{role}" in play["roles"]
     assert {name for name in options if options[name].get("required")} <= set(play.get("vars", {})) <= set(options)
 
@@ -64,7 +64,7 @@ def test_every_refusal_of_a_key_is_in_the_table() -> None:
     classes = {cls.__name__ for cls in _errors.ArchiveRefusal.__subclasses__()} - {"DestroyedRefused"}
     assert "| `HandoverDeclinedRefused` |" in (CHECKOUT / "docs/reference/usage.md").read_text()
     classes.remove("HandoverDeclinedRefused")  # not about usage, so it is among the other refusals
-    assert classes <= set(re.findall(r"\w+Refused|EvidenceNotReadable", page_tables.refusals()))
+    assert classes <= set(re.findall(r"\w+Refused|EvidenceNotReadable", page_tables.render_refusals()))
 
 
 def anchors(page: Path) -> set[str]:

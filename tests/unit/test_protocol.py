@@ -36,7 +36,7 @@ def find_typed_dict(annotation):
 def check_members(declared, spec, path):
     members = typing.get_type_hints(declared)
     # The action opens the vaults and removes their options.
-    expected = set(spec) - set(_options.list_vaults(spec))
+    expected = set(spec) - set(_options.list_vault_options(spec))
     assert set(members) == expected, path
     for name, annotation in members.items():
         option = spec[name]

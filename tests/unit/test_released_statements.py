@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
     post_quantum_keys,
     post_quantum_layer_open,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, survey
 
 ARCHIVES = sorted(Path(__file__).parents[1].glob("released/statements/*.tar.xz"))
@@ -131,7 +131,7 @@ def test_a_merged_proof_and_the_logs(old: Released) -> None:
 def test_the_signing_register_and_key_locations(old: Released) -> None:
     with story.open_vault({"path": str(old.path)}, True) as vault:
         assert signing_register.find_proven(vault, [old.ids["signing"], old.ids["plain"]]) == {old.ids["signing"]}
-        assert old.ids["plain"] in places.find_expected(vault, "mail1").values()
+        assert old.ids["plain"] in location_notes.find_expected(vault, "mail1").values()
 
 
 @pytest.mark.parametrize("name", ["plain", "layered"])

@@ -63,15 +63,15 @@ def _read(vector: dict, folder: Path) -> bytes | None:
         return None
     data = base64.b64decode(vector["data"])
     if kind == "sealed-key":
-        return cms_open.open_with_kek(data, vector["kek_id"], bytes.fromhex(vector["kek"]))
+        return cms_open.decrypt_with_kek(data, vector["kek_id"], bytes.fromhex(vector["kek"]))
     if kind == "sealed-share":
-        return cms_open.open_with_key(data, _private_key(vector), base64.b64decode(vector["recipient"]))
+        return cms_open.decrypt_with_key(data, _private_key(vector), base64.b64decode(vector["recipient"]))
     if kind == "post-quantum-layer":
         private_key = post_quantum_keys.load(base64.b64decode(vector["private_key"]))
         return post_quantum_layer_open.remove_layer(data, private_key, vector["digest"])
     if kind == "wrapped-key":
         share = share_text.parse(data)
-        session_key = wrapped_key_open.open_proven(share, _private_key(vector))
+        session_key = wrapped_key_open.decrypt_session_key(share, _private_key(vector))
         return wrapped_key_open.unwrap(session_key, share.wrapping, base64.b64decode(vector["blob"]))
     if kind == "dsse":
         return public_keys.verify(data, vector["payload_type"], base64.b64decode(vector["certificate"]))

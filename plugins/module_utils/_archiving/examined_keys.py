@@ -29,24 +29,27 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering as evidences
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import judge, judge_declared
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_certificates import Findings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import Findings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import (
+    check_archivable,
+    check_declared_usage,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.ssh import SshPlaces
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.ssh import SshPaths
 
 #: Refusals for a lack of evidence, as opposed to evidence against the key.
 _LACK_OF_EVIDENCE = (UnknownUsageRefused, DeclaredUsageOnlyRefused)
 
 
 @dataclass(frozen=True)
-class Examined:
+class ExaminedKey:
     """One item of ``keys``, and whether its key may be archived.
 
     Attributes:
         evidence: None if the key is lost, or if an earlier task would have generated it (check mode).
         usage: Set if the key may be archived.
         refusal: Set if the key may not be archived.
-        stays_inside: Why the token does not wrap the key again. The key has a receipt, so only the controller knows
+        wrap_error: Why the token does not wrap the key again. The key has a receipt, so only the controller knows
             whether that is needed.
         lost: Whether the key is missing although an archived key is expected at its location.
     """
@@ -56,12 +59,12 @@ class Examined:
     receipt: Receipt | None = None
     usage: str | None = None
     refusal: KeyopsError | None = None
-    stays_inside: KeyopsError | None = None
+    wrap_error: KeyopsError | None = None
     lost: bool = False
 
 
 @contextlib.contextmanager
-def open_tokens(task: HostTask[Options]) -> Iterator[Any]:
+def open_task_tokens(task: HostTask[Options]) -> Iterator[Any]:
     """Open the tokens of the task's keys and yield their ``TokenKeys``, or None if all keys are in files."""
     items = [item for item in task.params["keys"] if reference.is_token(item["key"])]
     if not items:
@@ -71,17 +74,17 @@ def open_tokens(task: HostTask[Options]) -> Iterator[Any]:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_from_tokens
 
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    with keys_from_tokens.opened(items, state_dir, task.check_mode) as token_keys:
+    with keys_from_tokens.open_keys(items, state_dir, task.check_mode) as token_keys:
         yield token_keys
 
 
-def examine(
+def examine_keys(
     task: HostTask[Options],
     reader: KeyReader,
     token_keys: Any,
     expected: Iterable[str] = (),
     opened_before: Iterable[str] = (),
-) -> tuple[list[Examined], list[str]]:
+) -> tuple[list[ExaminedKey], list[str]]:
     """Evaluate whether each key may be archived, and return the results and warnings.
 
     An unreadable key file is an error, not a refusal.
@@ -95,14 +98,14 @@ def examine(
     optional_locations = expected_locations
     if task.check_mode:
         optional_locations = {item["key"] for item in items}
-    all_facts = keys_to_archive.read_all(items, optional_locations, reader, token_keys)
+    all_facts = keys_to_archive.read_public_facts(items, optional_locations, reader, token_keys)
     existing = [(item, facts) for item, facts in zip(items, all_facts) if facts]
-    keys_to_archive.check_repeated(existing)
-    subjects = [_make_subject(item, facts) for item, facts in existing]
+    keys_to_archive.check_duplicates(existing)
+    subjects = [_build_evidence_subject(item, facts) for item, facts in existing]
 
     token_findings = token_keys.findings if token_keys else Findings()
     # Each call has only some of the keys, and these files may belong to the others.
-    opened = frozenset(reader.opened).union(opened_before)
+    opened = frozenset(reader.decrypted_digests).union(opened_before)
     findings = Findings((*reader.certificates, *token_findings.certificates), opened=opened)
     gathered = _gather_evidence(task.params, subjects, findings)
 
@@ -111,25 +114,27 @@ def examine(
     for item, facts in zip(items, all_facts):
         if facts:
             evidence, receipt = next(evidence_with_receipts)
-            examined.append(judge_key(item, evidence, receipt, token_keys))
+            examined.append(evaluate_key(item, evidence, receipt, token_keys))
         else:
-            examined.append(_judge_missing(item, item["key"] in expected_locations))
+            examined.append(_evaluate_missing_key(item, item["key"] in expected_locations))
 
     skipped = [*gathered.not_looked_at, *token_findings.not_looked_at]
     warnings = [f"not examined for usage evidence: {text}" for text in skipped]
-    return refuse_in_every_file(examined), warnings
+    return apply_refusals_to_copies(examined), warnings
 
 
-def _gather_evidence(params: Options, subjects: list[evidences.Subject], findings: Findings) -> evidences.Gathered:
+def _gather_evidence(
+    params: Options, subjects: list[evidences.KeyToExamine], findings: Findings
+) -> evidences.GatheredEvidence:
     """Search this host for evidence of the keys' usage, in addition to the certificates in ``findings``."""
-    _check_absolute("search", params["search"])
-    _check_absolute("authorized_keys", params["authorized_keys"])
-    ssh_paths = SshPlaces(extra=tuple(params["authorized_keys"]))
+    _require_absolute_paths("search", params["search"])
+    _require_absolute_paths("authorized_keys", params["authorized_keys"])
+    ssh_paths = SshPaths(extra=tuple(params["authorized_keys"]))
     state_dir = _receipts.choose_state_dir(params["state_dir"])
     return evidences.gather(subjects, state_dir, params["search"], ssh_paths, findings)
 
 
-def refuse_in_every_file(examined: list[Examined]) -> list[Examined]:
+def apply_refusals_to_copies(examined: list[ExaminedKey]) -> list[ExaminedKey]:
     """Return the keys, with the refusal of a key in one file applied to its copies in all other files."""
     # The last refusal wins, so a mere lack of evidence hides no other refusal.
     ranked = sorted(examined, key=lambda key: not isinstance(key.refusal, _LACK_OF_EVIDENCE))
@@ -147,46 +152,46 @@ def refuse_in_every_file(examined: list[Examined]) -> list[Examined]:
     return results
 
 
-def _check_absolute(option: str, paths: list[str]) -> None:
+def _require_absolute_paths(option: str, paths: list[str]) -> None:
     """Raise OptionError for a relative path, which would depend on the module's working directory."""
     for path in paths:
         if not os.path.isabs(path):
             raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
 
 
-def _make_subject(item: KeyItem, facts: KeyFacts) -> evidences.Subject:
+def _build_evidence_subject(item: KeyItem, facts: KeyFacts) -> evidences.KeyToExamine:
     """Describe a key for the search for usage evidence, and read the certificates that its item names."""
     path = ""
     if not reference.is_token(item["key"]):
-        path = reference.parse_stored(item["key"])[0]
-    named = evidences.read_named(item["certificates"])
-    own = certificate_files.read_own(item.get("certificate"), facts.key_id, None)
-    return evidences.Subject(facts, path, item["usage"], (*named, *own), item["accept_declared_usage"])
+        path = reference.parse_path_and_name(item["key"])[0]
+    named = evidences.read_named_certificates(item["certificates"])
+    own = certificate_files.read_key_certificates(item.get("certificate"), facts.key_id, None)
+    return evidences.KeyToExamine(facts, path, item["usage"], (*named, *own), item["accept_declared_usage"])
 
 
-def judge_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None, token_keys: Any) -> Examined:
+def evaluate_key(item: KeyItem, evidence: Evidence, receipt: Receipt | None, token_keys: Any) -> ExaminedKey:
     """Evaluate whether an existing key may be archived, and return it with its usage or its refusal."""
     try:
-        usage = judge(evidence)
+        usage = check_archivable(evidence)
     except ArchiveRefusal as refusal:
-        return Examined(item, evidence, receipt, refusal=refusal)
+        return ExaminedKey(item, evidence, receipt, refusal=refusal)
 
     try:
         if evidence.facts.container == "token":
             token_keys.require_wrappable(item)
     except NotWrappable as refusal:
         if receipt is None:
-            return Examined(item, evidence, refusal=refusal)
-        return Examined(item, evidence, receipt, usage=usage, stays_inside=refusal)
-    return Examined(item, evidence, receipt, usage=usage)
+            return ExaminedKey(item, evidence, refusal=refusal)
+        return ExaminedKey(item, evidence, receipt, usage=usage, wrap_error=refusal)
+    return ExaminedKey(item, evidence, receipt, usage=usage)
 
 
-def _judge_missing(item: KeyItem, is_lost: bool) -> Examined:
+def _evaluate_missing_key(item: KeyItem, is_lost: bool) -> ExaminedKey:
     """Report a missing key as lost, or evaluate its declared usage if it does not exist yet (check mode)."""
     if is_lost:
-        return Examined(item, lost=True)
+        return ExaminedKey(item, lost=True)
     try:
-        judge_declared(item["key"], item["usage"])
+        check_declared_usage(item["key"], item["usage"])
     except ArchiveRefusal as refusal:
-        return Examined(item, refusal=refusal)
-    return Examined(item)
+        return ExaminedKey(item, refusal=refusal)
+    return ExaminedKey(item)

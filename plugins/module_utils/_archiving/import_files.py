@@ -33,21 +33,26 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_b
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_content
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, embedded, reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    certificate_reading,
+    embedded,
+    untrusted_files,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-_FILE_NAME = re.compile(r"[^,;|\x00-\x1f]{1,300}\.(?:pfx|p12)", re.IGNORECASE)
-_ABSOLUTE = re.compile(r"/|[a-z]:/")
+_PKCS12_FILE_NAME = re.compile(r"[^,;|\x00-\x1f]{1,300}\.(?:pfx|p12)", re.IGNORECASE)
+_ABSOLUTE_PATH = re.compile(r"/|[a-z]:/")
 
 
 @dataclass(frozen=True)
-class Archive:
+class ImportSource:
     """A directory of PKCS#12 files to import, and the CSV list of their owners and passwords.
 
     Attributes:
         root: The directory's real path.
         rows: The rows of the list, by line number.
-        names: By line number, the path of the row's file relative to the directory; absent if there is no such file.
+        file_names: By line number, the path of the row's file relative to the directory; absent if there is no such
+            file.
         unlisted: The relative paths of all other files, except the list.
         state: A digest that changes when the list or a listed file does. It covers names, inodes, sizes and
             modification times, not content.
@@ -55,22 +60,22 @@ class Archive:
 
     root: str
     rows: dict[int, import_list.Row] = field(repr=False)
-    names: dict[int, str] = field(repr=False)
+    file_names: dict[int, str] = field(repr=False)
     unlisted: list[str] = field(repr=False)
     list_path: str
     state: str
     warnings: list[str]
 
-    def locate(self, line: int) -> str:
+    def get_path(self, line: int) -> str:
         """Return the absolute path of the file that this line of the list names."""
-        return os.path.join(self.root, self.names[line])
+        return os.path.join(self.root, self.file_names[line])
 
-    def show(self, line: int) -> str:
+    def format_file_name(self, line: int) -> str:
         """Return the file name in this line of the list for the report, or "" if the cell may be a password."""
-        if line in self.names:
-            return reading.show(self.names[line])
+        if line in self.file_names:
+            return untrusted_files.format_path(self.file_names[line])
         cell = self.rows[line].file
-        return cell if _FILE_NAME.fullmatch(cell) else ""
+        return cell if _PKCS12_FILE_NAME.fullmatch(cell) else ""
 
 
 @dataclass(frozen=True)
@@ -83,7 +88,7 @@ class ListedFile:
     problem: KeyopsError | None = None
 
 
-def read_archive(path: str, list_path: str) -> Archive:
+def read_source(path: str, list_path: str) -> ImportSource:
     """Read the CSV list, and match its rows to the files in the directory.
 
     Args:
@@ -98,7 +103,7 @@ def read_archive(path: str, list_path: str) -> Archive:
     list_path = os.path.realpath(os.path.join(path, list_path))
     rows, warnings = import_list.read(list_path)
 
-    existing_names = sorted(name for name in _walk(root) if os.path.join(root, name) != list_path)
+    existing_names = sorted(name for name in _walk_files(root) if os.path.join(root, name) != list_path)
     names = _match_rows_to_files(rows, existing_names)
     listed_paths = [os.path.join(root, name) for name in names.values()]
 
@@ -108,16 +113,18 @@ def read_archive(path: str, list_path: str) -> Archive:
             link_targets.add(os.path.relpath(os.path.realpath(listed_path), root))
     unlisted = sorted(set(existing_names) - set(names.values()) - link_targets)
 
-    state = _digest_state([list_path, *listed_paths])
+    state = _hash_file_metadata([list_path, *listed_paths])
     rows_by_line = {row.line: row for row in rows}
-    return Archive(root, rows_by_line, names, unlisted, list_path, state, warnings)
+    return ImportSource(root, rows_by_line, names, unlisted, list_path, state, warnings)
 
 
-def _walk(root: str) -> Iterator[str]:
+def _walk_files(root: str) -> Iterator[str]:
     """Yield the relative paths of all files and symbolic links below a directory, without following links."""
 
     def raise_option_error(error: OSError) -> None:
-        raise OptionError(f"path: {reading.show(error.filename)}: {error.strerror}; import as root (become: true)")
+        raise OptionError(
+            f"path: {untrusted_files.format_path(error.filename)}: {error.strerror}; import as root (become: true)"
+        )
 
     for directory, subdirectories, files in os.walk(root, onerror=raise_option_error):
         links = [name for name in subdirectories if os.path.islink(os.path.join(directory, name))]
@@ -130,7 +137,7 @@ def _match_rows_to_files(rows: list[import_list.Row], existing_names: list[str])
     """Return the relative path of each row's file by line number, omitting rows that match no single file."""
     names_by_normalized: dict[str, list[str]] = {}
     for name in existing_names:
-        names_by_normalized.setdefault(_fold(name), []).append(name)
+        names_by_normalized.setdefault(_normalize_name(name), []).append(name)
 
     names_by_line = {}
     for row in rows:
@@ -140,7 +147,7 @@ def _match_rows_to_files(rows: list[import_list.Row], existing_names: list[str])
     return names_by_line
 
 
-def _fold(name: str) -> str:
+def _normalize_name(name: str) -> str:
     """Normalize the case, Unicode form and separators of a path, to compare names as Windows and macOS do."""
     return unicodedata.normalize("NFC", name).casefold().replace("\\", "/")
 
@@ -150,9 +157,9 @@ def _find_file(cell: str, names_by_normalized: dict[str, list[str]]) -> str | No
 
     An absolute path may come from another machine, so its longest suffix that names a file is used.
     """
-    normalized = _fold(cell)
+    normalized = _normalize_name(cell)
     segments = [segment for segment in normalized.split("/") if segment not in ("", ".")]
-    suffix_count = len(segments) if _ABSOLUTE.match(normalized) else 1
+    suffix_count = len(segments) if _ABSOLUTE_PATH.match(normalized) else 1
     for start in range(suffix_count):
         candidates = names_by_normalized.get("/".join(segments[start:]), [])
         if not candidates:
@@ -163,7 +170,7 @@ def _find_file(cell: str, names_by_normalized: dict[str, list[str]]) -> str | No
     return None
 
 
-def _digest_state(paths: Iterable[str]) -> str:
+def _hash_file_metadata(paths: Iterable[str]) -> str:
     """Return a digest of the paths, inodes, sizes and modification times of these files."""
     digest = hashlib.sha256()
     for path in paths:
@@ -176,26 +183,26 @@ def _digest_state(paths: Iterable[str]) -> str:
     return digest.hexdigest()
 
 
-def find_unlisted_pkcs12(source: Archive) -> list[str]:
+def find_unlisted_pkcs12(source: ImportSource) -> list[str]:
     """Return the PKCS#12 files that the list omits. Unreadable files are left to the search for certificates."""
     paths = (os.path.join(source.root, name) for name in source.unlisted)
     names = []
-    for path, content in reading.read_present(paths, safe_files.DEFAULT_LIMIT, []):
+    for path, content in untrusted_files.read_existing_files(paths, safe_files.DEFAULT_LIMIT, []):
         if is_keystore(content):
-            names.append(reading.show(os.path.relpath(path, source.root)))
+            names.append(untrusted_files.format_path(os.path.relpath(path, source.root)))
     return names
 
 
-def read_file(source: Archive, line: int) -> ListedFile:
+def read_file(source: ImportSource, line: int) -> ListedFile:
     """Decrypt the PKCS#12 file in this line of the list. An error is returned as the file's ``problem``."""
-    if line not in source.names:
+    if line not in source.file_names:
         return ListedFile(line, problem=FileMissing("the directory has no file of this name; correct the list"))
 
-    path = source.locate(line)
+    path = source.get_path(line)
     content = b""
     try:
         content = read_content(path)
-        bundle = _decrypt(content, source.rows[line])
+        bundle = _decrypt_pkcs12(content, source.rows[line])
     except (FileError, KeyUnreadable) as error:
         unencrypted = (piece for piece in embedded.find(content) if isinstance(piece, bytes))
         return ListedFile(line, certificates=_read_certificates(unencrypted, path), problem=error)
@@ -205,7 +212,7 @@ def read_file(source: Archive, line: int) -> ListedFile:
         bundle.require_type()
         if len(certificates) < len(bundle.certificates):
             raise KeyUnreadable("a certificate in it is damaged, and may allow signing; export the file again")
-        if not reference.is_stored(path):  # with any other name, the key would count as lost once the file is removed
+        if not reference.is_pkcs12(path):  # with any other name, the key would count as lost once the file is removed
             raise KeyUnreadable("its name does not end in .p12 or .pfx; rename it")
     except KeyUnreadable as error:
         return ListedFile(line, certificates=certificates, problem=error)
@@ -214,7 +221,7 @@ def read_file(source: Archive, line: int) -> ListedFile:
     return ListedFile(line, keys, certificates)
 
 
-def _decrypt(content: bytes, row: import_list.Row) -> pkcs12_keys.Bundle:
+def _decrypt_pkcs12(content: bytes, row: import_list.Row) -> pkcs12_keys.Bundle:
     """Decrypt a PKCS#12 file with the password in its row of the list."""
     if not is_keystore(content):
         raise KeyUnreadable(_explain_other_format(content))
@@ -234,7 +241,7 @@ def _decrypt(content: bytes, row: import_list.Row) -> pkcs12_keys.Bundle:
 
 def _explain_other_format(content: bytes) -> str:
     """Return the error message for a listed file that is not in PKCS#12 format."""
-    cause = pem.explain_none(content, "PKCS12")
+    cause = pem.explain_missing_block(content, "PKCS12")
     if pem.looks_like_pem(content) or "PKCS12-----" in cause:
         cause = "convert a key and its certificate with openssl pkcs12 -export, or remove the row"
     return f"it is not a PKCS#12 file: {cause}"
@@ -245,7 +252,7 @@ def _read_certificates(certificates: Iterable[bytes], path: str) -> tuple[Certif
     readable = []
     for certificate in certificates:
         try:
-            readable.append(certificate_reading.read_tolerantly(certificate, reading.show(path)))
+            readable.append(certificate_reading.read_tolerantly(certificate, untrusted_files.format_path(path)))
         except FormatError:
             continue
     return tuple(readable)

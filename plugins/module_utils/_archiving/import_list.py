@@ -23,11 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 
 _COLUMNS = ("file", "owner", "password")
 _DELIMITERS = ",;\t|"
-_LIMIT = 64 * 1024 * 1024
+_MAX_BYTES = 64 * 1024 * 1024
 #: The last line that may be the header. Titles, empty rows and Excel's ``sep=`` may precede it.
-_HEADER_WITHIN = 50
+_MAX_HEADER_LINE = 50
 #: The encodings by byte order mark. UTF-32 comes first, because its little-endian mark begins with that of UTF-16.
-_MARKS = {
+_ENCODINGS_BY_BOM = {
     codecs.BOM_UTF32_LE: "utf-32",
     codecs.BOM_UTF32_BE: "utf-32",
     codecs.BOM_UTF8: "utf-8-sig",
@@ -35,9 +35,9 @@ _MARKS = {
     codecs.BOM_UTF16_BE: "utf-16",
 }
 #: The first bytes of XLSX and ODS files, and those of XLS files and any workbook with a password.
-_WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
+_WORKBOOK_SIGNATURES = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 #: The formula with which Excel keeps the leading zeros of a cell.
-_AS_TEXT = re.compile(r'="(.*)"')
+_TEXT_FORMULA = re.compile(r'="(.*)"')
 
 
 class _Dialect(TypedDict):
@@ -59,7 +59,7 @@ class Row:
     @property
     def passwords(self) -> list[str]:
         """The passwords to try: the cell as written, then without the spaces or formula of a spreadsheet."""
-        cleaned = _read_cell(self.password)
+        cleaned = _clean_cell(self.password)
         if cleaned == self.password:
             return [self.password]
         return [self.password, cleaned]
@@ -72,15 +72,15 @@ def read(path: str) -> tuple[list[Row], list[str]]:
         OptionError: The list cannot be read, or its columns are ambiguous.
     """
     try:
-        existing = safe_files.read_existing(path, _LIMIT, follow_links=True)
+        existing = safe_files.read_existing(path, _MAX_BYTES, follow_links=True)
     except FileError as error:
         raise OptionError(f"list: {error}") from error
     if existing is None:
         raise OptionError(f"list: {path} does not exist on this host; copy it to the host that has the PKCS#12 files")
 
     try:
-        text, warnings = _decode(existing.content)
-        rows = list(_parse(text))
+        text, warnings = _decode_text(existing.content)
+        rows = list(_parse_rows(text))
     except OptionError as error:
         raise OptionError(f"list: {path}: {error}") from None
     if not rows:
@@ -91,9 +91,9 @@ def read(path: str) -> tuple[list[Row], list[str]]:
     return rows, [f"list: {path}: {warning}" for warning in warnings]
 
 
-def _decode(content: bytes) -> tuple[str, list[str]]:
+def _decode_text(content: bytes) -> tuple[str, list[str]]:
     """Decode the CSV file as Unicode, or else as Windows-1252, and return its text and warnings."""
-    if content.startswith(_WORKBOOKS):
+    if content.startswith(_WORKBOOK_SIGNATURES):
         raise OptionError("it is a spreadsheet workbook; save it as CSV UTF-8")
     if content.startswith(b"$ANSIBLE_VAULT"):
         raise OptionError("it is encrypted with ansible-vault, which the host cannot read; decrypt it on the host")
@@ -111,7 +111,7 @@ def _decode(content: bytes) -> tuple[str, list[str]]:
 
 def _detect_encoding(content: bytes) -> str | None:
     """Return the encoding that a byte order mark or the zero bytes of UTF-16 indicate, or None."""
-    for byte_order_mark, encoding in _MARKS.items():
+    for byte_order_mark, encoding in _ENCODINGS_BY_BOM.items():
         if content.startswith(byte_order_mark):
             return encoding
 
@@ -123,7 +123,7 @@ def _detect_encoding(content: bytes) -> str | None:
     return "utf-16-be" if zeros_at_even_offsets > zeros_at_odd_offsets else "utf-16-le"
 
 
-def _parse(text: str) -> Iterator[Row]:
+def _parse_rows(text: str) -> Iterator[Row]:
     """Yield the CSV rows below the header, skipping empty rows and repetitions of the header."""
     lines = io.StringIO(text.rstrip("\x1a"), newline="")
     header_line, column_names, dialect = _find_header(lines)
@@ -141,8 +141,8 @@ def _parse(text: str) -> Iterator[Row]:
             owner = padded_cells[column_index["owner"]]
             password = padded_cells[column_index["password"]]
             is_empty = not (file + owner + password).strip()
-            if not is_empty and _read_names(cells) != column_names:
-                yield Row(line, _read_cell(file), _read_cell(owner).replace("\xa0", " "), password)
+            if not is_empty and _normalize_column_names(cells) != column_names:
+                yield Row(line, _clean_cell(file), _clean_cell(owner).replace("\xa0", " "), password)
             line = header_line + reader.line_num + 1
     except csv.Error:
         raise OptionError(
@@ -152,9 +152,9 @@ def _parse(text: str) -> Iterator[Row]:
 
 def _find_header(lines: Iterator[str]) -> tuple[int, list[str], _Dialect]:
     """Consume the lines up to the CSV header, and return its line number, column names and dialect."""
-    for number, line in enumerate(islice(lines, _HEADER_WITHIN), start=1):
+    for number, line in enumerate(islice(lines, _MAX_HEADER_LINE), start=1):
         for delimiter in _DELIMITERS:
-            column_names = _read_names(line.split(delimiter))
+            column_names = _normalize_column_names(line.split(delimiter))
             if not set(_COLUMNS).issubset(column_names):
                 continue
             if any(column_names.count(column) > 1 for column in _COLUMNS):
@@ -162,20 +162,20 @@ def _find_header(lines: Iterator[str]) -> tuple[int, list[str], _Dialect]:
 
             # Parse the line again as CSV, because a quoted name may contain the delimiter.
             cells = next(csv.reader([line], delimiter=delimiter, skipinitialspace=True))
-            column_names = _read_names(cells)
+            column_names = _normalize_column_names(cells)
             if set(_COLUMNS).issubset(column_names):
                 dialect = _Dialect(delimiter=delimiter, skipinitialspace=f"{delimiter} " in line)
                 return number, column_names, dialect
     raise OptionError("it has no header with the columns file, owner and password; add this line: file,owner,password")
 
 
-def _read_names(cells: list[str]) -> list[str]:
+def _normalize_column_names(cells: list[str]) -> list[str]:
     """Return the cells as column names: in lower case, and without quotes, spaces or a byte order mark."""
     return [cell.strip().strip('"').strip().lstrip("\ufeff").casefold() for cell in cells]
 
 
-def _read_cell(cell: str) -> str:
+def _clean_cell(cell: str) -> str:
     """Return a cell's text without surrounding spaces and without Excel's formula ``="..."``."""
     text = cell.strip()
-    formula = _AS_TEXT.fullmatch(text)
+    formula = _TEXT_FORMULA.fullmatch(text)
     return formula[1] if formula else text

@@ -21,7 +21,7 @@ _RFC822_NAME = 0x81
 _EMPTY_SEQUENCE = b"\x30\x00"
 
 
-def choose(owners_by_line: dict[int, str], certificates: Iterable[CertificateFacts]) -> str:
+def choose_owner(owners_by_line: dict[int, str], certificates: Iterable[CertificateFacts]) -> str:
     """Return the owner of a key from the import's list, or else from the key's certificates.
 
     Args:
@@ -37,7 +37,7 @@ def choose(owners_by_line: dict[int, str], certificates: Iterable[CertificateFac
 
     if not owners:
         for certificate in certificates:
-            address = _find_address(certificate)
+            address = _find_email_or_upn(certificate)
             if address:
                 owners.add(address)
     if len(owners) != 1:
@@ -52,7 +52,7 @@ def choose(owners_by_line: dict[int, str], certificates: Iterable[CertificateFac
     return owner
 
 
-def _find_address(certificate: CertificateFacts) -> str | None:
+def _find_email_or_upn(certificate: CertificateFacts) -> str | None:
     """Return a certificate's first e-mail address or UPN in lower case; None or "" if it has no readable one.
 
     Owners are compared exactly, and CAs capitalize the same address differently over the years.
@@ -61,13 +61,13 @@ def _find_address(certificate: CertificateFacts) -> str | None:
         return None
     try:
         parts = certificate_parts.read(certificate.der, tolerant=True)
-        address = next(_list_addresses(parts), b"")
+        address = next(_iterate_emails_and_upns(parts), b"")
         return address.decode().strip().lower()
     except (FormatError, ValueError, IndexError):  # then the list must name the owner
         return None
 
 
-def _list_addresses(parts: certificate_parts.Parts) -> Iterator[bytes]:
+def _iterate_emails_and_upns(parts: certificate_parts.Parts) -> Iterator[bytes]:
     """Yield a certificate's e-mail addresses from the SANs, then those from the subject, and then its UPNs."""
     extensions = parts.extensions or {}
     alternative_names = der.read_sequence(extensions.get(_ALTERNATIVE_NAMES, _EMPTY_SEQUENCE))
@@ -81,10 +81,10 @@ def _list_addresses(parts: certificate_parts.Parts) -> Iterator[bytes]:
         for attribute in relative_name.children():
             attributes.append(attribute.children())
     for oid, value in attributes:
-        if der.read_dotted(oid) == _EMAIL_ADDRESS:
+        if der.read_oid(oid) == _EMAIL_ADDRESS:
             yield value.body
 
     other_names = [name.children() for name in alternative_names if name.tag == _OTHER_NAME]
     for oid, value in other_names:
-        if der.read_dotted(oid) == _UPN:
+        if der.read_oid(oid) == _UPN:
             yield der.read(value.body).body

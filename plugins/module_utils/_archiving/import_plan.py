@@ -16,112 +16,115 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import import_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.import_files import Archive
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.import_files import ImportSource
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import process_pool
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EvidenceNotReadable, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_import import FileGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import folder_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import directory_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 #: The number of files that one process reads at a time.
-_AT_ONCE = 16
+_FILES_PER_CHUNK = 16
 #: The maximum number of files that a message names.
-_NAMED = 20
-_MOST_OTHER_FILES = 1_000_000
+_MAX_NAMED_FILES = 20
+_MAX_UNLISTED_FILES = 1_000_000
 
 #: Certificates by the secret ID of their key (``identity.secret_id``), and then by their DER encoding.
 _CertificateIndex = dict[str, dict[bytes, CertificateFacts]]
 
 
 @dataclass(frozen=True)
-class _Surveyed:
+class _FileSummary:
     """The facts about one listed file that determine its group.
 
     Attributes:
         secret_ids: The IDs of the file's keys, which are equal for RSA keys that differ only in the exponent.
-        own: The digests of the file's certificates for these keys.
-        others: The file's certificates for other keys.
+        own_certificate_digests: The digests of the file's certificates for these keys.
+        other_certificates: The file's certificates for other keys.
     """
 
     line: int
     secret_ids: frozenset[str]
-    own: frozenset[str]
-    others: tuple[CertificateFacts, ...]
+    own_certificate_digests: frozenset[str]
+    other_certificates: tuple[CertificateFacts, ...]
 
 
-def make_groups(source: Archive) -> tuple[list[FileGroup], list[str]]:
+def build_groups(source: ImportSource) -> tuple[list[FileGroup], list[str]]:
     """Group the listed files that share keys, and return the groups in the order of the list, and warnings.
 
     Raises:
         OptionError, EvidenceNotReadable: A file that is not in the list may hide a certificate.
     """
-    findings = _search_other_files(source)
+    findings = _search_unlisted_files(source)
     external_certificates: _CertificateIndex = {}
     _add_certificates(external_certificates, findings.certificates)
 
-    files: dict[int, _Surveyed] = {}
+    files: dict[int, _FileSummary] = {}
     lines_by_secret_id: dict[str, list[int]] = {}
-    for file in _survey(source):
-        _add_certificates(external_certificates, file.others)
-        files[file.line] = _Surveyed(file.line, file.secret_ids, file.own, ())
+    for file in _summarize_files(source):
+        _add_certificates(external_certificates, file.other_certificates)
+        files[file.line] = _FileSummary(file.line, file.secret_ids, file.own_certificate_digests, ())
         for secret_id in file.secret_ids:
             lines_by_secret_id.setdefault(secret_id, []).append(file.line)
 
-    groups = [_describe(members, external_certificates) for members in _connect(files, lines_by_secret_id)]
+    groups = [
+        _build_file_group(members, external_certificates)
+        for members in _group_by_shared_keys(files, lines_by_secret_id)
+    ]
     warnings = [f"not examined for usage evidence: {text}" for text in findings.not_looked_at]
     return groups, warnings
 
 
-def _search_other_files(source: Archive) -> folder_certificates.Findings:
+def _search_unlisted_files(source: ImportSource) -> directory_certificates.Findings:
     """Return the certificates in the files that the list omits; raise an error if such a file may hide one."""
     unlisted = import_files.find_unlisted_pkcs12(source)
     if unlisted:
-        lines_without_file = [str(line) for line in source.rows if line not in source.names]
+        lines_without_file = [str(line) for line in source.rows if line not in source.file_names]
         hint = ""
         if lines_without_file:
-            hint = f". These lines of the list name no file: {_list_some(lines_without_file)}"
+            hint = f". These lines of the list name no file: {_join_truncated(lines_without_file)}"
         raise OptionError(
             f"list: {len(unlisted)} PKCS#12 file(s) in {source.root} are not in the list, and may show that a listed "
-            f"key signs: {_list_some(unlisted)}. Add them, with an empty password if it is unknown, or move them "
+            f"key signs: {_join_truncated(unlisted)}. Add them, with an empty password if it is unknown, or move them "
             f"elsewhere{hint}"
         )
 
     key_directories = {source.root}
     skipped_paths = {source.list_path}
-    for line in source.names:
-        path = source.locate(line)
+    for line in source.file_names:
+        path = source.get_path(line)
         key_directories.add(os.path.dirname(path))
         skipped_paths.add(path)
         if os.path.islink(path):
             skipped_paths.add(os.path.realpath(path))
 
-    findings = folder_certificates.search(
-        [source.root], own=key_directories, max_files=_MOST_OTHER_FILES, skipped=frozenset(skipped_paths)
+    findings = directory_certificates.search(
+        [source.root], key_directories=key_directories, max_files=_MAX_UNLISTED_FILES, skipped=frozenset(skipped_paths)
     )
-    if findings.obstacles:
-        problems = [obstacle.text for obstacle in findings.obstacles]
+    if findings.unreadable:
+        problems = [obstacle.text for obstacle in findings.unreadable]
         raise EvidenceNotReadable(
             "path: files that are not in the list may be certificates of listed keys, and cannot be read: "
-            f"{_list_some(problems)}. Fix them, or move them elsewhere"
+            f"{_join_truncated(problems)}. Fix them, or move them elsewhere"
         )
     return findings
 
 
-def _survey(source: Archive) -> Iterator[_Surveyed]:
+def _summarize_files(source: ImportSource) -> Iterator[_FileSummary]:
     """Decrypt all listed files in parallel, and yield a summary of each in the order of the list."""
 
-    def summarize_chunk(lines: list[int]) -> list[_Surveyed]:
-        return [_survey_file(import_files.read_file(source, line)) for line in lines]
+    def summarize_chunk(lines: list[int]) -> list[_FileSummary]:
+        return [_summarize_file(import_files.read_file(source, line)) for line in lines]
 
     lines = list(source.rows)
-    chunks = (lines[start : start + _AT_ONCE] for start in range(0, len(lines), _AT_ONCE))
-    for summaries in process_pool.work_in_order(summarize_chunk, chunks, process_pool.count_processes()):
+    chunks = (lines[start : start + _FILES_PER_CHUNK] for start in range(0, len(lines), _FILES_PER_CHUNK))
+    for summaries in process_pool.map_in_order(summarize_chunk, chunks, process_pool.count_processes()):
         yield from summaries
 
 
-def _survey_file(file: import_files.ListedFile) -> _Surveyed:
+def _summarize_file(file: import_files.ListedFile) -> _FileSummary:
     """Identify a file's keys, and separate their certificates from those for other keys."""
     secret_ids = frozenset(identity.secret_id(key.facts.public_key) for key in file.keys)
     own_digests = set()
@@ -131,7 +134,7 @@ def _survey_file(file: import_files.ListedFile) -> _Surveyed:
             own_digests.add(canonical.hash_bytes(certificate.der))
         else:
             other_certificates.append(certificate)
-    return _Surveyed(file.line, secret_ids, frozenset(own_digests), tuple(other_certificates))
+    return _FileSummary(file.line, secret_ids, frozenset(own_digests), tuple(other_certificates))
 
 
 def _add_certificates(index: _CertificateIndex, certificates: Iterable[CertificateFacts]) -> None:
@@ -141,7 +144,9 @@ def _add_certificates(index: _CertificateIndex, certificates: Iterable[Certifica
         certificates_of_key.setdefault(certificate.der, certificate)
 
 
-def _connect(files: dict[int, _Surveyed], lines_by_secret_id: dict[str, list[int]]) -> Iterator[list[_Surveyed]]:
+def _group_by_shared_keys(
+    files: dict[int, _FileSummary], lines_by_secret_id: dict[str, list[int]]
+) -> Iterator[list[_FileSummary]]:
     """Yield each set of files that share keys, directly or through other files. Both arguments are emptied."""
     for first_line in list(files):
         members = []
@@ -159,19 +164,19 @@ def _connect(files: dict[int, _Surveyed], lines_by_secret_id: dict[str, list[int
             yield members
 
 
-def _describe(members: list[_Surveyed], external_certificates: _CertificateIndex) -> FileGroup:
+def _build_file_group(members: list[_FileSummary], external_certificates: _CertificateIndex) -> FileGroup:
     """Return the group of these files, with the certificates for their keys that only other files contain."""
     own_digests: set[str] = set()
     secret_ids: set[str] = set()
     for file in members:
-        own_digests.update(file.own)
+        own_digests.update(file.own_certificate_digests)
         secret_ids.update(file.secret_ids)
 
     evidence = []
     for secret_id in sorted(secret_ids):
         for certificate in external_certificates.get(secret_id, {}).values():
             if canonical.hash_bytes(certificate.der) not in own_digests:
-                evidence.append([certificate.source, canonical.encode(certificate.public_der)])
+                evidence.append([certificate.source, canonical.encode_base64(certificate.public_der)])
 
     group = FileGroup(lines=sorted(file.line for file in members))
     if evidence:
@@ -179,9 +184,9 @@ def _describe(members: list[_Surveyed], external_certificates: _CertificateIndex
     return group
 
 
-def _list_some(texts: list[str]) -> str:
+def _join_truncated(texts: list[str]) -> str:
     """Join the first few texts with commas, and append the number of the others."""
-    joined = ", ".join(texts[:_NAMED])
-    if len(texts) > _NAMED:
-        joined += f" and {len(texts) - _NAMED} more"
+    joined = ", ".join(texts[:_MAX_NAMED_FILES])
+    if len(texts) > _MAX_NAMED_FILES:
+        joined += f" and {len(texts) - _MAX_NAMED_FILES} more"
     return joined

@@ -21,8 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import
     import_owners,
     keys_to_archive,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import Examined
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.import_files import Archive, ListedFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import ExaminedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.import_files import ImportSource, ListedFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DeclaredUsageOnlyRefused,
@@ -32,17 +32,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UnknownUsageRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import load_proven
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import load_with_quick_check
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_import import FileGroup, KeyDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     certificate_reading,
     evidence_gathering,
-    reading,
+    untrusted_files,
     usages,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_certificates import Findings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import Findings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
 
 _NO_CERTIFICATE = "no certificate shows what this key is for; put its certificate into the directory, and run again"
@@ -55,13 +55,13 @@ class ImportedKey:
     line: int
     key: PrivateKey = field(repr=False)
     evidence: Evidence
-    examined: Examined
+    examined: ExaminedKey
     owner: str = ""
     problem: KeyopsError | None = None
 
 
-def examine(
-    source: Archive, groups: Sequence[FileGroup], state_dir: str
+def examine_groups(
+    source: ImportSource, groups: Sequence[FileGroup], state_dir: str
 ) -> tuple[list[ImportedKey], list[ListedFile], list[str]]:
     """Decrypt the PKCS#12 files of these groups, and evaluate whether their keys may be archived.
 
@@ -79,15 +79,15 @@ def examine(
     for file in files:
         for key in file.keys:
             keys_with_files.append((file, key))
-            subjects.append(evidence_gathering.Subject(key.facts, source.locate(file.line)))
+            subjects.append(evidence_gathering.KeyToExamine(key.facts, source.get_path(file.line)))
             owners_by_line = owners_by_key_id.setdefault(key.facts.key_id, {})
             owners_by_line[file.line] = source.rows[file.line].owner
-    gathered = evidence_gathering.gather(subjects, state_dir, findings=_pool(files, groups, subjects))
+    gathered = evidence_gathering.gather(subjects, state_dir, findings=_collect_certificates(files, groups, subjects))
 
     verdicts = []
     for (file, key), evidence, receipt in zip(keys_with_files, gathered.evidence, gathered.receipts):
-        verdicts.append(_judge(_make_reference(source, file, key), evidence, receipt))
-    verdicts = examined_keys.refuse_in_every_file(verdicts)
+        verdicts.append(_evaluate_key(_build_key_reference(source, file, key), evidence, receipt))
+    verdicts = examined_keys.apply_refusals_to_copies(verdicts)
 
     keys = []
     for (file, key), evidence, verdict in zip(keys_with_files, gathered.evidence, verdicts):
@@ -99,7 +99,9 @@ def examine(
     return keys, files_without_keys, warnings
 
 
-def _pool(files: list[ListedFile], groups: Sequence[FileGroup], subjects: list[evidence_gathering.Subject]) -> Findings:
+def _collect_certificates(
+    files: list[ListedFile], groups: Sequence[FileGroup], subjects: list[evidence_gathering.KeyToExamine]
+) -> Findings:
     """Collect the certificates in these files, and those that the import plan found for their keys in other files.
 
     The plan has searched the keys' directories, so they are marked as read.
@@ -109,29 +111,29 @@ def _pool(files: list[ListedFile], groups: Sequence[FileGroup], subjects: list[e
         certificates.extend(file.certificates)
     for group in groups:
         for origin, encoded in group.get("evidence", ()):
-            certificates.append(certificate_reading.read_tolerantly(canonical.decode(encoded), origin))
+            certificates.append(certificate_reading.read_tolerantly(canonical.decode_base64(encoded), origin))
 
     directories = frozenset(os.path.dirname(subject.path) for subject in subjects)
-    return Findings(tuple(certificates), read_folders=directories)
+    return Findings(tuple(certificates), searched_directories=directories)
 
 
-def _make_reference(source: Archive, file: ListedFile, key: PrivateKey) -> str:
+def _build_key_reference(source: ImportSource, file: ListedFile, key: PrivateKey) -> str:
     """Return the path of a key's file, followed by ``#`` and the short key ID if the file has several keys."""
-    path = reading.show(source.locate(file.line))
+    path = untrusted_files.format_path(source.get_path(file.line))
     if len(file.keys) > 1:
         return f"{path}#{key.facts.key_id[:16]}"
     return path
 
 
-def _judge(key_reference: str, evidence: Evidence, receipt: Receipt | None) -> Examined:
+def _evaluate_key(key_reference: str, evidence: Evidence, receipt: Receipt | None) -> ExaminedKey:
     """Evaluate whether a key may be archived, assuming the nonsigning usage of its type if it has a certificate."""
     usage = None
-    if evidence.own:
+    if evidence.own_certificates:
         usage = _algorithms.find_nonsigning_usage(evidence.facts.algorithm)
-    item = keys_to_archive.make_default_item(key_reference)
-    examined = examined_keys.judge_key(item, replace(evidence, declared_usage=usage), receipt, None)
+    item = keys_to_archive.build_default_item(key_reference)
+    examined = examined_keys.evaluate_key(item, replace(evidence, declared_usage=usage), receipt, None)
 
-    if not evidence.own and isinstance(examined.refusal, (UnknownUsageRefused, DeclaredUsageOnlyRefused)):
+    if not evidence.own_certificates and isinstance(examined.refusal, (UnknownUsageRefused, DeclaredUsageOnlyRefused)):
         # The usual messages advise declaring a usage, which an import cannot do.
         refusal_class = type(examined.refusal)
         return replace(examined, refusal=refusal_class(_NO_CERTIFICATE))
@@ -141,14 +143,14 @@ def _judge(key_reference: str, evidence: Evidence, receipt: Receipt | None) -> E
 def _add_owner(key: ImportedKey, owners_by_line: dict[int, str]) -> ImportedKey:
     """Return the key with its owner, or with a ``problem`` if it has no single owner. A refused key needs none."""
     try:
-        return replace(key, owner=import_owners.choose(owners_by_line, key.evidence.own))
+        return replace(key, owner=import_owners.choose_owner(owners_by_line, key.evidence.own_certificates))
     except OptionError as error:
         if key.examined.refusal:
             return key
         return replace(key, problem=error)
 
 
-def prove(key: ImportedKey) -> ImportedKey:
+def validate_private_key(key: ImportedKey) -> ImportedKey:
     """Validate the private key, and return it with a ``problem`` if it is damaged.
 
     A damaged key would otherwise stop the sealing of all other keys.
@@ -156,7 +158,7 @@ def prove(key: ImportedKey) -> ImportedKey:
     if key.problem or key.examined.refusal:
         return key
     try:
-        load_proven(key.key)
+        load_with_quick_check(key.key)
     except KeyUnreadable as error:
         return replace(key, problem=error)
     return key
@@ -164,8 +166,8 @@ def prove(key: ImportedKey) -> ImportedKey:
 
 def describe_key(key: ImportedKey) -> KeyDescription:
     """Return the subject and expiry of the key's last-expiring certificate, and whether the key may decrypt data."""
-    certificates = [facts for facts in key.evidence.own if facts.kind == certificate_parts.CERTIFICATE]
-    descriptions = [describe.describe_subject_and_end(certificate) for certificate in certificates]
+    certificates = [facts for facts in key.evidence.own_certificates if facts.kind == certificate_parts.CERTIFICATE]
+    descriptions = [describe.describe_subject_and_expiry(certificate) for certificate in certificates]
     latest = max(descriptions, key=lambda description: description["not_after"] or "", default=None)
 
     is_certified_for_encryption = any(_allows_data_encryption(certificate) for certificate in certificates)

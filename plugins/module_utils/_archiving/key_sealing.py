@@ -12,9 +12,9 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
-    Examined,
-    examine,
-    open_tokens,
+    ExaminedKey,
+    examine_keys,
+    open_task_tokens,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.SealReply, None]:
     """Seal the keys for which the controller sent a possession challenge."""
-    with open_tokens(task) as token_keys:
+    with open_task_tokens(task) as token_keys:
         sealed = _seal_keys(task, token_keys)
     return FlowResult(False, [], relay=protocol.SealReply(sealed=sealed))
 
@@ -42,7 +42,7 @@ def _seal_keys(task: HostTask[protocol.Options], token_keys: Any) -> dict[str, p
     request = task.read_relay(protocol.SEAL)
     challenges = request["challenges"]
     reader = KeyReader()
-    examined, _warnings = examine(task, reader, token_keys, opened_before=request.get("opened", ()))
+    examined, _warnings = examine_keys(task, reader, token_keys, opened_before=request.get("opened", ()))
 
     requested = {}
     for key in examined:
@@ -58,25 +58,25 @@ def _seal_keys(task: HostTask[protocol.Options], token_keys: Any) -> dict[str, p
         key_owner = task.params["key_owner"]
         if reference.is_token(key.item["key"]):
             sealed_key, answer = token_keys.seal(key.item, str(key.usage), key_owner, groups, challenges[key_id])
-            sealed[key_id] = _encode(sealed_key, answer)
+            sealed[key_id] = _encode_sealed_key(sealed_key, answer)
         else:
-            sealed[key_id] = _seal_file(key, reader, key_owner, groups, challenges[key_id])
+            sealed[key_id] = _seal_key_file(key, reader, key_owner, groups, challenges[key_id])
     return sealed
 
 
-def _seal_file(
-    examined: Examined, reader: KeyReader, key_owner: str, groups: tuple[RecoveryGroup, ...], challenge: Challenge
+def _seal_key_file(
+    examined: ExaminedKey, reader: KeyReader, key_owner: str, groups: tuple[RecoveryGroup, ...], challenge: Challenge
 ) -> protocol.RelayedKey:
     """Load and validate a key file, check that it still has the examined key, and seal the key."""
     item = examined.item
     evidence = examined.evidence
-    key, private_key = reader.load_sound(item["key"], item["passphrase"])
+    key, private_key = reader.load_validated(item["key"], item["passphrase"])
     if evidence is None or key.facts.key_id != evidence.facts.key_id:
         raise StateError(f"{item['key']} was replaced while it was being archived: run again")
-    return seal_loaded(key, private_key, str(examined.usage), key_owner, groups, challenge)
+    return seal_loaded_key(key, private_key, str(examined.usage), key_owner, groups, challenge)
 
 
-def seal_loaded(
+def seal_loaded_key(
     key: PrivateKey,
     private_key: object,
     usage: str,
@@ -86,23 +86,23 @@ def seal_loaded(
 ) -> protocol.RelayedKey:
     """Answer the possession challenge, and seal a key that is eligible for archiving and fully validated."""
     answer = possession.answer_challenge(private_key, key.facts.key_id, challenge)
-    return _encode(seal(key, usage, key_owner, groups), answer)
+    return _encode_sealed_key(seal(key, usage, key_owner, groups), answer)
 
 
-def _encode(key: SealedKey, answer: str) -> protocol.RelayedKey:
+def _encode_sealed_key(key: SealedKey, answer: str) -> protocol.RelayedKey:
     """Encode a sealed key, its shares and the answer to the possession challenge for the controller."""
     groups: list[protocol.RelayedGroup] = []
     for group in key.groups:
         shares: list[protocol.RelayedShare] = []
         for share in group.shares:
-            shares.append({"share_digest": share.share_digest, "message": canonical.encode(share.message)})
+            shares.append({"share_digest": share.share_digest, "message": canonical.encode_base64(share.message)})
         groups.append({"kek_id": group.kek_id, "shares": shares})
 
     return {
         "key_id": key.key_id,
         "usage": key.usage,
         "digest": key.digest,
-        "message": canonical.encode(key.message),
+        "message": canonical.encode_base64(key.message),
         "groups": groups,
         "possession": answer,
         "wrapping": key.wrapping,

@@ -26,40 +26,40 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import token_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    Asked,
     OpenToken,
     OpenTokens,
+    RequestedKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     possession,
     reference,
     token_facts,
-    token_halves,
+    token_key_match,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import require_wrapping
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import require_wrapping_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal_token_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup, SealedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import (
     TokenKey,
     WrappedKey,
-    write_statement,
+    build_mac_input,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapped, Wrapper
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_certificates import Findings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import Findings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 
 @dataclass(frozen=True)
-class _Key:
+class _KeyOnToken:
     """The token and the private key object of one item of ``keys``; each is None if it does not exist."""
 
     token: OpenToken | None
@@ -78,10 +78,10 @@ class TokenKeys:
         objects: list[TokenObject] = []
         for token in tokens.all:
             objects.extend(token.objects)
-        pool = token_facts.Pool(objects)
+        pool = token_facts.UsageIndex(objects)
 
-        self._keys = {item["key"]: _find(item, tokens.of(item["key"]), pool) for item in items}
-        self.findings = _gather_findings(tokens)
+        self._keys = {item["key"]: _find_key_on_token(item, tokens.get_token(item["key"]), pool) for item in items}
+        self.findings = _read_token_certificates(tokens)
         self._wrappers: dict[int, Wrapper] = {}
 
     def facts(self, item: KeyItem, missing_ok: bool) -> KeyFacts | None:
@@ -98,7 +98,7 @@ class TokenKeys:
         key = self._keys[item["key"]]
         if key.token is None or key.private is None or not key.private.attributes.get("sign"):
             return None
-        return card.make_usable(key.private, key.token.pin)
+        return card.as_private_key(key.private, key.token.pin)
 
     def require_wrappable(self, item: KeyItem) -> None:
         """Raise NotWrappable unless the token can wrap the key. The result of this trial is discarded."""
@@ -110,7 +110,7 @@ class TokenKeys:
                 f"the key {key.private.label!r} can never leave its token, not even wrapped (EXTRACTABLE false), so "
                 "it cannot be archived. Generate a new key that can be archived"
             )
-        self._wrapper(key.token).wrap(key.private.handle, repr(key.private.label))
+        self._get_wrapper(key.token).wrap(key.private.handle, repr(key.private.label))
 
     def seal(
         self, item: KeyItem, usage: str, key_owner: str, groups: tuple[RecoveryGroup, ...], challenge: Challenge
@@ -123,19 +123,19 @@ class TokenKeys:
             StateError: The key no longer exists.
             PossessionNotProven: The challenge is not for this key.
         """
-        require_wrapping(groups)
+        require_wrapping_certificates(groups)
         key = self._keys[item["key"]]
         if key.token is None or key.private is None or key.facts is None:
             raise StateError(f"{item['key']} was removed while it was being archived: run again")
 
-        wrapper = self._wrapper(key.token)
+        wrapper = self._get_wrapper(key.token)
         wrapped = wrapper.wrap(key.private.handle, repr(key.private.label))  # 1
         for_agents = _wrap_for_agents(wrapper, wrapped, key.facts.key_id, key_owner, groups)  # 2
         token_key = TokenKey(key.facts, wrapped.wrapping, wrapped.blob, for_agents)
-        answer = possession.answer_challenge(card.make_usable(key.private), key.facts.key_id, challenge)
+        answer = possession.answer_challenge(card.as_private_key(key.private), key.facts.key_id, challenge)
         return seal_token_key(token_key, usage, key_owner, groups), answer  # 3
 
-    def _wrapper(self, token: OpenToken) -> Wrapper:
+    def _get_wrapper(self, token: OpenToken) -> Wrapper:
         if id(token) not in self._wrappers:
             self._wrappers[id(token)] = Wrapper(token.session, token.facts.label)
         return self._wrappers[id(token)]
@@ -150,8 +150,8 @@ def _wrap_for_agents(
         for agent in group.agents:
             recipient = cms_parts.read_certificate_recipient(agent.wrapping_certificate)
             oaep_hash, ciphertext = wrapper.wrap_to(wrapped.session_key, recipient.spki)
-            statement = write_statement(key_id, key_owner, group.name, agent.agent_id)
-            mac = wrapper.prove(wrapped.session_key, statement)
+            statement = build_mac_input(key_id, key_owner, group.name, agent.agent_id)
+            mac = wrapper.compute_cmac(wrapped.session_key, statement)
             wrapped_keys[group.name, agent.agent_id] = WrappedKey(
                 wrapped.wrapping, canonical.hash_bytes(recipient.spki), oaep_hash, ciphertext, mac
             )
@@ -159,7 +159,7 @@ def _wrap_for_agents(
 
 
 @contextmanager
-def opened(items: list[KeyItem], state_dir: str, check_mode: bool) -> Iterator[TokenKeys]:
+def open_keys(items: list[KeyItem], state_dir: str, check_mode: bool) -> Iterator[TokenKeys]:
     """Open the tokens of these items, read all their objects, and yield the items' keys.
 
     In check mode a token may be missing, because an earlier task would have initialized it.
@@ -168,33 +168,33 @@ def opened(items: list[KeyItem], state_dir: str, check_mode: bool) -> Iterator[T
         OptionError: An item has a passphrase, or no PIN.
         KeyReferenceError, TokenError, WrongPin: A token cannot be opened.
     """
-    lock_directory = lock_folder(state_dir, check_mode)
-    requested = [_read_item(item) for item in items]
+    lock_directory = choose_lock_directory(state_dir, check_mode)
+    requested = [_parse_uri_and_pin(item) for item in items]
     with OpenTokens(requested, lock_directory, missing_ok=check_mode) as tokens:
         for token in tokens.all:
-            token.survey(in_full=True)
-            token.objects = [token_halves.judge_as_seen(token_object) for token_object in token.objects]
+            token.read_objects(in_full=True)
+            token.objects = [token_key_match.flag_mismatch(token_object) for token_object in token.objects]
         yield TokenKeys(items, tokens)
 
 
-def _read_item(item: KeyItem) -> Asked:
+def _parse_uri_and_pin(item: KeyItem) -> RequestedKey:
     """Return the PKCS#11 URI and the PIN of an item of ``keys``."""
     if item["passphrase"] is not None:
         raise OptionError(f"passphrase: {item['key']} is on a token, which takes a PIN: give pin")
     uri = reference.parse(item["key"]).uri
-    return Asked(item["key"], uri, session.choose_pin(item["pin"], uri))
+    return RequestedKey(item["key"], uri, session.choose_pin(item["pin"], uri))
 
 
-def _find(item: KeyItem, token: OpenToken | None, pool: token_facts.Pool) -> _Key:
+def _find_key_on_token(item: KeyItem, token: OpenToken | None, pool: token_facts.UsageIndex) -> _KeyOnToken:
     if not token:
-        return _Key(None, None)
-    pair = token.key(reference.parse(item["key"]).uri)
+        return _KeyOnToken(None, None)
+    pair = token.find_key(reference.parse(item["key"]).uri)
     if not pair or not pair.private:
-        return _Key(token, None)
-    return _Key(token, pair.private, pool.facts(token_facts.facts_of(pair.private)))
+        return _KeyOnToken(token, None)
+    return _KeyOnToken(token, pair.private, pool.merge_usages(token_facts.read_facts(pair.private)))
 
 
-def _gather_findings(tokens: OpenTokens) -> Findings:
+def _read_token_certificates(tokens: OpenTokens) -> Findings:
     """Return the certificates on the tokens, and a warning for each object that cannot be examined."""
     certificates: list[CertificateFacts] = []
     warnings: list[str] = []
@@ -206,7 +206,7 @@ def _gather_findings(tokens: OpenTokens) -> Findings:
     for token in tokens.all:
         for token_object in token.objects:
             if _is_unidentified_signing_key(token_object):
-                name = reading.show(f"the key {token_object.label!r} on the token {token.facts.label!r}")
+                name = untrusted_files.format_path(f"the key {token_object.label!r} on the token {token.facts.label!r}")
                 warnings.append(
                     name + ": it can sign, and the token does not expose its public key, so it cannot be identified"
                 )

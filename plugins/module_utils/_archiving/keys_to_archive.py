@@ -21,10 +21,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
 
 #: The maximum number of files that one message names.
-_MOST_REPORTED = 20
+_MAX_REPORTED_FILES = 20
 
 
-def make_default_item(key: str) -> KeyItem:
+def build_default_item(key: str) -> KeyItem:
     """Return an item of ``keys`` that sets only the key reference."""
     return KeyItem(
         key=key,
@@ -39,7 +39,7 @@ def make_default_item(key: str) -> KeyItem:
     )
 
 
-def read_all(
+def read_public_facts(
     items: list[KeyItem], optional_locations: Iterable[str], reader: KeyReader, token_keys: Any
 ) -> list[KeyFacts | None]:
     """Return the public facts of each item's key, or None for a missing key at one of the optional locations.
@@ -53,7 +53,7 @@ def read_all(
     errors: list[KeyUnreadable] = []
     for item in items:
         try:
-            facts.append(_read(item, item["key"] in optional, reader, token_keys))
+            facts.append(_read_key_facts(item, item["key"] in optional, reader, token_keys))
         except KeyUnreadable as error:
             errors.append(error)
 
@@ -62,16 +62,16 @@ def read_all(
     if len(errors) == 1:
         raise errors[0]
 
-    messages = "; ".join(str(error) for error in errors[:_MOST_REPORTED])
-    if len(errors) > _MOST_REPORTED:
-        messages += f"; and {len(errors) - _MOST_REPORTED} more"
+    messages = "; ".join(str(error) for error in errors[:_MAX_REPORTED_FILES])
+    if len(errors) > _MAX_REPORTED_FILES:
+        messages += f"; and {len(errors) - _MAX_REPORTED_FILES} more"
     message = f"{len(errors)} of {len(items)} keys cannot be read: {messages}"
     if all(isinstance(error, WrongPassphrase) for error in errors):
         raise WrongPassphrase(message)
     raise KeyUnreadable(message)
 
 
-def _read(item: KeyItem, missing_ok: bool, reader: KeyReader, token_keys: Any) -> KeyFacts | None:
+def _read_key_facts(item: KeyItem, missing_ok: bool, reader: KeyReader, token_keys: Any) -> KeyFacts | None:
     """Return the public facts of an item's key. For a missing key, return None or raise KeyNotFound."""
     if reference.is_token(item["key"]):
         facts: KeyFacts | None = token_keys.facts(item, missing_ok)
@@ -79,15 +79,15 @@ def _read(item: KeyItem, missing_ok: bool, reader: KeyReader, token_keys: Any) -
 
     if item["pin"] is not None:
         raise OptionError(f"pin: {item['key']} is a key file, which may have a passphrase: give passphrase")
-    facts = reader.facts(item["key"], item["passphrase"])
+    facts = reader.read_facts(item["key"], item["passphrase"])
     if facts is not None or missing_ok:
         return facts
-    if reference.is_stored(item["key"]):
+    if reference.is_pkcs12(item["key"]):
         raise KeyNotFound(f"{item['key']}: there is no such file; remove it from keys if it is already archived")
     raise KeyNotFound(f"{item['key']}: there is no key; generate it with private_key first")
 
 
-def check_repeated(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
+def check_duplicates(existing: list[tuple[KeyItem, KeyFacts]]) -> None:
     """Raise OptionError if two items are the same key, unless they are PKCS#12 files with the same options.
 
     PKCS#12 files may repeat a key, because a renewed certificate comes in a new file.

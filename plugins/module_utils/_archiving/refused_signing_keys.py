@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import open_tokens
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import open_task_tokens
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable, TokenError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
@@ -24,12 +24,12 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ProveReply, Non
     request = task.read_relay(protocol.PROVE)
     reader = KeyReader()
     proofs: dict[str, str] = {}
-    with open_tokens(task) as token_keys:
+    with open_task_tokens(task) as token_keys:
         for item, key_id in zip(task.params["keys"], request["key_ids"]):
             if reference.is_token(item["key"]):
                 add_proof(proofs, key_id, partial(token_keys.load_for_signing, item))
             else:
-                add_proof(proofs, key_id, partial(_load_file, reader, item["key"], item["passphrase"]))
+                add_proof(proofs, key_id, partial(_load_private_key_file, reader, item["key"], item["passphrase"]))
     return FlowResult(False, [], relay=protocol.ProveReply(proofs=proofs))
 
 
@@ -43,9 +43,9 @@ def add_proof(proofs: dict[str, str], key_id: str, load: Callable[[], object]) -
     except (KeyUnreadable, TokenError):
         return  # the controller warns of each key without a proof
     if proof is not None:
-        proofs[key_id] = canonical.encode(proof)
+        proofs[key_id] = canonical.encode_base64(proof)
 
 
-def _load_file(reader: KeyReader, key: str, passphrase: str | None) -> object:
-    _loaded, private_key = reader.load_sound(key, passphrase)
+def _load_private_key_file(reader: KeyReader, key: str, passphrase: str | None) -> object:
+    _loaded, private_key = reader.load_validated(key, passphrase)
     return private_key

@@ -16,21 +16,21 @@ from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
-    Examined,
-    examine,
-    open_tokens,
+    ExaminedKey,
+    examine_keys,
+    open_task_tokens,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, rotation_notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
 
-_PREDECESSOR = re.compile(r"(.+)\.[0-9a-f]{16}")
+_PREDECESSOR_NAME = re.compile(r"(.+)\.[0-9a-f]{16}")
 
 
-def make_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:
+def build_predecessor_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:
     """Return the item of ``keys`` for an old key. It inherits no usage, which a rotation may have changed."""
     return {
         **item,
@@ -45,9 +45,9 @@ def make_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:
 
 def examine_predecessors(
     task: HostTask[Options], listed_key_ids: Collection[str]
-) -> tuple[list[tuple[int, Examined]], list[str]]:
+) -> tuple[list[tuple[int, ExaminedKey]], list[str]]:
     """Return each old key that the task does not list, with the index of its item in ``keys``, and warnings."""
-    finder = _Finder(_receipts.choose_state_dir(task.params["state_dir"]), listed_key_ids)
+    finder = _PredecessorFinder(_receipts.choose_state_dir(task.params["state_dir"]), listed_key_ids)
     indexes = []
     old_items = []
     for index, item in enumerate(task.params["keys"]):
@@ -61,8 +61,8 @@ def examine_predecessors(
     # A predecessor on a token is known only from a rotation note, and may no longer exist.
     expected = [item["key"] for item in old_items]
     try:
-        with open_tokens(subtask) as token_keys:
-            examined, _warnings = examine(subtask, finder.files, token_keys, expected=expected)
+        with open_task_tokens(subtask) as token_keys:
+            examined, _warnings = examine_keys(subtask, finder.reader, token_keys, expected=expected)
     except KeyopsError as error:
         warning = f"{len(old_items)} old key(s) are not archived to the current groups: {error}"
         return [], [*finder.warnings, warning]
@@ -71,34 +71,34 @@ def examine_predecessors(
     return existing, finder.warnings
 
 
-class _Finder:
+class _PredecessorFinder:
     """Finds the predecessors of one item after another. Each directory is read once, and each key returned once."""
 
     def __init__(self, state_dir: str, listed_key_ids: Collection[str]) -> None:
-        self.files = KeyReader()
+        self.reader = KeyReader()
         self.warnings: list[str] = []
         self._state_dir = state_dir
-        self._seen = set(listed_key_ids)
+        self._known_key_ids = set(listed_key_ids)
         self._directories: dict[str, dict[str, list[str]]] = {}
 
     def find(self, item: KeyItem) -> Iterator[KeyItem]:
         """Yield an item of ``keys`` for each old key of this item."""
-        if reference.is_stored(item["key"]):
+        if reference.is_pkcs12(item["key"]):
             return
         try:
             if reference.is_token(item["key"]):
                 old_keys = list(self._find_on_token(item))
             else:
-                old_keys = list(self._find_files(item))
+                old_keys = list(self._find_in_files(item))
         except (KeyopsError, OSError) as error:
             self.warnings.append(f"{item['key']}: its old keys are not archived to the current groups: {error}")
             return
 
         for key, key_id in old_keys:
-            if key_id in self._seen:
+            if key_id in self._known_key_ids:
                 continue
-            self._seen.add(key_id)
-            yield make_item(item, key, _find_old_certificate(item, key_id))
+            self._known_key_ids.add(key_id)
+            yield build_predecessor_item(item, key, _find_old_certificate(item, key_id))
 
     def _find_on_token(self, item: KeyItem) -> Iterator[tuple[str, str]]:
         """Yield the URI and key ID of each old key that the item's rotation notes name."""
@@ -106,24 +106,24 @@ class _Finder:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 
         label = reference.parse(item["key"]).uri.label
-        for key_id in rotation_notes.read(self._state_dir, item["key"]):
-            yield uri.rename(item["key"], rotation_files.old_of(label, key_id)), key_id
+        for key_id in replaced_keys.read(self._state_dir, item["key"]):
+            yield uri.rename(item["key"], rotation_files.build_predecessor_name(label, key_id)), key_id
 
-    def _find_files(self, item: KeyItem) -> Iterator[tuple[str, str]]:
+    def _find_in_files(self, item: KeyItem) -> Iterator[tuple[str, str]]:
         """Yield the path and key ID of each old key in the key's directory and in its rotation directory."""
         stems = [os.path.normpath(item["key"])]
-        rotation_stem = rotation_files.aside(item, "key")
+        rotation_stem = rotation_files.build_base_path(item, "key")
         if rotation_stem not in stems:
             stems.append(rotation_stem)
 
         for stem in stems:
             for path in self._list_directory(os.path.dirname(stem)).get(stem, ()):
                 try:
-                    facts = self.files.facts(path, item["passphrase"])
+                    facts = self.reader.read_facts(path, item["passphrase"])
                 except KeyopsError as error:
                     self.warnings.append(f"an old key is not archived to the current groups: {error}")
                     continue
-                if facts is not None and path == rotation_files.old_of(stem, facts.key_id):
+                if facts is not None and path == rotation_files.build_predecessor_name(stem, facts.key_id):
                     yield path, facts.key_id
 
     def _list_directory(self, directory: str) -> dict[str, list[str]]:
@@ -134,7 +134,7 @@ class _Finder:
         by_stem: dict[str, list[str]] = {}
         if os.path.isdir(directory):
             for name in sorted(os.listdir(directory)):
-                if match := _PREDECESSOR.fullmatch(name):
+                if match := _PREDECESSOR_NAME.fullmatch(name):
                     stem = os.path.join(directory, match[1])
                     by_stem.setdefault(stem, []).append(os.path.join(directory, name))
         self._directories[directory] = by_stem

@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     IssuerRefused,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
@@ -30,11 +30,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     identity,
     pem,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import LinkOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import UrlOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    additional_extensions,
     certificate_reading,
-    further_extensions,
-    request_profiles,
+    csr_profiles,
     usages,
 )
 
@@ -43,14 +43,14 @@ try:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.x509.oid import AuthorityInformationAccessOID
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: The allowance for relying parties whose clocks are slow.
 BACKDATING = datetime.timedelta(hours=1)
-_KNOWN = ("KeyUsage", "ExtendedKeyUsage", "SubjectAlternativeName", "BasicConstraints", "TLSFeature")
+_KNOWN_EXTENSIONS = ("KeyUsage", "ExtendedKeyUsage", "SubjectAlternativeName", "BasicConstraints", "TLSFeature")
 
 
-class Authority:
+class CertificateAuthority:
     """A CA certificate, with as much of its chain as its file contains."""
 
     def __init__(self, content: bytes, extensions: Sequence[str] = ()) -> None:
@@ -64,9 +64,9 @@ class Authority:
             OptionError: A certificate is not a CA certificate, or the chain is out of order.
         """
         for oid in extensions:
-            further_extensions.check_oid(oid)
-        self._extensions = extensions
-        self.chain = _read(content)
+            additional_extensions.check_oid(oid)
+        self._allowed_extensions = extensions
+        self.chain = _parse_chain(content)
         self.key_id = identity.key_id_of_public_key(self.chain[0].public_key())
 
         for certificate, issuer in zip(self.chain, self.chain[1:]):
@@ -75,22 +75,23 @@ class Authority:
                     "certificate: the chain is out of order; put the CA's own certificate first, then its issuer's, "
                     "and so on"
                 )
-        self.begin = max(read_moment(certificate, "not_valid_before") for certificate in self.chain)
-        self.end = min(read_moment(certificate, "not_valid_after") for certificate in self.chain)
+        self.not_before = max(get_utc_time(certificate, "not_valid_before") for certificate in self.chain)
+        self.not_after = min(get_utc_time(certificate, "not_valid_after") for certificate in self.chain)
 
     def check_key(self, key: Any) -> None:
         """Raise OptionError unless this is the CA's private key, and the CA is valid now."""
         if identity.key_id_of_public_key(key.public_key()) != self.key_id:
             raise OptionError("certificate: the first certificate does not match key")
-        if not self.begin <= times.now() < self.end:
+        if not self.not_before <= times.now() < self.not_after:
             raise OptionError(
-                f"certificate: the CA certificate is expired or not yet valid (valid from {self.begin} to {self.end})"
+                f"certificate: the CA certificate is expired or not yet valid (valid from {self.not_before} to "
+                f"{self.not_after})"
             )
 
     @property
     def may_sign_crls(self) -> bool:
         """Whether verifiers accept a CRL of this CA."""
-        key_usage = _make_extension(self.chain[0], x509.KeyUsage)
+        key_usage = _get_extension(self.chain[0], x509.KeyUsage)
         return key_usage is None or bool(key_usage.crl_sign)
 
     def has_signed(self, certificate: x509.Certificate) -> bool:
@@ -100,31 +101,31 @@ class Authority:
             return False
         return certificate_signature.is_signed_by(certificate, ca_certificate.public_key())
 
-    def certificate(
+    def prepare_certificate(
         self, csr_pem: str, days: int, url_extensions: Sequence[x509.ExtensionType] = ()
     ) -> tuple[str, x509.CertificateBuilder]:
         """Validate a CSR, and return its key ID and the certificate to sign.
 
         Args:
-            url_extensions: The result of ``make_links``.
+            url_extensions: The result of ``build_url_extensions``.
 
         Raises:
             IssuerRefused: The CSR is invalid, or exceeds the CA's limits.
         """
-        csr, content = _read_request(csr_pem, self._extensions)
-        self._check(csr, content)
+        csr, content = _parse_csr(csr_pem, self._allowed_extensions)
+        self._check_constraints(csr, content)
 
-        not_before = max(times.now() - BACKDATING, self.begin)
+        not_before = max(times.now() - BACKDATING, self.not_before)
         builder = x509.CertificateBuilder(
             self.chain[0].subject, csr.subject, csr.public_key(), x509.random_serial_number()
         )
         # The validity period includes its first and its last second (RFC 5280 section 4.1.2.5).
         not_after = not_before + datetime.timedelta(days=days, seconds=-1)
-        builder = builder.not_valid_before(not_before).not_valid_after(min(not_after, self.end))
+        builder = builder.not_valid_before(not_before).not_valid_after(min(not_after, self.not_after))
 
         # The CA's own extensions replace any that the CSR requests.
         subject_key_identifier = x509.SubjectKeyIdentifier.from_public_key(csr.public_key())
-        ca_extensions = [subject_key_identifier, self.make_key_identifier(), *url_extensions]
+        ca_extensions = [subject_key_identifier, self.build_key_identifier(), *url_extensions]
         replaced_oids = [value.oid for value in ca_extensions]
         replaced_oids.append(x509.BasicConstraints.oid)
         for extension in csr.extensions:
@@ -139,23 +140,23 @@ class Authority:
             builder = builder.add_extension(value, critical=False)
         return content.key_id, builder
 
-    def _check(self, csr: x509.CertificateSigningRequest, content: request_profiles.Content) -> None:
+    def _check_constraints(self, csr: x509.CertificateSigningRequest, content: csr_profiles.Content) -> None:
         """Raise IssuerRefused if a CSR violates the chain's path length, name constraints or extended key usages."""
         path_length = self._find_path_length()
         if content.certificate_authority and path_length is not None and path_length < 0:
             raise IssuerRefused("the CA's path length constraint forbids issuing CA certificates")
 
-        alt_names = _make_extension(csr, x509.SubjectAlternativeName)
-        names = name_constraints.names_of(csr.subject, list(alt_names or ()))
+        alt_names = _get_extension(csr, x509.SubjectAlternativeName)
+        names = name_constraints.list_constrained_names(csr.subject, list(alt_names or ()))
         for certificate in self.chain:
-            constraints = _make_extension(certificate, x509.NameConstraints)
+            constraints = _get_extension(certificate, x509.NameConstraints)
             if constraints:
-                forbidden_names = name_constraints.list_beyond(constraints, names)
+                forbidden_names = name_constraints.list_forbidden(constraints, names)
                 if forbidden_names:
                     raise IssuerRefused(f"the CA's name constraints do not permit {', '.join(forbidden_names[:3])}")
 
-            ca_purposes = _make_extension(certificate, x509.ExtendedKeyUsage)
-            forbidden_purposes = _list_beyond_purposes(ca_purposes, content.purposes)
+            ca_purposes = _get_extension(certificate, x509.ExtendedKeyUsage)
+            forbidden_purposes = _list_forbidden_purposes(ca_purposes, content.purposes)
             if forbidden_purposes:
                 raise IssuerRefused(f"the CA's extended key usage does not permit {', '.join(forbidden_purposes)}")
 
@@ -163,17 +164,17 @@ class Authority:
         """Return the path length for a direct subordinate CA: None if unlimited, negative if none is allowed."""
         lengths: list[int] = []
         for depth, certificate in enumerate(self.chain):
-            limit = _make_extension(certificate, x509.BasicConstraints).path_length
+            limit = _get_extension(certificate, x509.BasicConstraints).path_length
             if limit is not None:
                 lengths.append(limit - depth - 1)
         return min(lengths, default=None)
 
-    def make_key_identifier(self) -> x509.AuthorityKeyIdentifier:
+    def build_key_identifier(self) -> x509.AuthorityKeyIdentifier:
         """Return the authority key identifier for certificates and CRLs that this CA signs."""
-        return certificate_signature.identify_issuer(self.chain[0].public_key(), self.chain[0])
+        return certificate_signature.build_authority_key_identifier(self.chain[0].public_key(), self.chain[0])
 
 
-def make_links(options: LinkOptions) -> list[x509.ExtensionType]:
+def build_url_extensions(options: UrlOptions) -> list[x509.ExtensionType]:
     """Return the extensions for the options ``crl_url``, ``ca_issuers_url`` and ``ocsp_url``, or raise OptionError."""
     crl = _parse_url("crl_url", options.get("crl_url"))
     ca_issuers = _parse_url("ca_issuers_url", options.get("ca_issuers_url"))
@@ -202,24 +203,24 @@ def _parse_url(option: str, url: str | None) -> x509.UniformResourceIdentifier |
     return x509.UniformResourceIdentifier(url)
 
 
-def _list_beyond_purposes(ca_purposes: x509.ExtendedKeyUsage | None, requested: Sequence[str]) -> list[str]:
+def _list_forbidden_purposes(ca_purposes: x509.ExtendedKeyUsage | None, requested: Sequence[str]) -> list[str]:
     """Return the names of the requested extended key usages that a CA certificate does not permit."""
     if ca_purposes is None:
         return []
     allowed = [oid.dotted_string for oid in ca_purposes]
     if usages.ANY_EXTENDED_KEY_USAGE in allowed:
         return []
-    return [usages.name_extended_key_usage(oid) for oid in requested if oid not in allowed]
+    return [usages.format_extended_key_usage(oid) for oid in requested if oid not in allowed]
 
 
-def _read(content: bytes) -> tuple[x509.Certificate, ...]:
+def _parse_chain(content: bytes) -> tuple[x509.Certificate, ...]:
     """Parse a CA's certificate file. Raise OptionError unless it has certificates, and all may sign certificates."""
     try:
         parsed = certificate_reading.parse(content, "certificate")
         chain_facts = [facts for facts in parsed if facts.kind == certificate_parts.CERTIFICATE]
         chain = tuple(x509.load_der_x509_certificate(facts.der) for facts in chain_facts)
         for certificate, facts in zip(chain, chain_facts):
-            constraints = _make_extension(certificate, x509.BasicConstraints)
+            constraints = _get_extension(certificate, x509.BasicConstraints)
             may_sign_certificates = not facts.key_usage or "keyCertSign" in facts.key_usage
             if not constraints or not constraints.ca or not may_sign_certificates:
                 raise OptionError(
@@ -234,18 +235,18 @@ def _read(content: bytes) -> tuple[x509.Certificate, ...]:
     return chain
 
 
-def _read_request(
+def _parse_csr(
     csr_pem: str, allowed_extensions: Sequence[str]
-) -> tuple[x509.CertificateSigningRequest, request_profiles.Content]:
+) -> tuple[x509.CertificateSigningRequest, csr_profiles.Content]:
     """Parse a PEM CSR. Raise IssuerRefused unless its signature, extensions and key usage are acceptable."""
     try:
-        csr = x509.load_der_x509_csr(pem.read_only(csr_pem, pem.REQUEST))
-        content = request_profiles.content_of(csr)
-        verified = request_profiles.is_sound(csr)
+        csr = x509.load_der_x509_csr(pem.read_single_block(csr_pem, pem.CSR))
+        content = csr_profiles.extract_content(csr)
+        verified = csr_profiles.is_valid(csr)
         unknown = []
         for extension in csr.extensions:
             oid = extension.oid.dotted_string
-            if type(extension.value).__name__ not in _KNOWN and oid not in allowed_extensions:
+            if type(extension.value).__name__ not in _KNOWN_EXTENSIONS and oid not in allowed_extensions:
                 unknown.append(oid)
     except (FormatError, ValueError, TypeError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType) as error:
         raise IssuerRefused("it is not a valid PEM CSR; create one with the module csr") from error
@@ -268,7 +269,7 @@ def _read_request(
     return csr, content
 
 
-def _make_extension(signed: Any, extension_class: type) -> Any:
+def _get_extension(signed: Any, extension_class: type) -> Any:
     """Return the value of an extension of a certificate or CSR, or None if it is absent."""
     for extension in signed.extensions:
         if isinstance(extension.value, extension_class):
@@ -276,7 +277,7 @@ def _make_extension(signed: Any, extension_class: type) -> Any:
     return None
 
 
-def read_moment(signed: Any, attribute: str) -> datetime.datetime:
+def get_utc_time(signed: Any, attribute: str) -> datetime.datetime:
     """Return a time attribute of a certificate or CRL, such as ``not_valid_after``, in UTC.
 
     cryptography before version 42 has only naive times, and later versions warn when those are read.

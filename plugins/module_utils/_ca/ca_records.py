@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FormatError,
     StateError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, safe_directories, safe_files
@@ -29,14 +29,14 @@ try:
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 KEY_COMPROMISE = "keyCompromise"
 REASONS = (KEY_COMPROMISE, "cessationOfOperation")
 _FORMAT = "keyops-revoked/1"
 _FIELDS = {"serial": str, "key_id": str, "reason": str, "revoked_at": str}
 #: In seconds. It is long because all hosts of a play may use one CA at once.
-_PATIENCE = 300.0
+_LOCK_TIMEOUT = 300.0
 
 
 @dataclass(frozen=True)
@@ -64,8 +64,8 @@ class Records:
     def locked(self) -> Iterator[None]:
         """Create the CA's record directory if necessary and hold its lock, or raise FileError."""
         for name in ("issued", "revoked"):
-            safe_directories.make_folder(os.path.join(self.path, name), 0o755)
-        with file_locks.hold(self.path, ["ca"], _PATIENCE, _explain_blocked):
+            safe_directories.create_with_parents(os.path.join(self.path, name), 0o755)
+        with file_locks.hold(self.path, ["ca"], _LOCK_TIMEOUT, _build_lock_error):
             yield
 
     def check_writable(self) -> None:
@@ -89,7 +89,7 @@ class Records:
     def list_issued(self) -> list[tuple[str, str]]:
         """Return the key ID and hexadecimal serial number of each recorded certificate."""
         issued = []
-        for name in self._list("issued", ".pem"):
+        for name in self._list_files("issued", ".pem"):
             key_id, _dash, serial = name.removesuffix(".pem").partition("-")
             issued.append((key_id, serial))
         return issued
@@ -106,12 +106,12 @@ class Records:
     def read_revocations(self) -> dict[str, Revocation]:
         """Return the recorded revocations by serial number. Raise StateError if one is damaged."""
         revocations = {}
-        for name in self._list("revoked", ".json"):
+        for name in self._list_files("revoked", ".json"):
             revocation = _read_revocation(os.path.join(self.path, "revoked", name))
             revocations[revocation.serial] = revocation
         return revocations
 
-    def _list(self, subdirectory: str, suffix: str) -> list[str]:
+    def _list_files(self, subdirectory: str, suffix: str) -> list[str]:
         """Return the sorted names of the files with this suffix in a subdirectory, which may be missing."""
         path = os.path.join(self.path, subdirectory)
         try:
@@ -122,7 +122,7 @@ class Records:
             raise safe_directories.explain_error(error, path) from error
 
 
-def _explain_blocked(_subject: str, holder: str) -> FileError:
+def _build_lock_error(_subject: str, holder: str) -> FileError:
     return FileError(f"the CA's records are locked by {holder}; run again later")
 
 

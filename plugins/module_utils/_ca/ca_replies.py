@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     ber,
@@ -30,15 +30,15 @@ try:
     from cryptography import x509
     from cryptography.exceptions import UnsupportedAlgorithm
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 _SIGNED_DATA = der.oid("1.2.840.113549.1.7.2")
 #: AD CS labels its PKCS#7 as CERTIFICATE.
-_LABELS = (*pem.CERTIFICATE, *pem.REQUEST, "PKCS7", "CMS", "PKCS #7 SIGNED DATA")
+_LABELS = (*pem.CERTIFICATE, *pem.CSR, "PKCS7", "CMS", "PKCS #7 SIGNED DATA")
 _BASE64 = re.compile(rb"M[A-Za-z0-9+/]{40,}={0,2}")
 _TAGGED_0 = 0xA0
 #: A path costs up to the square of this in signature checks.
-_MOST = 200
+_MAX_CERTIFICATES = 200
 
 
 @dataclass(frozen=True)
@@ -47,23 +47,23 @@ class _Candidate:
     subject: bytes
     issuer: bytes
     is_current: bool
-    end: str
+    not_after: str
 
 
 def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
     """Return all certificates and CSRs in PEM, DER or base64 data, bare or in PKCS#7, or raise FormatError."""
     blocks = []
     try:
-        for block in _split(data):
-            blocks += _unwrap(block)
+        for block in _split_objects(data):
+            blocks += _unwrap_pkcs7(block)
     except FormatError as error:
         raise FormatError(f"{source}: no certificate can be read from it: {error}") from error
-    if not 0 < len(blocks) <= _MOST:
-        raise FormatError(f"{source}: it contains {len(blocks)} certificates; expected 1 to {_MOST}")
+    if not 0 < len(blocks) <= _MAX_CERTIFICATES:
+        raise FormatError(f"{source}: it contains {len(blocks)} certificates; expected 1 to {_MAX_CERTIFICATES}")
     return tuple(certificate_reading.read_der(block, source) for block in blocks)
 
 
-def _split(data: bytes) -> list[bytes]:
+def _split_objects(data: bytes) -> list[bytes]:
     """Return the binary objects in PEM, base64 or concatenated DER data, or raise FormatError."""
     if pem.looks_like_pem(data):
         blocks = [block.content for block in pem.split(data) if block.label in _LABELS]
@@ -72,15 +72,15 @@ def _split(data: bytes) -> list[bytes]:
     else:
         compact = b"".join(data.split())
         if _BASE64.fullmatch(compact):  # as EST sends it (RFC 7030)
-            return [canonical.decode(compact.decode())]
+            return [canonical.decode_base64(compact.decode())]
         if data[:2] == b"\x30\x80":  # PKCS#7 of indefinite length
             return [data]
         if data[:1] == b"\x30":
             return [element.whole for element in der.read(der.write(der.SEQUENCE, data)).children()]
-    raise FormatError(pem.explain_none(pem.remove_nuls(data), "CERTIFICATE"))
+    raise FormatError(pem.explain_missing_block(pem.normalize_text(data), "CERTIFICATE"))
 
 
-def _unwrap(block: bytes) -> list[bytes]:
+def _unwrap_pkcs7(block: bytes) -> list[bytes]:
     """Return the certificates of a SignedData (RFC 5652 section 5.1), or else the block itself."""
     if _SIGNED_DATA not in block[:20]:
         return [der.read_first(block).whole]
@@ -99,12 +99,12 @@ def build_path(reply: Sequence[CertificateFacts], key_id: str) -> tuple[Certific
     If the reply has no certificate for the key, the path begins with another one, which validation then refuses.
     """
     unique = {facts.der: facts for facts in reply if facts.kind == certificate_parts.CERTIFICATE}
-    candidates = [_make_candidate(facts) for facts in unique.values()]
+    candidates = [_build_candidate(facts) for facts in unique.values()]
     if not candidates:
         return ()
 
     def rank(candidate: _Candidate) -> tuple[bool, bool, str]:
-        return candidate.is_current, not candidate.facts.is_authority, candidate.end
+        return candidate.is_current, not candidate.facts.is_authority, candidate.not_after
 
     matching = [candidate for candidate in candidates if candidate.facts.key_id == key_id]
     path = [max(matching or candidates, key=rank)]
@@ -113,7 +113,7 @@ def build_path(reply: Sequence[CertificateFacts], key_id: str) -> tuple[Certific
     return tuple(candidate.facts for candidate in path)
 
 
-def name_unused(reply: Sequence[CertificateFacts], path: Sequence[CertificateFacts]) -> str:
+def format_unused_subjects(reply: Sequence[CertificateFacts], path: Sequence[CertificateFacts]) -> str:
     """Return the subjects of the certificates in a CA's reply that are not in the path, for a message."""
     used = {facts.der for facts in path}
     subjects = []
@@ -123,17 +123,17 @@ def name_unused(reply: Sequence[CertificateFacts], path: Sequence[CertificateFac
     return "; ".join(dict.fromkeys(subjects))
 
 
-def _make_candidate(facts: CertificateFacts) -> _Candidate:
+def _build_candidate(facts: CertificateFacts) -> _Candidate:
     """Extract the names and validity that path building needs from a certificate."""
     issuer, _validity, subject = certificate_parts.read(facts.der, tolerant=True).fields[2:5]
     description = describe.describe_certificate(facts)
     not_before = description["not_before"] or ""
     not_after = description["not_after"] or ""
-    is_current = not_before <= times.write_time(times.now()) < not_after
-    return _Candidate(facts, _fold(subject), _fold(issuer), is_current, not_after)
+    is_current = not_before <= times.format_time(times.now()) < not_after
+    return _Candidate(facts, _normalize_name(subject), _normalize_name(issuer), is_current, not_after)
 
 
-def _fold(name: der.Element) -> bytes:
+def _normalize_name(name: der.Element) -> bytes:
     """Return a distinguished name without its string types, which may differ between subject and issuer fields."""
     bodies = []
     for rdn in name.children():

@@ -15,12 +15,16 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import BACKDATING, Authority, read_moment
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
+    BACKDATING,
+    CertificateAuthority,
+    get_utc_time,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records, Revocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     StateError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -30,15 +34,15 @@ try:
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-_LIMIT = 256 * 1024 * 1024
+_MAX_SIZE = 256 * 1024 * 1024
 
 
 class Crl:
     """A CA's current CRL, which can be replaced. Use it while the records are locked."""
 
-    def __init__(self, ca: Authority, records: Records, days: int) -> None:
+    def __init__(self, ca: CertificateAuthority, records: Records, days: int) -> None:
         """Load the CA's current CRL, if there is one.
 
         Raises:
@@ -47,24 +51,24 @@ class Crl:
         """
         if not 1 <= days <= 3650:
             raise OptionError("crl_days: it must be 1 to 3650")
-        self._authority = ca
+        self._ca = ca
         self._period = datetime.timedelta(days=days)
         self.path = os.path.join(records.path, "crl.pem")
         self._der_path = os.path.join(records.path, "crl.der")
 
-        file = safe_files.read_existing(self.path, _LIMIT)
+        file = safe_files.read_existing(self.path, _MAX_SIZE)
         try:
-            self._present = x509.load_pem_x509_crl(file.content) if file else None
-            self._entries = {f"{entry.serial_number:x}": _read_reason(entry) for entry in self._present or ()}
+            self._current = x509.load_pem_x509_crl(file.content) if file else None
+            self._entries = {f"{entry.serial_number:x}": _read_reason(entry) for entry in self._current or ()}
         except ValueError as error:
             raise StateError(f"{self.path} is damaged: remove it and run again") from error
 
     @property
     def next_update(self) -> str | None:
         """The nextUpdate time of the current CRL, if there is one."""
-        if self._present is None:
+        if self._current is None:
             return None
-        return times.write_time(read_moment(self._present, "next_update"))
+        return times.format_time(get_utc_time(self._current, "next_update"))
 
     def check_complete(self, revocations: Mapping[str, Revocation]) -> None:
         """Raise StateError if the records have lost a revocation that the CRL has."""
@@ -75,7 +79,7 @@ class Crl:
                 "directory revoked from a backup"
             )
 
-    def list_unlisted(self, revocations: Mapping[str, Revocation]) -> list[Revocation]:
+    def find_unlisted(self, revocations: Mapping[str, Revocation]) -> list[Revocation]:
         """Return the revocations that the CRL lacks, or lists with another reason."""
         return [
             revocation for serial, revocation in revocations.items() if self._entries.get(serial) != revocation.reason
@@ -83,29 +87,29 @@ class Crl:
 
     def is_due(self, revocations: Mapping[str, Revocation]) -> bool:
         """Return whether a new CRL must be issued."""
-        if self._present is None or self.list_unlisted(revocations):
+        if self._current is None or self.find_unlisted(revocations):
             return True
 
-        der_file = safe_files.read_existing(self._der_path, _LIMIT)
-        if der_file is None or der_file.content != self._present.public_bytes(Encoding.DER):
+        der_file = safe_files.read_existing(self._der_path, _MAX_SIZE)
+        if der_file is None or der_file.content != self._current.public_bytes(Encoding.DER):
             return True
 
-        remaining = read_moment(self._present, "next_update") - times.now()
+        remaining = get_utc_time(self._current, "next_update") - times.now()
         is_fresh = self._period * 2 / 3 < remaining <= self._period
-        return not is_fresh or self._present.issuer != self._authority.chain[0].subject
+        return not is_fresh or self._current.issuer != self._ca.chain[0].subject
 
     def write(self, revocations: Mapping[str, Revocation], key: Any) -> None:
         """Sign a new CRL, and replace its PEM and DER files."""
         now = times.now()
-        entries = [_make_entry(revocation) for revocation in revocations.values()]
-        builder = x509.CertificateRevocationListBuilder(self._authority.chain[0].subject, revoked_certificates=entries)
+        entries = [_build_entry(revocation) for revocation in revocations.values()]
+        builder = x509.CertificateRevocationListBuilder(self._ca.chain[0].subject, revoked_certificates=entries)
 
         # Backdated for slow clocks, but no entry may be later than its CRL (RFC 5280 section 5.1.2.4).
         this_update = now - BACKDATING
         for revocation in revocations.values():
             this_update = max(this_update, times.parse(revocation.revoked_at))
         builder = builder.last_update(this_update).next_update(now + self._period)
-        builder = builder.add_extension(self._authority.make_key_identifier(), critical=False)
+        builder = builder.add_extension(self._ca.build_key_identifier(), critical=False)
 
         # The time keeps the numbers increasing even if the last CRL was lost.
         number = max(int(now.timestamp()), self._read_number() + 1)
@@ -115,12 +119,12 @@ class Crl:
         pem_file = safe_files.NewFile(self.path, signed.public_bytes(Encoding.PEM), 0o644)
         der_file = safe_files.NewFile(self._der_path, signed.public_bytes(Encoding.DER), 0o644)
         safe_files.replace_all([pem_file, der_file])
-        self._present = signed
+        self._current = signed
 
     def _read_number(self) -> int:
         """Return the current CRL number, or 0 if there is none."""
-        if self._present is not None:
-            for extension in self._present.extensions:
+        if self._current is not None:
+            for extension in self._current.extensions:
                 if isinstance(extension.value, x509.CRLNumber):
                     return extension.value.crl_number
         return 0
@@ -134,7 +138,7 @@ def _read_reason(entry: x509.RevokedCertificate) -> str | None:
     return None
 
 
-def _make_entry(revocation: Revocation) -> x509.RevokedCertificate:
+def _build_entry(revocation: Revocation) -> x509.RevokedCertificate:
     builder = x509.RevokedCertificateBuilder().serial_number(int(revocation.serial, 16))
     builder = builder.revocation_date(times.parse(revocation.revoked_at))
     return builder.add_extension(x509.CRLReason(x509.ReasonFlags(revocation.reason)), critical=False).build()

@@ -14,18 +14,18 @@ from collections.abc import Callable, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
 
 try:
     from cryptography import x509
     from cryptography.x509.oid import NameOID
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 _HOST = re.compile(r"(?:\*\.)?[A-Za-z0-9_-]+(?:\.[A-Za-z0-9_-]+)+")
 
 
-def names_of(subject: x509.Name, alt_names: Sequence[x509.GeneralName]) -> list[tuple[type, Any]]:
+def list_constrained_names(subject: x509.Name, alt_names: Sequence[x509.GeneralName]) -> list[tuple[type, Any]]:
     """Return the type and value of each name that constraints apply to, including names inside the subject."""
     names = [(type(name), name.value) for name in alt_names]
     if list(subject):
@@ -42,13 +42,13 @@ def names_of(subject: x509.Name, alt_names: Sequence[x509.GeneralName]) -> list[
     return names
 
 
-def list_beyond(constraints: x509.NameConstraints, names: Sequence[tuple[type, Any]]) -> list[str]:
+def list_forbidden(constraints: x509.NameConstraints, names: Sequence[tuple[type, Any]]) -> list[str]:
     """Return the names that the constraints forbid, formatted for a message."""
     permitted = constraints.permitted_subtrees or []
     excluded = constraints.excluded_subtrees or []
     forbidden = []
     for name_type, value in names:
-        match = _FITS.get(name_type.__name__, _leave_uncertain)
+        match = _MATCHERS.get(name_type.__name__, _match_unsupported)
         permitted_matches = [match(value, base.value) for base in permitted if base.__class__ is name_type]
         excluded_matches = [match(value, base.value) for base in excluded if base.__class__ is name_type]
 
@@ -60,7 +60,7 @@ def list_beyond(constraints: x509.NameConstraints, names: Sequence[tuple[type, A
     return forbidden
 
 
-def _leave_uncertain(_name: Any, _base: Any) -> None:
+def _match_unsupported(_name: Any, _base: Any) -> None:
     """Return None, since it is unknown whether a name of an unsupported type matches a constraint."""
 
 
@@ -82,7 +82,7 @@ def _match_host(host: str, base: str) -> bool:
     return host.endswith(base) if base.startswith(".") else host == base
 
 
-def _email(name: str, base: str) -> bool:
+def _match_email(name: str, base: str) -> bool:
     """Return whether an email address matches a constraint, which is a mailbox, a host or a domain."""
     mailbox, _at, host = name.rpartition("@")
     base_mailbox, at, base_host = base.rpartition("@")
@@ -98,14 +98,14 @@ def _match_uri(name: str, base: str) -> bool | None:
     return _match_host(host, base) if host else None
 
 
-def _match_directory(name: x509.Name, base: x509.Name) -> bool:
+def _match_directory_name(name: x509.Name, base: x509.Name) -> bool:
     """Return whether a distinguished name begins with the RDNs of ``base``."""
-    rdns = [_fold_names(rdn) for rdn in name.rdns]
-    base_rdns = [_fold_names(rdn) for rdn in base.rdns]
+    rdns = [_normalize_rdn(rdn) for rdn in name.rdns]
+    base_rdns = [_normalize_rdn(rdn) for rdn in base.rdns]
     return rdns[: len(base_rdns)] == base_rdns
 
 
-def _fold_names(rdn: x509.RelativeDistinguishedName) -> list[tuple[str, str]]:
+def _normalize_rdn(rdn: x509.RelativeDistinguishedName) -> list[tuple[str, str]]:
     """Return an RDN's sorted OIDs and values, with case and white space normalized (RFC 5280 section 7.1)."""
     attributes = []
     for attribute in rdn:
@@ -115,10 +115,10 @@ def _fold_names(rdn: x509.RelativeDistinguishedName) -> list[tuple[str, str]]:
 
 
 #: By name type, a function that returns whether a name is in a subtree, or None if that is uncertain.
-_FITS: dict[str, Callable[[Any, Any], bool | None]] = {
+_MATCHERS: dict[str, Callable[[Any, Any], bool | None]] = {
     "DNSName": _match_dns,
-    "RFC822Name": _email,
+    "RFC822Name": _match_email,
     "UniformResourceIdentifier": _match_uri,
-    "DirectoryName": _match_directory,
+    "DirectoryName": _match_directory_name,
     "IPAddress": lambda name, base: name in base,
 }

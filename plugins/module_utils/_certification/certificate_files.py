@@ -41,7 +41,7 @@ class CertificateFile:
         """The file's certificates, without CSRs."""
         return [part for part in self.parts if part.kind == certificate_parts.CERTIFICATE]
 
-    def keep_path(self, key_id: str) -> CertificateFile:
+    def select_chain(self, key_id: str) -> CertificateFile:
         """Return a copy with only the certificate of this key and its issuers, in that order."""
         return replace(self, parts=ca_replies.build_path(self.parts, key_id) or self.parts)
 
@@ -66,7 +66,7 @@ def read(path: str, passphrase: str | None = None) -> CertificateFile | None:
         return CertificateFile(existing, (), str(error))
 
 
-def read_reply(path: str) -> CertificateFile | None:
+def read_ca_reply(path: str) -> CertificateFile | None:
     """Parse a certificate file from a CA, which may be PKCS#7, or return None if it is missing."""
     existing = safe_files.read_existing(path, follow_links=True)
     if existing is None:
@@ -77,7 +77,7 @@ def read_reply(path: str) -> CertificateFile | None:
         return CertificateFile(existing, (), str(error))
 
 
-def read_own(path: str | None, key_id: str, passphrase: str | None) -> list[CertificateFacts]:
+def read_key_certificates(path: str | None, key_id: str, passphrase: str | None) -> list[CertificateFacts]:
     """Return the certificates of this key that the file contains, if there is a file."""
     if not path:
         return []

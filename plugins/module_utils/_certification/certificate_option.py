@@ -14,7 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 
-_LIMIT = 100_000
+_MAX_FILE_SIZE = 100_000
 
 
 def read_certificate(value: str | None, option: str) -> bytes | None:
@@ -27,9 +27,9 @@ def read_certificate(value: str | None, option: str) -> bytes | None:
     if value is None:
         return None
     if pem.looks_like_pem(value):
-        content = pem.remove_nuls(value)
+        content = pem.normalize_text(value)
     elif value.startswith("/"):
-        content = safe_files.read_file(value, _LIMIT)
+        content = safe_files.read_file(value, _MAX_FILE_SIZE)
     else:
         raise OptionError(f"{option}: neither PEM text nor an absolute path")
 

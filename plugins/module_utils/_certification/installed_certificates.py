@@ -23,7 +23,7 @@ _FIELDS = {"asked": str, "issuer_id": str, "replaced": str}
 
 
 @dataclass(frozen=True)
-class Note:
+class InstallationNote:
     """The origin of an installed certificate.
 
     Attributes:
@@ -37,15 +37,15 @@ class Note:
     replaced: str
 
 
-def _locate(state_dir: str, der: bytes, suffix: str) -> str:
+def _build_state_path(state_dir: str, der: bytes, suffix: str) -> str:
     return os.path.join(state_dir, "certificates", f"{canonical.hash_bytes(der)}.{suffix}")
 
 
-def read_note(state_dir: str, file: CertificateFile | None) -> Note | None:
+def read_note(state_dir: str, file: CertificateFile | None) -> InstallationNote | None:
     """Return the installation note of a file's first certificate, if any. Raise StateError if it is damaged."""
     if file is None or not file.certificates:
         return None
-    path = _locate(state_dir, file.certificates[0].der, "json")
+    path = _build_state_path(state_dir, file.certificates[0].der, "json")
     existing = safe_files.read_existing(path)
     if existing is None:
         return None
@@ -53,25 +53,25 @@ def read_note(state_dir: str, file: CertificateFile | None) -> Note | None:
         stored = canonical.load_object(existing.content, _FORMAT, _FIELDS)
     except FormatError as error:
         raise StateError(f"{path} is damaged ({error}): remove it and run again") from error
-    return Note(stored["asked"], stored["issuer_id"], stored["replaced"])
+    return InstallationNote(stored["asked"], stored["issuer_id"], stored["replaced"])
 
 
-def make_note(state_dir: str, der: bytes, note: Note) -> safe_files.NewFile:
+def build_note_file(state_dir: str, der: bytes, note: InstallationNote) -> safe_files.NewFile:
     """Return the file with a certificate's installation note, for ``store``."""
     content = canonical.dumps({"format": _FORMAT, **asdict(note)})
-    return safe_files.NewFile(_locate(state_dir, der, "json"), content)
+    return safe_files.NewFile(_build_state_path(state_dir, der, "json"), content)
 
 
-def make_copy(state_dir: str, file: CertificateFile | None) -> list[safe_files.NewFile]:
+def build_backup_files(state_dir: str, file: CertificateFile | None) -> list[safe_files.NewFile]:
     """Return the backup of a file that is about to be replaced, or an empty list if it has no certificates."""
     if file is None or not file.certificates:
         return []
-    path = _locate(state_dir, file.certificates[0].der, "pem")
+    path = _build_state_path(state_dir, file.certificates[0].der, "pem")
     return [safe_files.NewFile(path, file.text.encode())]
 
 
 def store(files: list[safe_files.NewFile]) -> None:
     """Write installation notes and certificate backups durably."""
     if files:
-        safe_files.make_private_folder(os.path.dirname(files[0].path))
+        safe_files.create_private_directory(os.path.dirname(files[0].path))
         safe_files.replace_all(files)

@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
-_DIRECTORY = ".well-known/acme-challenge"
+_CHALLENGE_DIRECTORY = ".well-known/acme-challenge"
 
 
 def publish(webroot: str, challenges: Mapping[str, str]) -> None:
@@ -27,7 +27,7 @@ def publish(webroot: str, challenges: Mapping[str, str]) -> None:
         raise OptionError(
             f"acme.webroot: {webroot} is not a directory on this host. Give the directory that the web server serves"
         )
-    directory = os.path.join(webroot, _DIRECTORY)
+    directory = os.path.join(webroot, _CHALLENGE_DIRECTORY)
     umask = os.umask(0o022)
     try:
         os.makedirs(directory, 0o755, exist_ok=True)
@@ -46,7 +46,7 @@ def publish(webroot: str, challenges: Mapping[str, str]) -> None:
 def withdraw(webroot: str, challenges: Mapping[str, str]) -> None:
     """Remove the files of these ACME challenges from the webroot."""
     for token in challenges:
-        path = os.path.join(webroot, _DIRECTORY, token)
+        path = os.path.join(webroot, _CHALLENGE_DIRECTORY, token)
         try:
             with contextlib.suppress(FileNotFoundError, NotADirectoryError):
                 os.unlink(path)

@@ -7,7 +7,7 @@
 - An office document is also a ZIP file, but it counts as one file and not as an archive.
 - Only regular files are extracted, and only below the given directory, whatever names the archive gives them. The other
   members (password-protected files, links, and names that lead elsewhere) are counted.
-- No more is extracted than is plausible for compressed mail and files (``_MOST_TIMES``).
+- No more is extracted than is plausible for compressed mail and files (``_MAX_EXPANSION_RATIO``).
 """
 
 from __future__ import annotations
@@ -24,22 +24,26 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import compression, encrypted_marks, unpacked
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.archive_marks import ZIP, is_document
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
+    compression,
+    encryption_markers,
+    extracted_files,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.archive_detection import ZIP_MAGIC, is_document
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataTooLarge, DataUnsupported
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
 #: The magic numbers of 7z and RAR.
-_NOT_READ = (b"7z\xbc\xaf\x27\x1c", b"Rar!\x1a\x07")
+_UNSUPPORTED_MAGICS = (b"7z\xbc\xaf\x27\x1c", b"Rar!\x1a\x07")
 #: The magic numbers of formats that can hide encrypted content from a search: ZIP, Outlook data files, and compression.
-_MAY_HOLD = (ZIP, b"!BDN", *compression.BEGINNINGS)
-#: An archive may expand to this many bytes, or to ``_MOST_TIMES`` times its size if that is more.
-_LEAST_UNPACKED = 1 << 30
-_MOST_TIMES = 100
-_MOST_FILES = 1_000_000
-_PIECE = 1 << 20
+_OPAQUE_MAGICS = (ZIP_MAGIC, b"!BDN", *compression.KIND_BY_MAGIC)
+#: An archive may expand to this many bytes, or to ``_MAX_EXPANSION_RATIO`` times its size if that is more.
+_MIN_SIZE_LIMIT = 1 << 30
+_MAX_EXPANSION_RATIO = 100
+_MAX_FILES = 1_000_000
+_CHUNK_SIZE = 1 << 20
 #: The exceptions that the archive readers raise for truncated or altered content; gzip and bzip2 raise OSError.
-_DAMAGES = (
+_READ_ERRORS = (
     OSError,
     EOFError,
     ValueError,
@@ -49,34 +53,34 @@ _DAMAGES = (
     zlib.error,
     lzma.LZMAError,
 )
-_DAMAGED = "the archive is truncated or altered"
+_DAMAGED_MESSAGE = "the archive is truncated or altered"
 
 
-def require_read(first_bytes: bytes) -> None:
+def reject_unsupported(first_bytes: bytes) -> None:
     """Raise DataUnsupported if these bytes are the start of a 7z or RAR archive."""
-    if first_bytes.startswith(_NOT_READ):
+    if first_bytes.startswith(_UNSUPPORTED_MAGICS):
         raise DataUnsupported(
             "it is an unsupported archive (.7z or .rar): unpack it (7z x) and use the directory as the source"
         )
 
 
-def has_encrypted(archive_file: Any, surely: bool = True) -> bool:
+def has_encrypted_content(archive_file: Any, certain_only: bool = True) -> bool:
     """Return whether a ZIP or tar archive has encrypted content, or a member that cannot be read.
 
     Args:
         archive_file: The open archive, positioned at its start.
-        surely: If false, a nested archive or compressed file also counts, because it may hide encrypted content.
+        certain_only: If false, a nested archive or compressed file also counts, because it may hide encrypted content.
 
     Raises:
         DataDamaged: The archive cannot be read.
         DataTooLarge: The archive is a decompression bomb.
         DataUnsupported: The archive uses an unsupported compression method.
     """
-    return any(_is_encrypted(member, surely) for member in _read_members(archive_file))
+    return any(_is_encrypted(member, certain_only) for member in _read_members(archive_file))
 
 
 @contextlib.contextmanager
-def unpack(archive_file: Any, parent: str | None) -> Iterator[unpacked.Unpacked | None]:
+def unpack(archive_file: Any, parent: str | None) -> Iterator[extracted_files.ExtractedFiles | None]:
     """Extract an archive into a temporary directory and yield that, or yield None if nothing in it can be encrypted.
 
     Args:
@@ -84,22 +88,22 @@ def unpack(archive_file: Any, parent: str | None) -> Iterator[unpacked.Unpacked 
         parent: The directory in which to create the temporary directory, or None for the system's default.
 
     Raises:
-        DataDamaged, DataTooLarge, DataUnsupported: See ``has_encrypted``.
+        DataDamaged, DataTooLarge, DataUnsupported: See ``has_encrypted_content``.
         FileError: The disk is full.
     """
-    if not has_encrypted(archive_file, surely=False):
+    if not has_encrypted_content(archive_file, certain_only=False):
         yield None
         return
 
     archive_file.seek(0)
-    with unpacked.hidden_folder(parent) as directory:
+    with extracted_files.create_temporary_directory(parent) as directory:
         skipped_count = 0
         for member in _read_members(archive_file):
-            was_extracted = _write(member, directory)
+            was_extracted = _extract_member(member, directory)
             if not was_extracted:
                 skipped_count += 1
-        problem = _explain(skipped_count) if skipped_count else None
-        yield unpacked.Unpacked(directory, problem)
+        problem = _build_skipped_error(skipped_count) if skipped_count else None
+        yield extracted_files.ExtractedFiles(directory, problem)
 
 
 @dataclass
@@ -121,8 +125,8 @@ class _Member:
         """Read up to ``size`` bytes of the member, and raise DataTooLarge if the archive exceeds its size limit."""
         try:
             chunk = bytes(self.reader.read(size))
-        except _DAMAGES as error:
-            raise DataDamaged(_DAMAGED) from error
+        except _READ_ERRORS as error:
+            raise DataDamaged(_DAMAGED_MESSAGE) from error
 
         self._budget.remaining -= len(chunk)
         if self._budget.remaining < 0:
@@ -133,17 +137,17 @@ class _Member:
 def _read_members(archive_file: Any) -> Iterator[_Member]:
     """Yield the members of a ZIP or tar archive, except directories, and enforce the limits on number and size."""
     archive_size = os.fstat(archive_file.fileno()).st_size
-    budget = _ExtractionBudget(max(_LEAST_UNPACKED, _MOST_TIMES * archive_size))
+    budget = _ExtractionBudget(max(_MIN_SIZE_LIMIT, _MAX_EXPANSION_RATIO * archive_size))
     first_bytes = archive_file.read(16)
     archive_file.seek(0)
 
     try:
-        if first_bytes.startswith(ZIP):
+        if first_bytes.startswith(ZIP_MAGIC):
             members = _read_zip(archive_file)
         else:
             members = _read_tar(archive_file, _detect_compression(first_bytes))
         for number, (name, reader) in enumerate(members):
-            if number > _MOST_FILES:
+            if number > _MAX_FILES:
                 raise DataTooLarge("the archive contains too many files")
             yield _Member(name, reader, budget)
     except NotImplementedError as error:
@@ -151,13 +155,13 @@ def _read_members(archive_file: Any) -> Iterator[_Member]:
             "the archive uses an unsupported compression method, as Windows does for large files: unpack it (7z x) "
             "and use the directory as the source"
         ) from error
-    except _DAMAGES as error:
-        raise DataDamaged(_DAMAGED) from error
+    except _READ_ERRORS as error:
+        raise DataDamaged(_DAMAGED_MESSAGE) from error
 
 
 def _detect_compression(first_bytes: bytes) -> str:
     """Return the compression format of a file that starts with these bytes, or an empty string if it has none."""
-    for magic, kind in compression.BEGINNINGS.items():
+    for magic, kind in compression.KIND_BY_MAGIC.items():
         if first_bytes.startswith(magic):
             return kind
     return ""
@@ -180,7 +184,7 @@ def _read_tar(archive_file: Any, compression_kind: str) -> Iterator[tuple[str, A
     """Yield the name and an open reader of each file in a tar archive. A link or special file has no reader."""
     stream_context: contextlib.AbstractContextManager[Any] = contextlib.nullcontext(archive_file)
     if compression_kind:
-        stream_context = compression.opened(compression_kind, archive_file)
+        stream_context = compression.open_reader(compression_kind, archive_file)
 
     with stream_context as stream, tarfile.open(fileobj=stream, mode="r|") as archive:
         for info in archive:
@@ -197,15 +201,15 @@ def _is_encrypted(member: _Member, certain_only: bool) -> bool:
     """
     if member.reader is None:
         return True
-    first_chunk = member.read(_PIECE)
-    if not certain_only and first_chunk.startswith(_MAY_HOLD) and not is_document(first_chunk):
+    first_chunk = member.read(_CHUNK_SIZE)
+    if not certain_only and first_chunk.startswith(_OPAQUE_MAGICS) and not is_document(first_chunk):
         return True
 
-    later_chunks = iter(lambda: member.read(_PIECE), b"")
-    return encrypted_marks.count_in_pieces(itertools.chain([first_chunk], later_chunks)) > 0
+    later_chunks = iter(lambda: member.read(_CHUNK_SIZE), b"")
+    return encryption_markers.count_in_chunks(itertools.chain([first_chunk], later_chunks)) > 0
 
 
-def _write(member: _Member, directory: str) -> bool:
+def _extract_member(member: _Member, directory: str) -> bool:
     """Extract an archive member below a directory. Return False if it is unreadable or its name is unusable."""
     posix_name = member.name.replace("\\", "/")
     parts = [part for part in posix_name.split("/") if part not in ("", ".")]
@@ -216,19 +220,19 @@ def _write(member: _Member, directory: str) -> bool:
     try:
         os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
         with open(path, "xb") as file:
-            while chunk := member.read(_PIECE):
+            while chunk := member.read(_CHUNK_SIZE):
                 file.write(chunk)
     except (FileExistsError, NotADirectoryError):
         return False
     except OSError as error:
         if error.errno == errno.ENAMETOOLONG:
             return False
-        unpacked.require_space(directory)
+        extracted_files.require_space(directory)
         raise safe_directories.explain_error(error, path) from error
     return True
 
 
-def _explain(count: int) -> DataUnsupported:
+def _build_skipped_error(count: int) -> DataUnsupported:
     """Build the error that reports how many members of an archive could not be extracted."""
     plural = "s" if count > 1 else ""
     return DataUnsupported(

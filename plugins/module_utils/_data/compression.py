@@ -28,7 +28,7 @@ BZIP2 = "bzip2"
 XZ = "xz"
 ZSTD = "zstd"
 #: The compression format of each magic number. That of bzip2 includes the compression level.
-BEGINNINGS = {
+KIND_BY_MAGIC = {
     b"\x1f\x8b\x08": GZIP,
     b"\xfd7zXZ\x00": XZ,
     b"\x28\xb5\x2f\xfd": ZSTD,
@@ -43,7 +43,7 @@ BEGINNINGS = {
     b"BZh91AY&SY": BZIP2,
 }
 KINDS = (GZIP, BZIP2, XZ, ZSTD)
-_PIECE = 1 << 20
+_CHUNK_SIZE = 1 << 20
 _OPENERS: dict[str, Callable[..., Any]] = {GZIP: gzip.open, BZIP2: bz2.open, XZ: lzma.open}
 
 
@@ -54,13 +54,13 @@ def decompress(kind: str, content: bytes, max_size: int) -> tuple[bytes, bool]:
         DataDamaged: The content is truncated or altered.
         DataUnsupported: The content needs the program ``zstd``, which is not installed.
     """
-    with memory_file.opened(content) as file, opened(kind, file) as reader:
-        decompressed = read_exactly(reader, max_size + 1)
+    with memory_file.open_with_content(content) as file, open_reader(kind, file) as reader:
+        decompressed = read_up_to(reader, max_size + 1)
     is_complete = len(decompressed) <= max_size
     return decompressed[:max_size], is_complete
 
 
-def read_exactly(reader: Any, size: int) -> bytes:
+def read_up_to(reader: Any, size: int) -> bytes:
     """Read ``size`` bytes from a decompressing reader, or fewer at the end of the data.
 
     Raises:
@@ -70,7 +70,7 @@ def read_exactly(reader: Any, size: int) -> bytes:
     remaining = size
     try:
         while remaining:
-            chunk = reader.read(min(remaining, _PIECE))
+            chunk = reader.read(min(remaining, _CHUNK_SIZE))
             if not chunk:
                 break
             chunks.append(chunk)
@@ -80,7 +80,7 @@ def read_exactly(reader: Any, size: int) -> bytes:
     return b"".join(chunks)
 
 
-def begin_compression(kind: str) -> Any:
+def create_compressor(kind: str) -> Any:
     """Return an incremental compressor for this format, with the methods ``compress`` and ``flush``.
 
     Raises:
@@ -100,16 +100,16 @@ def begin_compression(kind: str) -> Any:
 def compress(kind: str, content: bytes) -> bytes:
     """Compress the content with gzip, bzip2, xz or Zstandard."""
     if kind == ZSTD:
-        with memory_file.opened(content) as file:
+        with memory_file.open_with_content(content) as file:
             command = [_find_zstd(), "-qc"]
             return subprocess.run(command, stdin=file, capture_output=True, check=True).stdout  # noqa: S603
-    compressor = begin_compression(kind)
+    compressor = create_compressor(kind)
     compressed = compressor.compress(content)
     return bytes(compressed + compressor.flush())
 
 
 @contextlib.contextmanager
-def opened(kind: str, file: Any) -> Iterator[Any]:
+def open_reader(kind: str, file: Any) -> Iterator[Any]:
     """Yield a reader of the decompressed content of an open file."""
     if kind != ZSTD:
         with _OPENERS[kind](file) as reader:
@@ -119,11 +119,11 @@ def opened(kind: str, file: Any) -> Iterator[Any]:
     command = [_find_zstd(), "-dqc"]
     process = subprocess.Popen(command, stdin=file, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)  # noqa: S603
     with process:
-        yield _Checked(process)
+        yield _ProcessReader(process)
         process.kill()  # the caller may not have read everything
 
 
-class _Checked:
+class _ProcessReader:
     """A reader of a process's standard output that accepts the end of the output only if the process succeeds."""
 
     def __init__(self, process: subprocess.Popen[bytes]) -> None:

@@ -19,7 +19,7 @@ from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.kept_plaintext import Origin
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.plaintext_guard import Origin
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileMissing, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -54,48 +54,48 @@ class _StoredOutcome(TypedDict):
 
 
 @dataclass(frozen=True)
-class Done:
+class SourceOutcome:
     """The recorded outcome of decrypting one source.
 
     Attributes:
         source: The source, with its detected kind.
-        before: The source's file state when it was read.
-        after: The output's file state; empty if there is no output.
-        key_ids: The IDs of all keys that were available, used or not, which need not be tried again. It is empty if a
-            problem on this host caused a failure.
+        source_state: The source's file state when it was read.
+        output_state: The output's file state; empty if there is no output.
+        tried_key_ids: The IDs of all keys that were available, used or not, which need not be tried again. It is empty
+            if a problem on this host caused a failure.
         facts: The counts and failures, as in the module's result.
         lines: The source's report lines, unless they are in a separate file.
     """
 
     source: Source
-    before: FileState
-    after: FileState
-    key_ids: tuple[str, ...]
+    source_state: FileState
+    output_state: FileState
+    tried_key_ids: tuple[str, ...]
     facts: SourceFacts
     lines: tuple[str, ...] = field(default=(), repr=False)
 
 
-def find_folder(state_dir: str) -> str:
+def get_directory(state_dir: str) -> str:
     """Return the subdirectory of the state directory that holds the records of data recovery."""
     return os.path.join(state_dir, "data")
 
 
-def name_items_file(state_dir: str, source: Source) -> str:
+def get_items_path(state_dir: str, source: Source) -> str:
     """Return the path of the state file with a source's report lines, one per item."""
-    return os.path.join(find_folder(state_dir), f"{_make_name(source)}.items")
+    return os.path.join(get_directory(state_dir), f"{_build_base_name(source)}.items")
 
 
-def name_made_file(state_dir: str, source: Source) -> str:
+def get_journal_path(state_dir: str, source: Source) -> str:
     """Return the path of the journal that lists the files written for a directory or volume (``efs_outputs``)."""
-    return os.path.join(find_folder(state_dir), f"{_make_name(source)}.made")
+    return os.path.join(get_directory(state_dir), f"{_build_base_name(source)}.made")
 
 
-def _build_outcome_path(state_dir: str, source: Source) -> str:
+def _get_outcome_path(state_dir: str, source: Source) -> str:
     """Return the path of the state file with a source's outcome."""
-    return os.path.join(find_folder(state_dir), f"{_make_name(source)}.json")
+    return os.path.join(get_directory(state_dir), f"{_build_base_name(source)}.json")
 
 
-def read(state_dir: str, source: Source, of_any_kind: bool = False) -> Done | None:
+def read(state_dir: str, source: Source, of_any_kind: bool = False) -> SourceOutcome | None:
     """Return the outcome that an earlier run recorded for this source and output path, or None.
 
     An invalid record is ignored, which only means that the work is repeated.
@@ -103,7 +103,7 @@ def read(state_dir: str, source: Source, of_any_kind: bool = False) -> Done | No
     Args:
         of_any_kind: Accept the record even if the earlier run treated the source as another kind.
     """
-    existing = safe_files.read_existing(_build_outcome_path(state_dir, source))
+    existing = safe_files.read_existing(_get_outcome_path(state_dir, source))
     if existing is None:
         return None
     try:
@@ -122,24 +122,26 @@ def read(state_dir: str, source: Source, of_any_kind: bool = False) -> Done | No
         facts = {**facts, "reasons": dict(reasons)}
 
     detected = Source(source.src, source.dest, stored["kind"], source.files)
-    return Done(detected, stored["source"], stored["output"], tuple(stored["keys"]), facts, tuple(stored["lines"]))
+    return SourceOutcome(
+        detected, stored["source"], stored["output"], tuple(stored["keys"]), facts, tuple(stored["lines"])
+    )
 
 
-def is_ours(state_dir: str, source: Source, state: FileState) -> bool:
+def is_own_output(state_dir: str, source: Source, state: FileState) -> bool:
     """Return whether an earlier run wrote an output with this size, modification time and inode from this source."""
     outcome = read(state_dir, source, of_any_kind=True)  # a run may have copied the source before its kind was given
-    return outcome is not None and outcome.after == state
+    return outcome is not None and outcome.output_state == state
 
 
 def read_facts(state_dir: str, source: Source) -> SourceFacts | Origin:
     """Return the item counts of the run that wrote this source's output; they are empty if they are unknown."""
     outcome = read(state_dir, source, of_any_kind=True)
-    if outcome and outcome.after:
+    if outcome and outcome.output_state:
         return outcome.facts
     return Origin()
 
 
-def write(state_dir: str, outcomes: Sequence[Done]) -> None:
+def write(state_dir: str, outcomes: Sequence[SourceOutcome]) -> None:
     """Record the outcomes of decrypted sources in the state directory.
 
     Raises:
@@ -147,7 +149,7 @@ def write(state_dir: str, outcomes: Sequence[Done]) -> None:
     """
     if not outcomes:
         return
-    safe_files.make_private_folder(find_folder(state_dir))
+    safe_files.create_private_directory(get_directory(state_dir))
 
     files = []
     for outcome in outcomes:
@@ -156,23 +158,23 @@ def write(state_dir: str, outcomes: Sequence[Done]) -> None:
             "src": outcome.source.src,
             "dest": outcome.source.dest,
             "kind": outcome.source.kind,
-            "source": outcome.before,
-            "output": outcome.after,
-            "keys": sorted(outcome.key_ids),
+            "source": outcome.source_state,
+            "output": outcome.output_state,
+            "keys": sorted(outcome.tried_key_ids),
             "facts": outcome.facts,
             "lines": list(outcome.lines),
         }
-        path = _build_outcome_path(state_dir, outcome.source)
+        path = _get_outcome_path(state_dir, outcome.source)
         files.append(safe_files.NewFile(path, canonical.dumps(stored)))
     safe_files.replace_all(files)
 
 
-def has_lines(state_dir: str, outcome: Done) -> bool:
+def has_lines(state_dir: str, outcome: SourceOutcome) -> bool:
     """Return whether the report lines of a decrypted source are available, in its outcome or in a separate file."""
-    return bool(outcome.lines) or os.path.isfile(name_items_file(state_dir, outcome.source))
+    return bool(outcome.lines) or os.path.isfile(get_items_path(state_dir, outcome.source))
 
 
-def read_lines(state_dir: str, outcome: Done) -> Iterator[bytes]:
+def read_lines(state_dir: str, outcome: SourceOutcome) -> Iterator[bytes]:
     """Yield the recorded report lines of a decrypted source, one JSON object per item.
 
     Raises:
@@ -183,15 +185,15 @@ def read_lines(state_dir: str, outcome: Done) -> Iterator[bytes]:
             yield line.encode() + b"\n"
         return
 
-    path = name_items_file(state_dir, outcome.source)
+    path = get_items_path(state_dir, outcome.source)
     try:
-        with streamed_output.opened(path) as descriptor, os.fdopen(os.dup(descriptor), "rb") as file:
+        with streamed_output.open_regular_file(path) as descriptor, os.fdopen(os.dup(descriptor), "rb") as file:
             yield from file
     except FileMissing:
         return
 
 
-def forget(state_dir: str, sources: Sequence[Source]) -> None:
+def remove(state_dir: str, sources: Sequence[Source]) -> None:
     """Remove the records of these sources from the state directory, once a signed summary shows that they are done.
 
     Raises:
@@ -199,15 +201,15 @@ def forget(state_dir: str, sources: Sequence[Source]) -> None:
     """
     for source in sources:
         paths = (
-            name_items_file(state_dir, source),
-            name_made_file(state_dir, source),
-            _build_outcome_path(state_dir, source),
+            get_items_path(state_dir, source),
+            get_journal_path(state_dir, source),
+            _get_outcome_path(state_dir, source),
         )
         for path in paths:
             if os.path.lexists(path):
                 safe_files.remove(path)
 
 
-def _make_name(source: Source) -> str:
+def _build_base_name(source: Source) -> str:
     """Return the base name of a source's state files, which is a hash of its input and output paths."""
     return canonical.hash_bytes(canonical.dumps([source.src, source.dest]))

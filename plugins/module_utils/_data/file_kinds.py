@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archive_marks, compression
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archive_detection, compression
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import (
     containers,
@@ -26,40 +26,40 @@ OTHER = "other"
 #: The kinds that contain many files.
 CONTAINERS = (OUTLOOK, ARCHIVE)
 #: The number of bytes at the start of a file that determine its kind.
-LOOKED_AT = 64 * 1024
-_USUAL_FIELDS = {b"from", b"to", b"subject", b"date", b"received", b"message-id", b"mime-version", b"content-type"}
+DETECTION_SIZE = 64 * 1024
+_COMMON_HEADERS = {b"from", b"to", b"subject", b"date", b"received", b"message-id", b"mime-version", b"content-type"}
 
 
-def recognise(first_bytes: bytes) -> str:
+def detect_kind(first_bytes: bytes) -> str:
     """Return the kind of a file (archive, message, mbox, cms or pst) from its first bytes; empty if it is unknown.
 
     A compressed or UTF-16 file is classified by its content.
     """
-    if archive_marks.begins_archive(first_bytes):
+    if archive_detection.is_archive(first_bytes):
         return ARCHIVE
-    if mail_files.begins_utf16(first_bytes):
+    if mail_files.is_utf16(first_bytes):
         even_length = len(first_bytes) // 2 * 2
-        return recognise(mail_files.read_text(first_bytes[:even_length]))
+        return detect_kind(mail_files.convert_utf16(first_bytes[:even_length]))
 
-    container = containers.recognise(first_bytes)
+    container = containers.detect_format(first_bytes)
     if container in compression.KINDS:
         decompressed = _decompress_beginning(container, first_bytes)
-        inner_kind = recognise(decompressed)
-        if inner_kind in (MBOX, ARCHIVE) and not mail_files.begins_utf16(decompressed):
+        inner_kind = detect_kind(decompressed)
+        if inner_kind in (MBOX, ARCHIVE) and not mail_files.is_utf16(decompressed):
             return inner_kind
         return MESSAGE
-    if container == containers.OUTLOOK_FOLDER:
+    if container == containers.OUTLOOK_DATA_FILE:
         return OUTLOOK
-    if container or mail_files.begins_emlx(first_bytes):
+    if container or mail_files.is_emlx(first_bytes):
         return MESSAGE
-    if mbox.begins_mailbox(first_bytes):
+    if mbox.is_mbox(first_bytes):
         return MBOX
 
     # Certificates and keys begin much like a CMS message, so a closer check is needed.
-    if encrypted_parts.is_message(messages.read_beginning(first_bytes)):
+    if encrypted_parts.is_cms_message(messages.decode_first_bytes(first_bytes)):
         return CMS
-    header_fields = mime.read(first_bytes.removeprefix(mime.BOM)).fields
-    if any(field.name in _USUAL_FIELDS for field in header_fields):
+    header_fields = mime.parse_entity(first_bytes.removeprefix(mime.BOM)).fields
+    if any(field.name in _COMMON_HEADERS for field in header_fields):
         return MESSAGE
     return ""
 

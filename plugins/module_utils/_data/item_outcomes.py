@@ -26,18 +26,18 @@ DECRYPTED = "decrypted"
 KEPT = "kept"
 FAILED = "failed"
 #: The maximum number of failures that a result lists. The report has all of them.
-MOST_FAILURES = 100
+MAX_LISTED_FAILURES = 100
 
 
-def _names(error_class: type[HostError]) -> Iterator[str]:
+def _list_class_names(error_class: type[HostError]) -> Iterator[str]:
     """Yield the names of an error class and of all its direct and indirect subclasses."""
     yield error_class.__name__
     for subclass in error_class.__subclasses__():
-        yield from _names(subclass)
+        yield from _list_class_names(subclass)
 
 
 #: The error classes for problems with this host, a file or a token, not with the data. After a fix, a retry may work.
-OBSTACLES = frozenset(_names(HostError))
+HOST_ERROR_NAMES = frozenset(_list_class_names(HostError))
 
 
 @dataclass(frozen=True)
@@ -51,23 +51,23 @@ class Source:
 
 
 @dataclass(frozen=True)
-class Made:
+class SourceOutputs:
     """The outputs of one source.
 
     Attributes:
         source: The source, with its detected kind.
-        after: The file state of the output, if that is a single file; empty if there is no output.
+        output_state: The file state of the output, if that is a single file; empty if there is no output.
         files: For a volume or a directory, the paths of the files that this run or an earlier one wrote. For a Maildir,
             the paths of those that are not mails.
     """
 
     source: Source
-    after: FileState
+    output_state: FileState
     files: frozenset[str] = field(default=frozenset(), repr=False)
 
 
 @dataclass(frozen=True)
-class Item:
+class ItemOutcome:
     """The outcome for one message or file of a source.
 
     Attributes:
@@ -90,7 +90,7 @@ class Item:
     offset: int = -1
     signers: tuple[str, ...] = ()
 
-    def public(self) -> ItemRow:
+    def to_row(self) -> ItemRow:
         """Return the item's outcome as a row for results and reports, without the members that are empty."""
         # A file name may not be valid UTF-8.
         name = self.name.encode("utf-8", "surrogateescape").decode("utf-8", "backslashreplace")
@@ -110,14 +110,14 @@ class Item:
         return row
 
 
-def describe_failure(error: KeyopsError, name: str = "") -> Item:
+def describe_failure(error: KeyopsError, name: str = "") -> ItemOutcome:
     """Return the outcome for a message or file that failed with this error."""
-    return Item(name, FAILED, type(error).__name__, str(error))
+    return ItemOutcome(name, FAILED, type(error).__name__, str(error))
 
 
-def line_of(src: str, item: Item) -> bytes:
+def format_report_line(src: str, item: ItemOutcome) -> bytes:
     """Format the outcome for one message or file of the source ``src`` as a line of the JSON report."""
-    row = {"src": src, **item.public()}
+    row = {"src": src, **item.to_row()}
     return json.dumps(row, ensure_ascii=True, sort_keys=True).encode() + b"\n"
 
 
@@ -127,50 +127,50 @@ class Tally:
 
     Attributes:
         src: The path of the source.
-        line: Receives each item as a line of the report, in order.
+        write_line: Receives each item as a line of the report, in order.
         counts: The number of items with each status.
         failures: The first failed items.
         key_ids: The number of items that each key decrypted.
         reasons: The number of failures of each error class.
-        obstacles: The number of items that failed because of a problem on this host (``OBSTACLES``).
-        obstacle: A human-readable description of the first such problem.
-        read: The total size of the items in the source, in bytes.
-        written: The total size of the items in the output, in bytes.
+        host_failure_count: The number of items that failed because of a problem on this host (``HOST_ERROR_NAMES``).
+        first_host_failure: A human-readable description of the first such problem.
+        bytes_read: The total size of the items in the source, in bytes.
+        bytes_written: The total size of the items in the output, in bytes.
     """
 
     src: str = ""
-    line: Callable[[bytes], object] | None = None
+    write_line: Callable[[bytes], object] | None = None
     counts: dict[str, int] = field(default_factory=lambda: {DECRYPTED: 0, KEPT: 0, FAILED: 0})
     failures: list[ItemRow] = field(default_factory=list)
     key_ids: dict[str, int] = field(default_factory=dict)
     reasons: dict[str, int] = field(default_factory=dict)
-    obstacles: int = 0
-    obstacle: str = ""
-    read: int = 0
-    written: int = 0
+    host_failure_count: int = 0
+    first_host_failure: str = ""
+    bytes_read: int = 0
+    bytes_written: int = 0
 
-    def add(self, item: Item, read: int = 0, written: int = 0) -> None:
+    def add(self, item: ItemOutcome, read: int = 0, written: int = 0) -> None:
         """Count the outcome for one message or file, with its sizes in bytes in the source and in the output."""
         self.counts[item.status] += 1
-        self.read += read
-        self.written += written
+        self.bytes_read += read
+        self.bytes_written += written
         for key_id in item.key_ids:
             self.key_ids[key_id] = self.key_ids.get(key_id, 0) + 1
 
         if item.status == FAILED:
             self.reasons[item.reason] = self.reasons.get(item.reason, 0) + 1
-            if len(self.failures) < MOST_FAILURES:
-                self.failures.append(item.public())
+            if len(self.failures) < MAX_LISTED_FAILURES:
+                self.failures.append(item.to_row())
 
-        if item.reason in OBSTACLES:
-            self.obstacles += 1
-            if not self.obstacle:
-                name = item.public()["item"]
+        if item.reason in HOST_ERROR_NAMES:
+            self.host_failure_count += 1
+            if not self.first_host_failure:
+                name = item.to_row()["item"]
                 location = f"{self.src}: {name}" if name else self.src
-                self.obstacle = f"{location}: {item.detail}"
+                self.first_host_failure = f"{location}: {item.detail}"
 
-        if self.line is not None:
-            self.line(line_of(self.src, item))
+        if self.write_line is not None:
+            self.write_line(format_report_line(self.src, item))
 
     def require_complete(self, source_size: int, output_size: int | None = None) -> None:
         """Check that the counted items cover every byte of the source and, if its size is given, of the output.
@@ -180,9 +180,9 @@ class Tally:
         Raises:
             HostError: The sizes differ. The output is then not moved to its final path.
         """
-        self._require_covered("source", self.read, source_size)
+        self._require_covered("source", self.bytes_read, source_size)
         if output_size is not None:
-            self._require_covered("output", self.written, output_size)
+            self._require_covered("output", self.bytes_written, output_size)
 
     def _require_covered(self, label: str, covered_size: int, total_size: int) -> None:
         """Raise HostError unless the items' sizes add up to the size of the source or output that ``label`` names."""
@@ -192,7 +192,7 @@ class Tally:
                 "written because data would be lost. This is a defect: please report it"
             )
 
-    def facts(self) -> SourceFacts:
+    def summarize(self) -> SourceFacts:
         """Return the source's totals for the result: item counts by status, key and error, and the first failures."""
         facts: SourceFacts = {
             "items": sum(self.counts.values()),
@@ -215,11 +215,11 @@ class FileTally(Tally):
 
     def __init__(self, directory_tally: Tally, path: str) -> None:
         super().__init__(os.path.join(directory_tally.src, path))
-        self._whole = directory_tally
+        self._directory_tally = directory_tally
         self._path = path
 
-    def add(self, item: Item, read: int = 0, written: int = 0) -> None:
+    def add(self, item: ItemOutcome, read: int = 0, written: int = 0) -> None:
         """Count an item for this file, and for its directory under a name that begins with the file's path."""
         super().add(item, read, written)
         qualified_name = f"{self._path}:{item.name}" if item.name else self._path
-        self._whole.add(replace(item, name=qualified_name))
+        self._directory_tally.add(replace(item, name=qualified_name))

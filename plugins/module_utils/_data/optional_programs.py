@@ -19,7 +19,7 @@ READPST = "readpst"
 #: For Zstandard compression.
 ZSTD = "zstd"
 #: PyCryptodome, for RC2 and DES.
-_LIBRARY = "Cryptodome"
+_CRYPTODOME = "Cryptodome"
 
 
 def find(name: str) -> str | None:
@@ -30,6 +30,6 @@ def find(name: str) -> str | None:
 def list_missing() -> list[str]:
     """Return the names of the optional programs and libraries that are not installed on this host."""
     missing = [name for name in (MSGCONVERT, READPST, ZSTD) if find(name) is None]
-    if importlib.util.find_spec(_LIBRARY) is None:
-        missing.append(_LIBRARY)
+    if importlib.util.find_spec(_CRYPTODOME) is None:
+        missing.append(_CRYPTODOME)
     return missing

@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_re
 
 _WIDTH = 100
 #: The meaning and the remedy of each error class. Any other class is a problem on the host, which its detail explains.
-_REASONS = {
+_EXPLANATIONS = {
     "NoKeyForData": (
         "encrypted to somebody else, or to a key that was not provided",
         "Look for an older or a newer key of the owner, and run again with it.",
@@ -35,13 +35,13 @@ _REASONS = {
     "DataTooLarge": ("too large to be examined", "Decrypt it by hand: openssl cms -decrypt."),
     "NotEncrypted": ("marked as encrypted, but not encrypted", "Nothing: it can be read as it is."),
 }
-_OBSTACLE = (
+_HOST_PROBLEM_EXPLANATION = (
     "a problem on the computer that ran the decryption",
     "Fix the problem that the details describe, and run again.",
 )
 
 
-def write_overview(rows: Sequence[SourceRow], report_path: str | None, request_facts: Mapping[str, str]) -> str:
+def format_overview(rows: Sequence[SourceRow], report_path: str | None, request_facts: Mapping[str, str]) -> str:
     """Return the text of the human-readable overview of a data recovery.
 
     Args:
@@ -88,7 +88,7 @@ def _explain_failures(rows: Sequence[SourceRow]) -> list[str]:
     counts: Counter[tuple[str, str]] = Counter()
     for row in rows:
         for reason, count in row["reasons"].items():
-            explanation = _REASONS.get(reason, _OBSTACLE)
+            explanation = _EXPLANATIONS.get(reason, _HOST_PROBLEM_EXPLANATION)
             counts[explanation] += count
 
     lines = []

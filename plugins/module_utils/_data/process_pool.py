@@ -33,12 +33,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ho
 
 #: The capacity of a result pipe, which is the most that Linux allows an unprivileged process (pipe(7)). Nearly every
 #: result fits, so a worker does not have to wait until the results of other workers have been read.
-_PIPE = 1 << 20
+_PIPE_SIZE = 1 << 20
 _SET_PIPE_SIZE = 1031  # fcntl.F_SETPIPE_SZ, which Python has since 3.10
 #: The number of pending tasks per worker. A task is small and fits in a pipe; a large result blocks until it is read.
-_UNDER_WAY = 2
-_BATCH_ITEMS = 32
-_BATCH_BYTES = 2 << 20
+_PENDING_PER_WORKER = 2
+_MAX_BATCH_ITEMS = 32
+_MAX_BATCH_BYTES = 2 << 20
 
 
 def count_processes() -> int:
@@ -53,7 +53,7 @@ def count_processes_for(keys: Sequence[Any]) -> int:
     return count_processes()
 
 
-def make_batches(items: Iterable[Any], part_of: Callable[[Any], Any] = lambda _item: None) -> Iterator[list[Any]]:
+def split_into_batches(items: Iterable[Any], part_of: Callable[[Any], Any] = lambda _item: None) -> Iterator[list[Any]]:
     """Group consecutive items, which have a ``size`` in bytes, into batches of limited length and total size.
 
     Args:
@@ -63,7 +63,7 @@ def make_batches(items: Iterable[Any], part_of: Callable[[Any], Any] = lambda _i
     size = 0
     for item in items:
         starts_new_group = bool(batch) and part_of(batch[0]) != part_of(item)
-        if starts_new_group or len(batch) >= _BATCH_ITEMS or size >= _BATCH_BYTES:
+        if starts_new_group or len(batch) >= _MAX_BATCH_ITEMS or size >= _MAX_BATCH_BYTES:
             yield batch
             batch = []
             size = 0
@@ -73,7 +73,7 @@ def make_batches(items: Iterable[Any], part_of: Callable[[Any], Any] = lambda _i
         yield batch
 
 
-def work_in_order(work: Callable[[Any], Any], tasks: Iterable[Any], process_count: int) -> Iterator[Any]:
+def map_in_order(work: Callable[[Any], Any], tasks: Iterable[Any], process_count: int) -> Iterator[Any]:
     """Apply ``work`` to each task in forked worker processes, and yield the results in the order of the tasks.
 
     Args:
@@ -97,16 +97,16 @@ def work_in_order(work: Callable[[Any], Any], tasks: Iterable[Any], process_coun
         yield from map(work, remaining)
         return
 
-    with _started(work, process_count) as workers:
+    with _start_workers(work, process_count) as workers:
         pending: deque[_Worker] = deque()  # the worker of each pending task, oldest first
         for index, task in enumerate(_chain(first, second, remaining)):
-            if len(pending) == _UNDER_WAY * process_count:
-                yield pending.popleft().answer()
+            if len(pending) == _PENDING_PER_WORKER * process_count:
+                yield pending.popleft().receive()
             worker = workers[index % process_count]
             worker.send(task)
             pending.append(worker)
         while pending:
-            yield pending.popleft().answer()
+            yield pending.popleft().receive()
 
 
 def _chain(first: Any, second: Any, rest: Iterator[Any]) -> Iterator[Any]:
@@ -120,22 +120,22 @@ class _Worker:
     """The parent's handle of one worker process: its process ID and the pipes for tasks and results."""
 
     def __init__(self, pid: int, task_pipe: int, result_pipe: int) -> None:
-        self.process = pid
-        self._tasks = task_pipe
-        self._answers = result_pipe
+        self.pid = pid
+        self._task_pipe = task_pipe
+        self._result_pipe = result_pipe
 
     def send(self, task: Any) -> None:
         """Send a task to the worker process, and raise HostError if that has exited."""
         try:
-            _write(self._tasks, pickle.dumps(task, pickle.HIGHEST_PROTOCOL))
+            _write_message(self._task_pipe, pickle.dumps(task, pickle.HIGHEST_PROTOCOL))
         except OSError as error:
-            raise self._explain_death() from error
+            raise self._build_exit_error() from error
 
-    def answer(self) -> Any:
+    def receive(self) -> Any:
         """Wait for the worker's oldest pending task, and return its result or raise its error."""
-        content = _read(self._answers)
+        content = _read_message(self._result_pipe)
         if content is None:
-            raise self._explain_death()
+            raise self._build_exit_error()
         succeeded, result = pickle.loads(content)  # noqa: S301 - from a fork of this process
         if not succeeded:
             raise result
@@ -143,38 +143,38 @@ class _Worker:
 
     def close(self) -> None:
         """Close the pipes to the worker process, which makes it exit."""
-        for descriptor in (self._tasks, self._answers):
+        for descriptor in (self._task_pipe, self._result_pipe):
             with contextlib.suppress(OSError):
                 os.close(descriptor)
 
-    def _explain_death(self) -> HostError:
+    def _build_exit_error(self) -> HostError:
         """Build the error for a worker process that has exited unexpectedly."""
         return HostError("a decryption process exited unexpectedly, possibly for lack of memory. Run again")
 
 
 @contextlib.contextmanager
-def _started(work: Callable[[Any], Any], count: int) -> Iterator[list[_Worker]]:
+def _start_workers(work: Callable[[Any], Any], count: int) -> Iterator[list[_Worker]]:
     """Fork and yield ``count`` worker processes, and kill and reap them when the context exits."""
     workers: list[_Worker] = []
     try:
         for _index in range(count):
-            workers.append(_fork(work, workers))
+            workers.append(_fork_worker(work, workers))
         yield workers
     finally:
         for worker in workers:
             worker.close()  # a worker exits when its task pipe closes
         for worker in workers:
             with contextlib.suppress(ProcessLookupError):
-                os.kill(worker.process, signal.SIGKILL)  # the result of a busy worker is no longer needed
-            os.waitpid(worker.process, 0)
+                os.kill(worker.pid, signal.SIGKILL)  # the result of a busy worker is no longer needed
+            os.waitpid(worker.pid, 0)
 
 
-def _fork(work: Callable[[Any], Any], other_workers: list[_Worker]) -> _Worker:
+def _fork_worker(work: Callable[[Any], Any], other_workers: list[_Worker]) -> _Worker:
     """Fork a worker process that applies ``work`` to its tasks, and return its handle. The child never returns."""
     task_reader, task_writer = os.pipe()
     result_reader, result_writer = os.pipe()
     with contextlib.suppress(OSError):  # a smaller pipe is only slower
-        fcntl.fcntl(result_writer, _SET_PIPE_SIZE, _PIPE)
+        fcntl.fcntl(result_writer, _SET_PIPE_SIZE, _PIPE_SIZE)
 
     pid = os.fork()
     if pid:
@@ -200,7 +200,7 @@ def _fork(work: Callable[[Any], Any], other_workers: list[_Worker]) -> _Worker:
 def _serve(work: Callable[[Any], Any], task_pipe: int, result_pipe: int) -> None:
     """Run a worker's main loop: apply ``work`` to each task and send back its result or error, until the pipe ends."""
     while True:
-        content = _read(task_pipe)
+        content = _read_message(task_pipe)
         if content is None:
             return
 
@@ -215,10 +215,10 @@ def _serve(work: Callable[[Any], Any], task_pipe: int, result_pipe: int) -> None
             location = f"{os.path.basename(frame.filename)}:{frame.lineno}"
             message = f"internal error {type(error).__name__} at {location}. This is a defect: please report it"
             reply = (False, HostError(message))
-        _write(result_pipe, pickle.dumps(reply, pickle.HIGHEST_PROTOCOL))
+        _write_message(result_pipe, pickle.dumps(reply, pickle.HIGHEST_PROTOCOL))
 
 
-def _write(descriptor: int, content: bytes) -> None:
+def _write_message(descriptor: int, content: bytes) -> None:
     """Write a length-prefixed message to a pipe."""
     os.write(descriptor, len(content).to_bytes(8, "big"))
     remaining = memoryview(content)
@@ -227,7 +227,7 @@ def _write(descriptor: int, content: bytes) -> None:
         remaining = remaining[written_size:]
 
 
-def _read(descriptor: int) -> bytes | None:
+def _read_message(descriptor: int) -> bytes | None:
     """Read a length-prefixed message from a pipe, or return None if the pipe is closed."""
     header = _read_exactly(descriptor, 8)
     if header is None:

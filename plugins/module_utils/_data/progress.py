@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
 #: The minimum number of seconds between two writes.
-EVERY = 5.0
+WRITE_INTERVAL = 5.0
 
 
 class _Position(TypedDict):
@@ -48,13 +48,13 @@ class Progress:
         self._path: str | None = None
         if directory is not None:
             self._path = os.path.join(directory, f"progress-{os.getpid()}.json")
-        self._next = time.monotonic() + EVERY
+        self._next_write_time = time.monotonic() + WRITE_INTERVAL
         self._written = False
-        self._facts: _Position = {
+        self._position: _Position = {
             "sources": source_count,
             "source": 0,
             "src": "",
-            "started": times.write_time(times.now()),
+            "started": times.format_time(times.now()),
         }
 
     def __enter__(self) -> Progress:
@@ -65,18 +65,18 @@ class Progress:
         if self._written and self._path is not None:
             safe_files.remove(self._path)
 
-    def begin(self, src: str) -> None:
+    def begin_source(self, src: str) -> None:
         """Record that the decryption of the next source has started."""
-        self._facts["source"] += 1
-        self._facts["src"] = src
+        self._position["source"] += 1
+        self._position["src"] = src
 
-    def items(self, count: int) -> None:
+    def add_finished_sources(self, count: int) -> None:
         """Report that ``count`` more sources, each a single message or file, have been decrypted."""
-        self._facts["source"] += count
-        self._facts["src"] = ""
+        self._position["source"] += count
+        self._position["src"] = ""
         self._write({})
 
-    def bytes_of(self, size: int, tally: Tally) -> Callable[[int], None]:
+    def build_callback(self, size: int, tally: Tally) -> Callable[[int], None]:
         """Return a callback that reports how many of a source's ``size`` bytes have been processed."""
 
         def report_progress(processed_bytes: int) -> None:
@@ -91,12 +91,12 @@ class Progress:
         return report_progress
 
     def _write(self, source_progress: _SourceProgress) -> None:
-        """Rewrite the progress file, unless it was written less than ``EVERY`` seconds ago."""
-        if self._path is None or time.monotonic() < self._next:
+        """Rewrite the progress file, unless it was written less than ``WRITE_INTERVAL`` seconds ago."""
+        if self._path is None or time.monotonic() < self._next_write_time:
             return
-        self._next = time.monotonic() + EVERY
+        self._next_write_time = time.monotonic() + WRITE_INTERVAL
 
-        safe_files.make_private_folder(os.path.dirname(self._path))
-        content = canonical.dumps({**self._facts, **source_progress})
+        safe_files.create_private_directory(os.path.dirname(self._path))
+        content = canonical.dumps({**self._position, **source_progress})
         safe_files.replace(safe_files.NewFile(self._path, content))
         self._written = True

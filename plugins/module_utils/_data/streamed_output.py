@@ -5,7 +5,7 @@
 """Write output files as a stream, and make them appear atomically. This is the streaming form of ``safe_files``.
 
 - While it is written, a file has a hidden name, mode 0600 and a lock. After ``kill -9``, the next writer in that
-  directory removes it (``safe_directories.sweep``).
+  directory removes it (``safe_directories.remove_abandoned_files``).
 - A file is moved to its final path when all of it is on disk. An existing file is replaced only if the caller asks.
 - No symbolic link is followed in the last path component, and none of another user in the other components.
 """
@@ -23,8 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
-_CHUNK = 1 << 20
-_READ = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC | os.O_NOFOLLOW
+_CHUNK_SIZE = 1 << 20
+_READ_FLAGS = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC | os.O_NOFOLLOW
 
 
 class FileState(TypedDict, total=False):
@@ -39,7 +39,7 @@ class FileState(TypedDict, total=False):
 
 
 @contextlib.contextmanager
-def opened(path: str) -> Iterator[int]:
+def open_regular_file(path: str) -> Iterator[int]:
     """Open a regular file for reading, without following a link, and yield its descriptor.
 
     Raises:
@@ -47,9 +47,9 @@ def opened(path: str) -> Iterator[int]:
         FileError: The path is not a regular file, or cannot be opened.
     """
     parent, name = os.path.split(path)
-    with safe_directories.opened(parent) as directory:
+    with safe_directories.open_directory(parent) as directory:
         try:
-            descriptor = os.open(name, _READ, dir_fd=directory)
+            descriptor = os.open(name, _READ_FLAGS, dir_fd=directory)
         except FileNotFoundError as error:
             raise FileMissing(f"{path}: it does not exist") from error
         except OSError as error:
@@ -63,7 +63,7 @@ def opened(path: str) -> Iterator[int]:
         os.close(descriptor)
 
 
-def state_of(descriptor: int) -> FileState:
+def read_state(descriptor: int) -> FileState:
     """Return the size, modification time and inode of an open file, which reveal a change without reading it."""
     return _describe_state(os.fstat(descriptor))
 
@@ -90,23 +90,23 @@ def _describe_state(status: os.stat_result) -> FileState:
     return {"size": status.st_size, "mtime": str(status.st_mtime_ns), "inode": str(status.st_ino)}
 
 
-def require_same(path: str, content: bytes) -> None:
+def require_content(path: str, content: bytes) -> None:
     """Raise FileError unless the file at this path has exactly this content."""
     state = read_state_at(path)
     if state is None or state["size"] != len(content) or safe_files.read_file(path, len(content)) != content:
         raise FileError(f"{path}: it exists with different content; choose another path, or move it away")
 
 
-def holds(path: str, content: bytes) -> bool:
+def has_content(path: str, content: bytes) -> bool:
     """Return whether the file at this path is readable and has exactly this content."""
     try:
-        require_same(path, content)
+        require_content(path, content)
     except FileError:
         return False
     return True
 
 
-class Nowhere:
+class HashingOutput:
     """An output that keeps only the size and SHA-256 digest of its content, for check mode and for comparisons."""
 
     def __init__(self) -> None:
@@ -125,7 +125,7 @@ class Nowhere:
             FileError: The file ends before the end of the range.
         """
         while size:
-            chunk = os.pread(descriptor, min(size, _CHUNK), offset)
+            chunk = os.pread(descriptor, min(size, _CHUNK_SIZE), offset)
             if not chunk:
                 raise FileError("the source became shorter while it was read; stop what writes to it and run again")
             self.write(chunk)
@@ -141,19 +141,19 @@ class Nowhere:
         """Return an empty file state, because this output has no file to flush."""
         return {}
 
-    def name(self, replacing: bool) -> None:
+    def publish(self, replacing: bool) -> None:
         """Do nothing, because this output has no file to move to a final path."""
 
-    def is_at(self, path: str) -> bool:
+    def matches_file(self, path: str) -> bool:
         """Return whether the file at this path has exactly the content that was written to this output."""
-        return has(path, [self])
+        return matches_outputs(path, [self])
 
-    def _is_next(self, descriptor: int) -> bool:
+    def _matches_next_bytes(self, descriptor: int) -> bool:
         """Read the next bytes of an open file, and return whether they equal the content written to this output."""
         digest = hashlib.sha256()
         remaining = self.size
         while remaining:
-            chunk = os.read(descriptor, min(remaining, _CHUNK))
+            chunk = os.read(descriptor, min(remaining, _CHUNK_SIZE))
             if not chunk:
                 break
             digest.update(chunk)
@@ -161,33 +161,33 @@ class Nowhere:
         return digest.digest() == self._digest.digest()
 
 
-def has(path: str, parts: Sequence[Nowhere]) -> bool:
+def matches_outputs(path: str, parts: Sequence[HashingOutput]) -> bool:
     """Return whether a file's content is exactly the concatenation of what was written to these outputs.
 
     Raises:
         FileMissing, FileError: The file cannot be read.
     """
     try:
-        with opened(path) as descriptor:
+        with open_regular_file(path) as descriptor:
             expected_size = sum(part.size for part in parts)
             if os.fstat(descriptor).st_size != expected_size:
                 return False
-            return all(part._is_next(descriptor) for part in parts)
+            return all(part._matches_next_bytes(descriptor) for part in parts)
     except OSError as error:
         raise explain_error(error, path) from error
 
 
-class Output(Nowhere):
+class FileOutput(HashingOutput):
     """An output file that is being written under a hidden temporary name."""
 
     def __init__(self, path: str, directory: int, temporary_name: str, descriptor: int) -> None:
         super().__init__()
         self.path = path
-        self._folder = directory
-        self._hidden = temporary_name
+        self._directory = directory
+        self._temporary_name = temporary_name
         self._descriptor = descriptor
-        self._waiting: list[bytes | memoryview] = []
-        self._waiting_size = 0
+        self._buffer: list[bytes | memoryview] = []
+        self._buffer_size = 0
 
     def write(self, content: bytes | memoryview) -> None:
         """Append bytes to the file, through a buffer.
@@ -196,16 +196,16 @@ class Output(Nowhere):
             FileError: The disk is full or has failed.
         """
         super().write(content)
-        self._waiting.append(content)
-        self._waiting_size += len(content)
-        if self._waiting_size >= _CHUNK:
+        self._buffer.append(content)
+        self._buffer_size += len(content)
+        if self._buffer_size >= _CHUNK_SIZE:
             self._flush()
 
     def restart(self) -> None:
         """Discard everything that has been written, and truncate the temporary file."""
         super().restart()
-        self._waiting = []
-        self._waiting_size = 0
+        self._buffer = []
+        self._buffer_size = 0
         try:
             os.ftruncate(self._descriptor, 0)
             os.lseek(self._descriptor, 0, os.SEEK_SET)
@@ -219,9 +219,9 @@ class Output(Nowhere):
             os.fsync(self._descriptor)
         except OSError as error:
             raise explain_error(error, self.path) from error
-        return state_of(self._descriptor)
+        return read_state(self._descriptor)
 
-    def name(self, replacing: bool) -> None:
+    def publish(self, replacing: bool) -> None:
         """Move the temporary file to its final path atomically.
 
         Raises:
@@ -230,11 +230,17 @@ class Output(Nowhere):
         target = os.path.basename(self.path)
         try:
             if replacing:
-                os.rename(self._hidden, target, src_dir_fd=self._folder, dst_dir_fd=self._folder)
+                os.rename(self._temporary_name, target, src_dir_fd=self._directory, dst_dir_fd=self._directory)
             else:
-                os.link(self._hidden, target, src_dir_fd=self._folder, dst_dir_fd=self._folder, follow_symlinks=False)
-                os.unlink(self._hidden, dir_fd=self._folder)
-            os.fsync(self._folder)
+                os.link(
+                    self._temporary_name,
+                    target,
+                    src_dir_fd=self._directory,
+                    dst_dir_fd=self._directory,
+                    follow_symlinks=False,
+                )
+                os.unlink(self._temporary_name, dir_fd=self._directory)
+            os.fsync(self._directory)
         except FileExistsError as error:
             raise FileError(f"{self.path}: another process wrote it meanwhile; run again") from error
         except OSError as error:
@@ -242,9 +248,9 @@ class Output(Nowhere):
 
     def _flush(self) -> None:
         """Write the buffered bytes to the file."""
-        remaining = memoryview(b"".join(self._waiting))
-        self._waiting = []
-        self._waiting_size = 0
+        remaining = memoryview(b"".join(self._buffer))
+        self._buffer = []
+        self._buffer_size = 0
         try:
             while remaining:
                 written_size = os.write(self._descriptor, remaining)
@@ -254,22 +260,22 @@ class Output(Nowhere):
 
 
 @contextlib.contextmanager
-def written(path: str) -> Iterator[Output]:
-    """Yield a new output file under a temporary name. It is removed unless ``Output.name`` moves it to ``path``.
+def create_output(path: str) -> Iterator[FileOutput]:
+    """Yield a new output file under a temporary name. It is removed unless ``FileOutput.name`` moves it to ``path``.
 
     Missing directories are created with mode 0700.
     """
     parent = os.path.dirname(path)
-    safe_files.make_private_folder(parent)
-    with safe_directories.opened(parent, to_write=True) as directory:
-        safe_directories.sweep(directory)
+    safe_files.create_private_directory(parent)
+    with safe_directories.open_directory(parent, for_writing=True) as directory:
+        safe_directories.remove_abandoned_files(directory)
         try:
-            temporary_name, descriptor = safe_directories.create_hidden(directory)
+            temporary_name, descriptor = safe_directories.create_temporary_file(directory)
         except OSError as error:
             raise explain_error(error, path) from error
 
         try:
-            yield Output(path, directory, temporary_name, descriptor)
+            yield FileOutput(path, directory, temporary_name, descriptor)
         finally:
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(temporary_name, dir_fd=directory)
@@ -277,10 +283,10 @@ def written(path: str) -> Iterator[Output]:
 
 
 @contextlib.contextmanager
-def written_or_not(path: str, check_mode: bool) -> Iterator[Nowhere]:
+def create_or_simulate_output(path: str, check_mode: bool) -> Iterator[HashingOutput]:
     """Yield a new output file as ``written`` does; in check mode, yield an output that only hashes its content."""
     if check_mode:
-        yield Nowhere()
+        yield HashingOutput()
         return
-    with written(path) as output:
+    with create_output(path) as output:
         yield output

@@ -30,19 +30,19 @@ class Report:
         self._path = path or ""
         self._option = option
         path_digest = canonical.hash_bytes(os.fsencode(self._path))
-        self._noted = os.path.join(earlier_outcomes.find_folder(state_dir), f"{path_digest}.report")
+        self._record_path = os.path.join(earlier_outcomes.get_directory(state_dir), f"{path_digest}.report")
 
     @property
-    def is_wanted(self) -> bool:
+    def is_requested(self) -> bool:
         """Whether the task requests this report."""
         return bool(self._path)
 
-    def require_ours(self) -> None:
+    def require_replaceable(self) -> None:
         """Raise FileError if the report's path exists and is not the unmodified report of an earlier run."""
         if self._path:
-            self._read_state()
+            self._read_verified_state()
 
-    def update(self, parts: Sequence[streamed_output.Nowhere], lines: Iterable[bytes], check_mode: bool) -> bool:
+    def update(self, parts: Sequence[streamed_output.HashingOutput], lines: Iterable[bytes], check_mode: bool) -> bool:
         """Write the report atomically unless it is up to date, and return whether it changed or would change.
 
         Args:
@@ -53,7 +53,7 @@ class Report:
             FileError: Another file is at the report's path, or the report cannot be read or written.
         """
         exists = streamed_output.read_state_at(self._path) is not None
-        if exists and streamed_output.has(self._path, parts):
+        if exists and streamed_output.matches_outputs(self._path, parts):
             return False
         if not check_mode:
             self._write(lines)
@@ -62,45 +62,45 @@ class Report:
     def update_text(self, text: str, check_mode: bool) -> bool:
         """Write a text to the report file unless it is up to date, and return whether it changed or would change."""
         content = text.encode("utf-8", "backslashreplace")
-        hashed_content = streamed_output.Nowhere()
+        hashed_content = streamed_output.HashingOutput()
         hashed_content.write(content)
         return self.update([hashed_content], [content], check_mode)
 
     def _write(self, lines: Iterable[bytes]) -> None:
         """Write the lines to a temporary file, record its state, and move it to the report's path."""
-        with streamed_output.written(self._path) as report:
+        with streamed_output.create_output(self._path) as report:
             for line in lines:
                 report.write(line)
             states = [report.finish()]
 
-            old_state = self._read_state()
+            old_state = self._read_verified_state()
             if old_state is not None:
                 states.append(old_state)
-            self._note(states)
-            report.name(replacing=old_state is not None)
+            self._record_states(states)
+            report.publish(replacing=old_state is not None)
 
-    def forget(self) -> None:
+    def remove_record(self) -> None:
         """Remove the record of this report from the state directory.
 
         Raises:
             FileError: The record cannot be removed.
         """
-        if self._path and os.path.lexists(self._noted):
-            safe_files.remove(self._noted)
+        if self._path and os.path.lexists(self._record_path):
+            safe_files.remove(self._record_path)
 
-    def _read_state(self) -> FileState | None:
+    def _read_verified_state(self) -> FileState | None:
         """Return the existing report's file state, or None. Raise FileError unless an earlier run wrote the file."""
         state = streamed_output.read_state_at(self._path)
-        if state is not None and state not in self._read_known():
+        if state is not None and state not in self._read_recorded_states():
             raise FileError(
                 f"{self._option}: {self._path} exists, and is not the unmodified output of an earlier run; give "
                 "another path, or move it away"
             )
         return state
 
-    def _read_known(self) -> list[object]:
+    def _read_recorded_states(self) -> list[object]:
         """Return the file states that an earlier run recorded for this report; an invalid record counts as empty."""
-        existing = safe_files.read_existing(self._noted)
+        existing = safe_files.read_existing(self._record_path)
         if existing is None:
             return []
         try:
@@ -108,8 +108,8 @@ class Report:
         except FormatError:
             return []
 
-    def _note(self, states: list[FileState]) -> None:
+    def _record_states(self, states: list[FileState]) -> None:
         """Record the file states by which a later run recognizes the report as its own."""
-        safe_files.make_private_folder(os.path.dirname(self._noted))
+        safe_files.create_private_directory(os.path.dirname(self._record_path))
         content = canonical.dumps({"format": _FORMAT, "states": states})
-        safe_files.replace(safe_files.NewFile(self._noted, content))
+        safe_files.replace(safe_files.NewFile(self._record_path, content))

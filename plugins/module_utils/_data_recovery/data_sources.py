@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import file_kinds, streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.earlier_outcomes import Done
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.earlier_outcomes import SourceOutcome
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import volume_image
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import single_messages
@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Da
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
 
-def recognise_kind(source: Source) -> Source:
+def resolve_kind(source: Source) -> Source:
     """Check that a source is readable, and return it with the kind ``auto`` replaced by the kind of its content.
 
     Raises:
@@ -27,20 +27,20 @@ def recognise_kind(source: Source) -> Source:
         DataDamaged: The kind of the content is not recognized.
     """
     if source.kind == "auto":
-        return replace(source, kind=_recognise(source.src))
+        return replace(source, kind=_detect_kind(source.src))
 
     if source.kind == "ntfs":
-        volume_image.state_of(source.src)
+        volume_image.read_state(source.src)
     elif source.kind == "maildir" or (source.kind == "folder" and not os.path.isfile(source.src)):
-        with safe_directories.opened(source.src):
+        with safe_directories.open_directory(source.src):
             pass
     else:
-        with streamed_output.opened(source.src):
+        with streamed_output.open_regular_file(source.src):
             pass
     return source
 
 
-def _recognise(path: str) -> str:
+def _detect_kind(path: str) -> str:
     """Detect the kind of source at a path, such as ``ntfs``, ``maildir`` or ``mbox``, from its content."""
     if volume_image.is_image(path):
         return "ntfs"
@@ -50,9 +50,9 @@ def _recognise(path: str) -> str:
 
         return "maildir" if maildir_contents.is_maildir(path) else "folder"
 
-    with streamed_output.opened(path) as descriptor:
-        first_bytes = os.pread(descriptor, file_kinds.LOOKED_AT, 0)
-    kind = file_kinds.recognise(first_bytes)
+    with streamed_output.open_regular_file(path) as descriptor:
+        first_bytes = os.pread(descriptor, file_kinds.DETECTION_SIZE, 0)
+    kind = file_kinds.detect_kind(first_bytes)
     if kind in file_kinds.CONTAINERS:
         return "folder"
     if not first_bytes:
@@ -65,10 +65,10 @@ def _recognise(path: str) -> str:
 def is_large(source: Source) -> bool:
     """Return whether a single-file source is too large to be decrypted in memory."""
     state = streamed_output.read_state_at(source.src)
-    return state is not None and state["size"] > single_messages.LARGEST
+    return state is not None and state["size"] > single_messages.MAX_SIZE
 
 
-def is_as_left(outcome: Done) -> bool:
+def is_unchanged(outcome: SourceOutcome) -> bool:
     """Return whether a source and its output are unchanged since an earlier run recorded this outcome.
 
     A run that failed has left no output, so the output must still be absent.
@@ -79,27 +79,29 @@ def is_as_left(outcome: Done) -> bool:
     if source.kind in ("maildir", "folder"):
         return _is_directory_unchanged(outcome)
 
-    if streamed_output.read_state_at(source.src) != outcome.before:
+    if streamed_output.read_state_at(source.src) != outcome.source_state:
         return False
     output_state = streamed_output.read_state_at(source.dest) or {}
-    return output_state == outcome.after
+    return output_state == outcome.output_state
 
 
-def _is_directory_unchanged(outcome: Done) -> bool:
+def _is_directory_unchanged(outcome: SourceOutcome) -> bool:
     """Return whether a source directory or Maildir and its output still have the fingerprints of an earlier run."""
     # Imported lazily, because most sources are files.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._data import folder_contents
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._data import directory_contents
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
 
     source = outcome.source
     take_fingerprint: Callable[[str], streamed_output.FileState]
     if source.kind == "maildir":
         source_exists = os.path.isdir(source.src)
-        take_fingerprint = maildir_contents.take_fingerprint
+        take_fingerprint = maildir_contents.compute_fingerprint
     else:
         source_exists = os.path.exists(source.src)  # it may be an archive
-        take_fingerprint = folder_contents.take_fingerprint
+        take_fingerprint = directory_contents.take_fingerprint
 
     if not source_exists or not os.path.isdir(source.dest):
         return False
-    return take_fingerprint(source.dest) == outcome.after and take_fingerprint(source.src) == outcome.before
+    return (
+        take_fingerprint(source.dest) == outcome.output_state and take_fingerprint(source.src) == outcome.source_state
+    )

@@ -5,7 +5,7 @@
 """Load the keys that decrypt data, each as a ``Decryptor``, from files and from tokens (with one login per token).
 
 The decryptors may be used only within the context of ``opened``. The keys of a recovery request, which exist only in
-memory, are turned into decryptors in recovery_case.py.
+memory, are turned into decryptors in sealed_recovery.py.
 """
 
 from __future__ import annotations
@@ -23,13 +23,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader, load_proven
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import (
+    KeyReader,
+    load_with_quick_check,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import KeyItem
 
 
 @contextmanager
-def opened(items: Sequence[KeyItem], lock_in: str | None = None) -> Iterator[list[Decryptor]]:
+def load_decryptors(items: Sequence[KeyItem], lock_in: str | None = None) -> Iterator[list[Decryptor]]:
     """Load the private keys in the option ``keys``, and yield their decryptors in the same order.
 
     Args:
@@ -51,7 +54,7 @@ def opened(items: Sequence[KeyItem], lock_in: str | None = None) -> Iterator[lis
         if reference.is_token(item["key"]):
             token_numbers.append(number)
         else:
-            keys[number] = _read(item, f"keys[{number}]", reader, certificates[number])
+            keys[number] = _load_key_file(item, f"keys[{number}]", reader, certificates[number])
     if not token_numbers:
         yield _build_decryptors(items, keys, certificates)
         return
@@ -62,7 +65,7 @@ def opened(items: Sequence[KeyItem], lock_in: str | None = None) -> Iterator[lis
     requested = []
     for number in token_numbers:
         uri = _parse_uri(items[number]["key"], number)
-        requested.append(card.Asked(f"keys[{number}]", uri, items[number]["pin"]))
+        requested.append(card.RequestedKey(f"keys[{number}]", uri, items[number]["pin"]))
     with card.opened(requested, lock_in) as token_keys:
         keys.update(zip(token_numbers, token_keys))
         yield _build_decryptors(items, keys, certificates)
@@ -75,12 +78,12 @@ def _build_decryptors(
     return [Decryptor(items[number]["key"], keys[number], certificates[number]) for number in sorted(keys)]
 
 
-def _read(item: KeyItem, option: str, reader: KeyReader, certificates: list[bytes]) -> Any:
+def _load_key_file(item: KeyItem, option: str, reader: KeyReader, certificates: list[bytes]) -> Any:
     """Load a private key from a file, and append its certificates from the same file to ``certificates``."""
     try:
         key = reader.load(item["key"], item["passphrase"])
         certificates += [facts.der for facts in reader.certificates if facts.key_id == key.facts.key_id]
-        return load_proven(key)
+        return load_with_quick_check(key)
     except FileMissing as error:
         raise KeyNotFound(f"{option}: there is no key at {item['key']}") from error
     except KeyopsError as error:

@@ -13,7 +13,7 @@ import os
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
     earlier_outcomes,
-    kept_plaintext,
+    plaintext_guard,
     streamed_output,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
 
-def is_fresh(state_dir: str, single: single_messages.Single) -> bool:
+def needs_writing(state_dir: str, single: single_messages.SingleFileResult) -> bool:
     """Return whether a source's output needs to be written: it is absent, or is an outdated output of an earlier run.
 
     Raises:
@@ -34,16 +34,16 @@ def is_fresh(state_dir: str, single: single_messages.Single) -> bool:
         return True
 
     try:
-        streamed_output.require_same(source.dest, single.content or b"")
+        streamed_output.require_content(source.dest, single.content or b"")
     except FileError:
-        if not earlier_outcomes.is_ours(state_dir, source, state):
+        if not earlier_outcomes.is_own_output(state_dir, source, state):
             raise
-        kept_plaintext.require_no_loss(source.dest, earlier_outcomes.read_facts(state_dir, source), single.item)
+        plaintext_guard.require_no_loss(source.dest, earlier_outcomes.read_facts(state_dir, source), single.item)
         return True
     return False
 
 
-def create(state_dir: str, singles: dict[int, single_messages.Single]) -> dict[int, KeyopsError]:
+def write_outputs(state_dir: str, singles: dict[int, single_messages.SingleFileResult]) -> dict[int, KeyopsError]:
     """Write the outputs of these sources in one batch, and return the error of each failed one by source index."""
     if not singles:
         return {}
@@ -54,8 +54,8 @@ def create(state_dir: str, singles: dict[int, single_messages.Single]) -> dict[i
     try:
         parents = {os.path.dirname(file.path) for file in files.values()}
         for parent in sorted(parents):
-            safe_files.make_private_folder(parent)
-        replaceable = {number for number, single in singles.items() if _is_ours(state_dir, single.source)}
+            safe_files.create_private_directory(parent)
+        replaceable = {number for number, single in singles.items() if _has_own_output(state_dir, single.source)}
         safe_files.replace_all([files[number] for number in replaceable])
         new_files = {number: file for number, file in files.items() if number not in replaceable}
         created = safe_files.write_new(list(new_files.values()))
@@ -69,7 +69,7 @@ def create(state_dir: str, singles: dict[int, single_messages.Single]) -> dict[i
     return errors
 
 
-def _is_ours(state_dir: str, source: Source) -> bool:
+def _has_own_output(state_dir: str, source: Source) -> bool:
     """Return whether the output path holds an earlier run's output; another process may have just written there."""
     state = streamed_output.read_state_at(source.dest)
-    return state is not None and earlier_outcomes.is_ours(state_dir, source, state)
+    return state is not None and earlier_outcomes.is_own_output(state_dir, source, state)

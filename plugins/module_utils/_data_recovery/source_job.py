@@ -15,15 +15,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_ou
 
 
 @dataclass
-class Job:
+class SourceJob:
     """One source to decrypt, and the results that the decryption adds.
 
     Attributes:
         tally: Receives the outcome of every item.
-        keep: Records the outcome. It is called once, with the file states of the source and the output, before an
-            output file is moved to its final path.
+        record_outcome: Records the outcome. It is called once, with the file states of the source and the output,
+            before an output file is moved to its final path.
         changed: Whether anything was written, or would be in check mode, even if an error followed.
-        files: For a directory or a volume, the paths of the output files that are up to date.
+        output_paths: For a directory or a volume, the paths of the output files that are up to date.
     """
 
     source: Source
@@ -31,6 +31,6 @@ class Job:
     check_mode: bool
     state_dir: str
     tally: Tally
-    keep: Callable[[FileState, FileState], object]
+    record_outcome: Callable[[FileState, FileState], object]
     changed: bool = False
-    files: set[str] = field(default_factory=set)
+    output_paths: set[str] = field(default_factory=set)

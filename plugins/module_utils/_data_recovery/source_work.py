@@ -22,37 +22,37 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import opaque_content
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.earlier_outcomes import Done
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.earlier_outcomes import SourceOutcome
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
-    Item,
-    Made,
+    ItemOutcome,
     Source,
+    SourceOutputs,
     Tally,
     describe_failure,
-    line_of,
+    format_report_line,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import single_messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.progress import Progress
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import data_sources, single_outputs
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_places import Places
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_paths import TaskPaths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_report import Report
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, HostError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import Options, Row
 
 #: The kinds of source that consist of one item.
-_SINGLES = ("message", "cms")
+_SINGLE_ITEM_KINDS = ("message", "cms")
 #: The number of single-item sources that a worker process decrypts in one task.
-_BATCH = 16
+_BATCH_SIZE = 16
 #: The outputs of single-item sources are buffered, and are written together once they exceed this many bytes.
-_MOST_WAITING = 64 << 20
+_MAX_BUFFERED_BYTES = 64 << 20
 
 
-class Work:
+class DecryptionRun:
     """The decryption of all sources of a task. A source is identified by its index in the option ``sources``."""
 
-    def __init__(self, task: HostTask[Options], task_paths: Places) -> None:
+    def __init__(self, task: HostTask[Options], task_paths: TaskPaths) -> None:
         """Check the report paths, and load the outcomes of earlier runs that are still valid.
 
         Raises:
@@ -63,48 +63,48 @@ class Work:
         self._sources = task_paths.sources
         self._report = Report(task_paths.state_dir, task_paths.report)
         self._overview = Report(task_paths.state_dir, task_paths.overview, "overview")
-        self._report.require_ours()
-        self._overview.require_ours()
+        self._report.require_replaceable()
+        self._overview.require_replaceable()
 
         #: The facts about the recovery request that head the overview, by label.
-        self.case: Mapping[str, str] = {}
-        self._unwraps = bool(task.params.get("unwrap_signatures"))
+        self.request_facts: Mapping[str, str] = {}
+        self._unwrap_signatures = bool(task.params.get("unwrap_signatures"))
         self._keys: Sequence[Decryptor] = ()
         self._key_ids: tuple[str, ...] = ()
-        progress_directory = None if task.check_mode else earlier_outcomes.find_folder(self._state_dir)
+        progress_directory = None if task.check_mode else earlier_outcomes.get_directory(self._state_dir)
         self._progress = Progress(progress_directory, len(task_paths.sources))
 
-        self._done: dict[int, Done] = {}
+        self._outcomes: dict[int, SourceOutcome] = {}
         self._changed: set[int] = set()
         #: The size and digest of each source's report lines. In check mode, the lines are not stored anywhere.
-        self._lines: dict[int, streamed_output.Nowhere] = {}
+        self._hashed_lines: dict[int, streamed_output.HashingOutput] = {}
         #: Each unfinished source with its detected kind, or the error that prevented the detection.
-        self._kinds: dict[int, Source | KeyopsError] = {}
+        self._detected: dict[int, Source | KeyopsError] = {}
         #: The tallies of the sources in which items failed because of a problem on this host.
-        self._obstacles: dict[int, Tally] = {}
+        self._host_failures: dict[int, Tally] = {}
         #: The output paths of directories and volumes.
-        self._files: dict[int, set[str]] = {}
+        self._output_paths: dict[int, set[str]] = {}
 
         for number, source in enumerate(task_paths.sources):
             outcome = earlier_outcomes.read(self._state_dir, source)
             if outcome is not None and self._is_still_valid(outcome):
-                self._done[number] = outcome
+                self._outcomes[number] = outcome
 
-    def _is_still_valid(self, outcome: Done) -> bool:
+    def _is_still_valid(self, outcome: SourceOutcome) -> bool:
         """Return whether an earlier run's outcome still applies: same options, unchanged files, and report lines."""
         return (
-            outcome.facts.get("unwrapped", False) == self._unwraps
-            and data_sources.is_as_left(outcome)
+            outcome.facts.get("unwrapped", False) == self._unwrap_signatures
+            and data_sources.is_unchanged(outcome)
             and earlier_outcomes.has_lines(self._state_dir, outcome)
         )
 
     def is_done(self) -> bool:
         """Return whether earlier runs have decrypted all sources without a failure."""
-        if len(self._done) != len(self._sources):
+        if len(self._outcomes) != len(self._sources):
             return False
-        return not any(outcome.facts["failed"] for outcome in self._done.values())
+        return not any(outcome.facts["failed"] for outcome in self._outcomes.values())
 
-    def look(self) -> None:
+    def inspect_sources(self) -> None:
         """Check that every unfinished source is readable, and detect its kind. Call this before loading any key.
 
         Raises:
@@ -112,14 +112,14 @@ class Work:
         """
         read_errors: list[FileError] = []
         for number, source in enumerate(self._sources):
-            if number in self._done and not self._done[number].facts["failed"]:
+            if number in self._outcomes and not self._outcomes[number].facts["failed"]:
                 continue
             try:
-                self._kinds[number] = data_sources.recognise_kind(source)
+                self._detected[number] = data_sources.resolve_kind(source)
             except FileError as error:
                 read_errors.append(error)
             except KeyopsError as error:
-                self._kinds[number] = error
+                self._detected[number] = error
 
         if read_errors:
             first_error = read_errors[0]
@@ -133,40 +133,40 @@ class Work:
 
         unfinished: dict[int, Source] = {}
         detection_errors: dict[int, KeyopsError] = {}
-        for number, detected in self._kinds.items():
+        for number, detected in self._detected.items():
             if not isinstance(detected, KeyopsError):
                 if not self._has_tried_all_keys(number):
                     unfinished[number] = detected
             elif data_sources.is_large(self._sources[number]):
-                self._fail(number, self._sources[number], detected)
+                self._record_failure(number, self._sources[number], detected)
             else:
                 detection_errors[number] = detected
 
-        with self._progress, opaque_content.unwrapped(self._unwraps):
+        with self._progress, opaque_content.set_signature_removal(self._unwrap_signatures):
             singles = {number: self._sources[number] for number in detection_errors}
             for number, source in unfinished.items():
-                if source.kind in _SINGLES and not data_sources.is_large(source):
+                if source.kind in _SINGLE_ITEM_KINDS and not data_sources.is_large(source):
                     singles[number] = source
                 else:
-                    self._decrypt_many(number, source)
+                    self._decrypt_streamed(number, source)
             self._decrypt_singles(singles, detection_errors)
 
-    def require_no_obstacle(self) -> None:
+    def require_no_host_failure(self) -> None:
         """Raise HostError if an item failed because of this host, a file or a token, and not because of its data."""
-        tallies = list(self._obstacles.values())
-        count = sum(tally.obstacles for tally in tallies)
+        tallies = list(self._host_failures.values())
+        count = sum(tally.host_failure_count for tally in tallies)
         if not count:
             return
         plural = "s" if count > 1 else ""
         raise HostError(
             f"{count} item{plural} failed because of a problem on this host, so nothing was sealed; "
-            f"the first: {tallies[0].obstacle}. Fix the problem, or leave that source out, and run again: the output "
-            "so far is kept, and a recovery request stays open"
+            f"the first: {tallies[0].first_host_failure}. Fix the problem, or leave that source out, and run again: "
+            "the output so far is kept, and a recovery request stays open"
         )
 
-    def result(self) -> FlowResult[None, Row]:
+    def finish(self) -> FlowResult[None, Row]:
         """Write the report and the overview, and return the module's result with one row per source."""
-        rows = [self._make_row(number) for number in range(len(self._sources))]
+        rows = [self._build_row(number) for number in range(len(self._sources))]
         warnings = []
         for row in rows:
             if row["failed"]:
@@ -177,29 +177,31 @@ class Work:
         changed = report_changed or overview_changed or bool(self._changed)
         return FlowResult(changed, rows, warnings=warnings)
 
-    def made(self) -> list[Made]:
+    def list_outputs(self) -> list[SourceOutputs]:
         """Return the outputs of each source, with which the caller checks the output directory before signing it."""
         outputs = []
         for number in range(len(self._sources)):
-            outcome = self._done[number]
-            outputs.append(Made(outcome.source, outcome.after, frozenset(self._list_files(number))))
+            outcome = self._outcomes[number]
+            outputs.append(
+                SourceOutputs(outcome.source, outcome.output_state, frozenset(self._list_output_paths(number)))
+            )
         return outputs
 
-    def _list_files(self, number: int) -> set[str]:
+    def _list_output_paths(self, number: int) -> set[str]:
         """Return the paths of the files written for a source that is a directory or volume; empty for other kinds."""
-        source = self._done[number].source
-        if number in self._files or source.kind not in ("folder", "maildir"):
-            return self._files.get(number, set())
+        source = self._outcomes[number].source
+        if number in self._output_paths or source.kind not in ("folder", "maildir"):
+            return self._output_paths.get(number, set())
 
         # An earlier run decrypted the source, and was killed before it sealed the directory.
         # Imported lazily, because few sources are directories.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._data import folder_tree
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._data import directory_tree
 
-        return folder_tree.list_outputs(source.dest, earlier_outcomes.name_made_file(self._state_dir, source))
+        return directory_tree.list_outputs(source.dest, earlier_outcomes.get_journal_path(self._state_dir, source))
 
     def _has_tried_all_keys(self, number: int) -> bool:
         """Return whether a source needs no retry: it succeeded, or failed with all current keys and helper programs."""
-        outcome = self._done.get(number)
+        outcome = self._outcomes.get(number)
         if outcome is None:
             return False
         if not outcome.facts["failed"]:
@@ -209,11 +211,11 @@ class Work:
         newly_installed = previously_missing - set(optional_programs.list_missing())
         if newly_installed:
             return False
-        return set(self._key_ids) <= set(outcome.key_ids)
+        return set(self._key_ids) <= set(outcome.tried_key_ids)
 
-    def _make_row(self, number: int) -> Row:
+    def _build_row(self, number: int) -> Row:
         """Build the result row for the source with this index."""
-        outcome = self._done[number]
+        outcome = self._outcomes[number]
         source = outcome.source
         changed = number in self._changed
         return {"src": source.src, "dest": source.dest, "kind": source.kind, "changed": changed, **outcome.facts}
@@ -226,52 +228,56 @@ class Work:
         A source with an entry in ``detection_errors`` is copied unchanged and reported as failed.
         """
         numbers = sorted(sources)
-        batches = [numbers[start : start + _BATCH] for start in range(0, len(numbers), _BATCH)]
+        batches = [numbers[start : start + _BATCH_SIZE] for start in range(0, len(numbers), _BATCH_SIZE)]
 
-        def decrypt_batch(batch: list[int]) -> list[single_messages.Single]:
+        def decrypt_batch(batch: list[int]) -> list[single_messages.SingleFileResult]:
             singles = []
             for number in batch:
                 singles.append(single_messages.recover(sources[number], self._keys, detection_errors.get(number)))
             return singles
 
         process_count = process_pool.count_processes_for(self._keys)
-        buffered: dict[int, single_messages.Single] = {}
+        buffered: dict[int, single_messages.SingleFileResult] = {}
         # The generator has no name, so that an exception releases it, and thereby stops its workers, at once.
-        for batch, singles in zip(batches, process_pool.work_in_order(decrypt_batch, batches, process_count)):
+        for batch, singles in zip(batches, process_pool.map_in_order(decrypt_batch, batches, process_count)):
             buffered.update(zip(batch, singles))
             buffered_size = sum(len(single.content or b"") for single in buffered.values())
-            if buffered_size > _MOST_WAITING:
+            if buffered_size > _MAX_BUFFERED_BYTES:
                 self._write_singles(buffered)
                 buffered = {}
-            self._progress.items(len(batch))
+            self._progress.add_finished_sources(len(batch))
         self._write_singles(buffered)
 
-    def _write_singles(self, singles: dict[int, single_messages.Single]) -> None:
+    def _write_singles(self, singles: dict[int, single_messages.SingleFileResult]) -> None:
         """Write the missing or outdated outputs of these single-item sources, and record their outcomes."""
         items = {number: single.item for number, single in singles.items()}
-        to_write: dict[int, single_messages.Single] = {}
+        to_write: dict[int, single_messages.SingleFileResult] = {}
         for number, single in singles.items():
             try:
-                if single.content is not None and single_outputs.is_fresh(self._state_dir, single):
+                if single.content is not None and single_outputs.needs_writing(self._state_dir, single):
                     to_write[number] = single
             except KeyopsError as error:
                 items[number] = describe_failure(error)
 
         if not self._task.check_mode:
-            write_errors = single_outputs.create(self._state_dir, to_write)
+            write_errors = single_outputs.write_outputs(self._state_dir, to_write)
             for number, write_error in write_errors.items():
                 items[number] = describe_failure(write_error)
                 del to_write[number]
         self._changed.update(to_write)
 
         for number, single in singles.items():
-            self._done[number] = self._make_single_outcome(number, single, items[number])
+            self._outcomes[number] = self._build_single_outcome(number, single, items[number])
         if not self._task.check_mode:
             # After a problem on this host, the earlier output still exists, so its record must stay, too.
-            outcomes = [self._done[number] for number in singles if number in to_write or number not in self._obstacles]
+            outcomes = [
+                self._outcomes[number] for number in singles if number in to_write or number not in self._host_failures
+            ]
             earlier_outcomes.write(self._state_dir, outcomes)
 
-    def _make_single_outcome(self, number: int, single: single_messages.Single, item: Item) -> Done:
+    def _build_single_outcome(
+        self, number: int, single: single_messages.SingleFileResult, item: ItemOutcome
+    ) -> SourceOutcome:
         """Build the outcome of a single-item source. ``item`` is ``single.item``, unless writing the output failed."""
         tally = Tally(single.source.src)
         tally.add(item)
@@ -279,61 +285,64 @@ class Work:
         output_state: FileState = {}
         if single.content is not None and item is single.item and not self._task.check_mode:
             output_state = streamed_output.read_state_at(single.source.dest) or {}
-        line = line_of(single.source.src, item).decode().rstrip("\n")
-        return self._make_outcome(number, single.source, single.before, output_state, tally, (line,))
+        line = format_report_line(single.source.src, item).decode().rstrip("\n")
+        return self._build_outcome(number, single.source, single.source_state, output_state, tally, (line,))
 
     # --- Streamed sources ---
 
-    def _decrypt_many(self, number: int, source: Source) -> None:
+    def _decrypt_streamed(self, number: int, source: Source) -> None:
         """Decrypt a mailbox, a large file, a directory or a volume, and record an error as the source's failure."""
         # Imported lazily, because single messages need no code for mailboxes and volumes.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import mailboxes, source_job
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import (
+            source_job,
+            streamed_sources,
+        )
 
-        self._progress.begin(source.src)
+        self._progress.begin_source(source.src)
         check_mode = self._task.check_mode
-        items_path = earlier_outcomes.name_items_file(self._state_dir, source)
+        items_path = earlier_outcomes.get_items_path(self._state_dir, source)
         try:
-            with streamed_output.written_or_not(items_path, check_mode) as items_file:
+            with streamed_output.create_or_simulate_output(items_path, check_mode) as items_file:
                 tally = Tally(source.src, items_file.write)
-                record_outcome = functools.partial(self._keep, number, source, tally, items_file)
-                job = source_job.Job(source, self._keys, check_mode, self._state_dir, tally, record_outcome)
+                record_outcome = functools.partial(self._record_outcome, number, source, tally, items_file)
+                job = source_job.SourceJob(source, self._keys, check_mode, self._state_dir, tally, record_outcome)
                 try:
-                    mailboxes.recover(job, self._progress)
+                    streamed_sources.recover(job, self._progress)
                 finally:
                     if job.changed:
                         self._changed.add(number)
-                    self._files[number] = job.files
+                    self._output_paths[number] = job.output_paths
         except KeyopsError as error:
-            self._fail(number, source, error)
+            self._record_failure(number, source, error)
 
-    def _keep(
+    def _record_outcome(
         self,
         number: int,
         source: Source,
         tally: Tally,
-        items_file: streamed_output.Nowhere,
+        items_file: streamed_output.HashingOutput,
         source_state: FileState,
         output_state: FileState,
     ) -> None:
         """Record a source's outcome and its report lines in the state directory; in check mode, only in memory."""
-        self._done[number] = self._make_outcome(number, source, source_state, output_state, tally)
+        self._outcomes[number] = self._build_outcome(number, source, source_state, output_state, tally)
         if self._task.check_mode:
-            self._lines[number] = items_file
+            self._hashed_lines[number] = items_file
             return
         items_file.finish()
-        items_file.name(replacing=True)
-        earlier_outcomes.write(self._state_dir, [self._done[number]])
+        items_file.publish(replacing=True)
+        earlier_outcomes.write(self._state_dir, [self._outcomes[number]])
 
-    def _fail(self, number: int, source: Source, error: KeyopsError) -> None:
+    def _record_failure(self, number: int, source: Source, error: KeyopsError) -> None:
         """Record in memory that a whole source has failed with this error."""
-        self._lines.pop(number, None)
+        self._hashed_lines.pop(number, None)
         item = describe_failure(error)
         tally = Tally(source.src)
         tally.add(item)
-        line = line_of(source.src, item).decode().rstrip("\n")
-        self._done[number] = self._make_outcome(number, source, {}, {}, tally, (line,))
+        line = format_report_line(source.src, item).decode().rstrip("\n")
+        self._outcomes[number] = self._build_outcome(number, source, {}, {}, tally, (line,))
 
-    def _make_outcome(
+    def _build_outcome(
         self,
         number: int,
         source: Source,
@@ -341,49 +350,49 @@ class Work:
         output_state: FileState,
         tally: Tally,
         lines: tuple[str, ...] = (),
-    ) -> Done:
+    ) -> SourceOutcome:
         """Build a source's outcome from its item counts, and remember whether a problem on this host affected it."""
-        self._obstacles.pop(number, None)
+        self._host_failures.pop(number, None)
         tried_key_ids = self._key_ids
-        if tally.obstacles:
-            self._obstacles[number] = tally
+        if tally.host_failure_count:
+            self._host_failures[number] = tally
             tried_key_ids = ()  # the same keys may succeed after the problem is fixed
 
-        facts = tally.facts()
-        if self._unwraps:
+        facts = tally.summarize()
+        if self._unwrap_signatures:
             facts["unwrapped"] = True
-        return Done(source, source_state, output_state, tried_key_ids, facts, lines)
+        return SourceOutcome(source, source_state, output_state, tried_key_ids, facts, lines)
 
     # --- Reports ---
 
     def _write_report(self) -> bool:
         """Write the JSON report if it is requested and outdated, and return whether it changed or would change."""
-        if not self._report.is_wanted:
+        if not self._report.is_requested:
             return False
-        parts = [self._lines_of(number) for number in range(len(self._sources))]
+        parts = [self._hash_report_lines(number) for number in range(len(self._sources))]
         return self._report.update(parts, self._read_report_lines(), self._task.check_mode)
 
     def _read_report_lines(self) -> Iterator[bytes]:
         """Yield the recorded report lines of all sources, in the order of the sources."""
         for number in range(len(self._sources)):
-            yield from earlier_outcomes.read_lines(self._state_dir, self._done[number])
+            yield from earlier_outcomes.read_lines(self._state_dir, self._outcomes[number])
 
     def _write_overview(self, rows: list[Row]) -> bool:
         """Write the human-readable overview if it is requested and outdated; return whether it changed or would."""
-        if not self._overview.is_wanted:
+        if not self._overview.is_requested:
             return False
 
         # Imported lazily, because few tasks request an overview.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data import overview
 
-        text = overview.write_overview(rows, self._task.params["report"], self.case)
+        text = overview.format_overview(rows, self._task.params["report"], self.request_facts)
         return self._overview.update_text(text, self._task.check_mode)
 
-    def _lines_of(self, number: int) -> streamed_output.Nowhere:
+    def _hash_report_lines(self, number: int) -> streamed_output.HashingOutput:
         """Return the size and digest of a source's report lines, computing them on first use."""
-        if number not in self._lines:
-            hashed_lines = streamed_output.Nowhere()
-            self._lines[number] = hashed_lines
-            for line in earlier_outcomes.read_lines(self._state_dir, self._done[number]):
+        if number not in self._hashed_lines:
+            hashed_lines = streamed_output.HashingOutput()
+            self._hashed_lines[number] = hashed_lines
+            for line in earlier_outcomes.read_lines(self._state_dir, self._outcomes[number]):
                 hashed_lines.write(line)
-        return self._lines[number]
+        return self._hashed_lines[number]

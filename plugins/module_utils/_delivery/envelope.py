@@ -19,9 +19,9 @@ import os
 import re
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import NO_PKCS1
+from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import PKCS1_REFUSED_MESSAGE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts, cms_seal
 
 try:
@@ -30,33 +30,33 @@ try:
     from cryptography.hazmat.primitives.asymmetric import padding as rsa_padding
     from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 _ENVELOPED_DATA = der.oid("1.2.840.113549.1.7.3")
 _AES256_CBC = der.oid("2.16.840.1.101.3.4.1.42")
 _RSA = der.write(der.SEQUENCE, der.oid("1.2.840.113549.1.1.1"), der.write(der.NULL))
 _PRINTABLE = re.compile(r"[ -~]*")
-_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}")
+_SAFE_FILE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}")
 
 
 @dataclass(frozen=True)
-class Mail:
-    """The header of a mail. Sender and recipient may be empty; ``name`` is the attachment's file name."""
+class MailHeader:
+    """The header of a mail. Sender and recipient may be empty; ``attachment_name`` is the attachment's file name."""
 
     sender: str
     recipient: str
     subject: str
-    name: str
+    attachment_name: str
 
 
-def check_mail(mail: Mail) -> None:
+def check_mail_header(mail: MailHeader) -> None:
     """Raise OptionError unless each header field is short, printable ASCII, so that it stays on its own line."""
     for option, text in (("from", mail.sender), ("to", mail.recipient), ("subject", mail.subject)):
         if not _PRINTABLE.fullmatch(text) or len(text) > 200:
             raise OptionError(f"encrypt_to.{option}: it must be at most 200 printable ASCII characters")
 
 
-def as_cms(content: bytes, certificate: bytes) -> bytes:
+def encrypt_as_cms(content: bytes, certificate: bytes) -> bytes:
     """Encrypt content to a DER certificate, and return the DER CMS message.
 
     Raises:
@@ -65,19 +65,19 @@ def as_cms(content: bytes, certificate: bytes) -> bytes:
     return cms_seal.seal_to_certificate(content, certificate)
 
 
-def as_mail(content: bytes, certificate: bytes, mail: Mail, media_type: str) -> bytes:
+def encrypt_as_mail(content: bytes, certificate: bytes, mail: MailHeader, media_type: str) -> bytes:
     """Return an S/MIME mail that is encrypted to a DER certificate, and has the content as its attachment.
 
     Raises:
         FormatError: The certificate is not suitable for encryption.
     """
-    file_name = mail.name if _NAME.fullmatch(mail.name) else "key.p12"
+    file_name = mail.attachment_name if _SAFE_FILE_NAME.fullmatch(mail.attachment_name) else "key.p12"
     attachment_lines = [
         f'Content-Type: {media_type}; name="{file_name}"',
         "Content-Transfer-Encoding: base64",
         f'Content-Disposition: attachment; filename="{file_name}"',
         "",
-        _write_lines(content),
+        _encode_base64_lines(content),
         "",
     ]
     attachment = "\r\n".join(attachment_lines).encode("ascii")
@@ -91,7 +91,7 @@ def as_mail(content: bytes, certificate: bytes, mail: Mail, media_type: str) -> 
         "Content-Transfer-Encoding: base64",
         'Content-Disposition: attachment; filename="smime.p7m"',
         "",
-        _write_lines(enveloped),
+        _encode_base64_lines(enveloped),
         "",
     ]
     return "\r\n".join(lines).encode("ascii")
@@ -106,11 +106,13 @@ def _encode_enveloped(content: bytes, certificate: bytes) -> bytes:
         try:
             encrypted_key = recipient.public_key.encrypt(content_key, rsa_padding.PKCS1v15())
         except (ValueError, InternalError, UnsupportedAlgorithm) as error:
-            raise OptionError(f"{NO_PKCS1}; export as CMS, or to a recipient with an EC certificate") from error
+            raise OptionError(
+                f"{PKCS1_REFUSED_MESSAGE}; export as CMS, or to a recipient with an EC certificate"
+            ) from error
         recipient_info = cms_parts.encode_transport_recipient(recipient, encrypted_key, _RSA)
         version = 0  # key transport with issuer and serial number
     else:
-        recipient_info = cms_seal.encode_agreement(content_key, recipient)
+        recipient_info = cms_seal.wrap_key_with_ecdh(content_key, recipient)
         version = 2  # key agreement
 
     padder = padding.PKCS7(128).padder()
@@ -125,7 +127,7 @@ def _encode_enveloped(content: bytes, certificate: bytes) -> bytes:
     return der.write(der.SEQUENCE, _ENVELOPED_DATA, der.write(0xA0, enveloped_data))
 
 
-def _write_lines(content: bytes) -> str:
+def _encode_base64_lines(content: bytes) -> str:
     """Encode content as base64 in CRLF-separated lines of 64 characters."""
     text = base64.b64encode(content).decode("ascii")
     return "\r\n".join(text[start : start + 64] for start in range(0, len(text), 64))

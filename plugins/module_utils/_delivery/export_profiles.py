@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 PBES2 = "1.2.840.113549.1.5.13"
 TRIPLE_DES = "1.2.840.113549.1.12.1.3"
 _PBKDF2 = "1.2.840.113549.1.5.12"
-_NAMES = {
+_NAMES_BY_OID = {
     "2.16.840.1.101.3.4.1.2": "aes-128-cbc",
     "2.16.840.1.101.3.4.1.22": "aes-192-cbc",
     "2.16.840.1.101.3.4.1.42": "aes-256-cbc",
@@ -30,7 +30,9 @@ _NAMES = {
     "1.2.840.113549.2.10": "sha384",
     "1.2.840.113549.2.11": "sha512",
 }
-_OLD = {"1.2.840.113549.1.12.1.": {"1": "rc4-128", "3": "3des", "4": "2-key-3des", "5": "rc2-128", "6": "rc2-40"}}
+_PKCS12_CIPHERS = {
+    "1.2.840.113549.1.12.1.": {"1": "rc4-128", "3": "3des", "4": "2-key-3des", "5": "rc2-128", "6": "rc2-40"}
+}
 #: RFC 8018 appendix A.2.
 _DEFAULT_PRF = "sha1"
 
@@ -40,7 +42,7 @@ class Profile:
     """The algorithms that protect an exported file.
 
     Attributes:
-        scheme: The encryption scheme, as ``scheme_of`` names it.
+        scheme: The encryption scheme, as ``identify_scheme`` names it.
         iterations: For every key derivation, including the MAC's.
     """
 
@@ -61,33 +63,33 @@ PROFILES = {
 class Scheme:
     """The name of a password-based encryption scheme, and its iteration count (0 if unknown)."""
 
-    text: str
+    name: str
     iterations: int = 0
 
 
-def scheme_of(algorithm: bytes) -> Scheme:
+def identify_scheme(algorithm: bytes) -> Scheme:
     """Return the password-based encryption scheme in a DER AlgorithmIdentifier; ``unknown`` if it is not recognized."""
     try:
-        return _make_scheme(der.read_sequence(algorithm))
+        return _parse_encryption_scheme(der.read_sequence(algorithm))
     except (FormatError, IndexError, KeyError):
         return Scheme("unknown")
 
 
-def _make_scheme(fields: list[der.Element]) -> Scheme:
-    oid = der.read_dotted(fields[0])
+def _parse_encryption_scheme(fields: list[der.Element]) -> Scheme:
+    oid = der.read_oid(fields[0])
     if oid == PBES2:
         derivation, cipher = (part.children() for part in fields[1].children())
-        if der.read_dotted(derivation[0]) != _PBKDF2:
+        if der.read_oid(derivation[0]) != _PBKDF2:
             return Scheme("unknown")
         parameters = derivation[1].children()
         prfs = [part for part in parameters[2:] if part.tag == der.SEQUENCE]
         prf_name = _DEFAULT_PRF
         if prfs:
-            prf_name = _NAMES[der.read_dotted(prfs[0].children()[0])]
-        cipher_name = _NAMES[der.read_dotted(cipher[0])]
+            prf_name = _NAMES_BY_OID[der.read_oid(prfs[0].children()[0])]
+        cipher_name = _NAMES_BY_OID[der.read_oid(cipher[0])]
         return Scheme(f"pbes2 {cipher_name} {prf_name}", parameters[1].integer())
 
-    for prefix, names in _OLD.items():
+    for prefix, names in _PKCS12_CIPHERS.items():
         if oid.startswith(prefix):
             cipher_name = names[oid.removeprefix(prefix)]
             iterations = fields[1].children()[1].integer()
@@ -95,7 +97,7 @@ def _make_scheme(fields: list[der.Element]) -> Scheme:
     return Scheme("unknown")
 
 
-def profile_of(schemes: list[Scheme], mac_hash: str | None) -> str:
+def identify_profile(schemes: list[Scheme], mac_hash: str | None) -> str:
     """Return the name of the export profile that matches a file's algorithms, or ``other``.
 
     Args:

@@ -18,9 +18,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import c
 #: I, L, O, U, 0 and 1 are left out, because the password is read from a screen and typed.
 _ALPHABET = "".join(sorted(set(string.ascii_uppercase + string.digits) - set("ILOU01")))
 #: 5 groups of 5 characters have 122 bits.
-_GROUPS = 5
-_SIZE = 5
-_SHORTEST = 8
+_GROUP_COUNT = 5
+_GROUP_LENGTH = 5
+_MIN_LENGTH = 8
 
 
 def check(password: str) -> None:
@@ -31,23 +31,23 @@ def check(password: str) -> None:
             "password: non-ASCII characters and leading or trailing spaces are not portable between tools; give "
             "another password, or generate one with password_to"
         )
-    if len(password) < _SHORTEST:
+    if len(password) < _MIN_LENGTH:
         raise OptionError(
-            f"password: a password of fewer than {_SHORTEST} characters can be guessed offline; give a longer one, or "
-            "generate one with password_to"
+            f"password: a password of fewer than {_MIN_LENGTH} characters can be guessed offline; give a longer one, "
+            "or generate one with password_to"
         )
 
 
 def generate() -> str:
     """Return a random password that is easy to type."""
     groups = []
-    for _group in range(_GROUPS):
-        characters = [secrets.choice(_ALPHABET) for _position in range(_SIZE)]
+    for _group in range(_GROUP_COUNT):
+        characters = [secrets.choice(_ALPHABET) for _position in range(_GROUP_LENGTH)]
         groups.append("".join(characters))
     return "-".join(groups)
 
 
-def seal_message(password: str, path: str, digest: str, recipient: bytes, option: str) -> bytes:
+def encrypt_to_recipient(password: str, path: str, digest: str, recipient: bytes, option: str) -> bytes:
     """Encrypt a file's password to a recipient, and return the DER CMS message.
 
     The password is the first line of the plaintext, so that tools can use that as a password file.

@@ -28,13 +28,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Pri
 CONTAINER = "pkcs12"
 _KEY_ID = re.compile(r"[0-9a-f]{8,64}")
 #: In an error message.
-_MOST_NAMED = 10
+_MAX_LISTED_KEYS = 10
 
 
 def is_encrypted(data: bytes) -> bool:
     """Return whether any part of a PKCS#12 file is encrypted; raise KeyUnreadable if it is damaged."""
     try:
-        return pkcs12.read(data).closed > 0
+        return pkcs12.read(data).undecrypted_count > 0
     except FormatError as error:
         raise KeyUnreadable(f"not a readable PKCS#12 file: {error}") from error
 
@@ -45,16 +45,16 @@ class Bundle:
 
     Attributes:
         keys: By key ID, the friendly name (which may be empty) and the key.
-        hides_type: Only cryptography could decrypt the key, which drops its exact type and its usage attribute.
+        is_key_type_lost: Only cryptography could decrypt the key, which drops its exact type and its usage attribute.
     """
 
     keys: dict[str, tuple[str, PrivateKey]] = field(repr=False)
     certificates: tuple[bytes, ...]
-    hides_type: bool = False
+    is_key_type_lost: bool = False
 
     def require_type(self) -> None:
         """Raise KeyUnreadable if decryption may have dropped a restriction to signing (RSASSA-PSS, or by Windows)."""
-        if self.hides_type:
+        if self.is_key_type_lost:
             raise KeyUnreadable(
                 "its private key is encrypted with a legacy cipher (RC2 or RC4), so its key usage cannot be checked; "
                 "install pycryptodomex (role keyops.lifecycle.prepare), or re-export the file with openssl pkcs12"
@@ -70,28 +70,28 @@ class Bundle:
         Raises:
             KeyUnreadable: No key matches, or several do; the message lists the keys.
         """
-        matches = self._find_matches(name)
+        matches = self._find_keys_by_name_or_id(name)
         if len(matches) == 1:
             return matches[0]
         if not self.keys:
             raise KeyUnreadable("the PKCS#12 file holds no private key, only certificates")
 
         problem = f"{len(matches)} of them match {name!r}" if name else "one must be selected"
-        references = [f"{path}#{self._name_of(key_id)} (key {key_id[:16]}...)" for key_id in self.keys]
-        listed = ", ".join(references[:_MOST_NAMED])
-        if len(references) > _MOST_NAMED:
-            listed += f", and {len(references) - _MOST_NAMED} more"
+        references = [f"{path}#{self._choose_selector(key_id)} (key {key_id[:16]}...)" for key_id in self.keys]
+        listed = ", ".join(references[:_MAX_LISTED_KEYS])
+        if len(references) > _MAX_LISTED_KEYS:
+            listed += f", and {len(references) - _MAX_LISTED_KEYS} more"
         raise KeyUnreadable(
             f"the PKCS#12 file holds {len(self.keys)} private keys, and {problem}. Set key to one of: {listed}"
         )
 
-    def _find_matches(self, name: str) -> list[PrivateKey]:
-        return [key for key_id, (friendly_name, key) in self.keys.items() if _fits(name, key_id, friendly_name)]
+    def _find_keys_by_name_or_id(self, name: str) -> list[PrivateKey]:
+        return [key for key_id, (friendly_name, key) in self.keys.items() if _matches_key(name, key_id, friendly_name)]
 
-    def _name_of(self, key_id: str) -> str:
+    def _choose_selector(self, key_id: str) -> str:
         """Return a key's friendly name if it is unique and can be typed, or else a prefix of its key ID."""
         name = self.keys[key_id][0]
-        if name and name.isprintable() and len(name) <= 100 and len(self._find_matches(name)) == 1:
+        if name and name.isprintable() and len(name) <= 100 and len(self._find_keys_by_name_or_id(name)) == 1:
             return name
         return key_id[:16]
 
@@ -104,7 +104,7 @@ def read(data: bytes, passphrase: str | None) -> Bundle:
         KeyUnreadable: The file is damaged, or a part of it cannot be decrypted.
     """
     try:
-        decrypted = pkcs12_open.read_whole(data, passphrase or "")
+        decrypted = pkcs12_open.decrypt(data, passphrase or "")
     except WrongPassphrase as error:
         if passphrase:
             raise
@@ -119,7 +119,7 @@ def read(data: bytes, passphrase: str | None) -> Bundle:
     return Bundle(keys, decrypted.contents.certificates, decrypted.is_key_rewritten)
 
 
-def _fits(name: str, key_id: str, friendly_name: str) -> bool:
+def _matches_key(name: str, key_id: str, friendly_name: str) -> bool:
     """Return whether ``name`` is empty, a prefix of the key ID, or the friendly name."""
     if not name:
         return True

@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 HMAC = "hmac"
 PBMAC1 = "pbmac1"
 #: Java's old default was 100,000, ours is 600,000.
-MOST_ITERATIONS = 1_000_000
+MAX_ITERATIONS = 1_000_000
 
 _SALT_SIZE = 16
 _PBMAC1 = "1.2.840.113549.1.5.14"
@@ -52,20 +52,20 @@ class Mac:
     iterations: int
 
 
-def make(content: bytes, password: str, mac: Mac) -> bytes:
+def compute(content: bytes, password: str, mac: Mac) -> bytes:
     """Return the DER MacData for an AuthenticatedSafe."""
     salt = secrets.token_bytes(_SALT_SIZE)
     if mac.kind == PBMAC1:
         return _compute_pbmac1(content, password, mac, salt)
     derive = pkcs12_kdf.Derivation(password, salt, mac.iterations, mac.hash)
-    key = derive(pkcs12_kdf.MAC, _encode_size(mac.hash))
-    algorithm = _encode_sequence(der.oid(_encode_oid(_HASHES, mac.hash)), _NULL)
+    key = derive(pkcs12_kdf.MAC, _get_digest_size(mac.hash))
+    algorithm = _encode_sequence(der.oid(_get_oid(_HASHES, mac.hash)), _NULL)
     return _encode_mac_data(algorithm, hmac.digest(key, content, mac.hash), salt, mac.iterations)
 
 
 def _compute_pbmac1(content: bytes, password: str, mac: Mac, salt: bytes) -> bytes:
-    hmac_algorithm = _encode_sequence(der.oid(_encode_oid(_HMACS, mac.hash)), _NULL)
-    size = _encode_size(mac.hash)
+    hmac_algorithm = _encode_sequence(der.oid(_get_oid(_HMACS, mac.hash)), _NULL)
+    size = _get_digest_size(mac.hash)
     key = hashlib.pbkdf2_hmac(mac.hash, password.encode("utf-8"), salt, mac.iterations, size)
 
     parameters = _encode_sequence(
@@ -77,7 +77,7 @@ def _compute_pbmac1(content: bytes, password: str, mac: Mac, salt: bytes) -> byt
     return _encode_mac_data(algorithm, hmac.digest(key, content, mac.hash), b"NOT USED", 1)
 
 
-def check(mac_data: der.Element, content: bytes, password: str) -> Mac:
+def verify(mac_data: der.Element, content: bytes, password: str) -> Mac:
     """Verify the MacData of a PKCS#12 file, and return its parameters.
 
     Raises:
@@ -90,7 +90,7 @@ def check(mac_data: der.Element, content: bytes, password: str) -> Mac:
         raise FormatError("the PKCS#12 file's MAC is malformed")
 
     algorithm = digest_info[0].expect(der.SEQUENCE).children()
-    oid = der.read_dotted(algorithm[0]) if algorithm else ""
+    oid = der.read_oid(algorithm[0]) if algorithm else ""
     if oid == _PBMAC1:
         mac, keys = _read_pbmac1(algorithm, password)
     else:
@@ -99,7 +99,7 @@ def check(mac_data: der.Element, content: bytes, password: str) -> Mac:
             raise FormatError("the PKCS#12 file's MAC is malformed")
         mac, keys = _read_classic(oid, fields, password)
 
-    expected = _encode_octets(digest_info[1])
+    expected = _read_octet_string(digest_info[1])
     for key in keys:
         if hmac.compare_digest(hmac.digest(key, content, mac.hash), expected):
             return mac
@@ -112,10 +112,10 @@ def _read_classic(oid: str, fields: list[der.Element], password: str) -> tuple[M
         raise FormatError("the PKCS#12 file's MAC algorithm is unsupported")
     iterations = fields[2].integer() if len(fields) == 3 else 1
     mac = Mac(HMAC, _HASHES[oid], iterations)
-    _check_work(iterations)
+    _check_iteration_count(iterations)
 
-    salt = _encode_octets(fields[1])
-    size = _encode_size(mac.hash)
+    salt = _read_octet_string(fields[1])
+    size = _get_digest_size(mac.hash)
     keys = (
         pkcs12_kdf.Derivation(encoded, salt, iterations, mac.hash)(pkcs12_kdf.MAC, size)
         for encoded in pkcs12_kdf.list_encodings(password)
@@ -129,27 +129,27 @@ def _read_pbmac1(algorithm: list[der.Element], password: str) -> tuple[Mac, Iter
     if len(parts) != 2:
         raise FormatError("the PKCS#12 file's MAC uses an unsupported key derivation")
     derivation, hmac_algorithm = parts
-    if len(derivation) != 2 or not hmac_algorithm or der.read_dotted(derivation[0]) != _PBKDF2:
+    if len(derivation) != 2 or not hmac_algorithm or der.read_oid(derivation[0]) != _PBKDF2:
         raise FormatError("the PKCS#12 file's MAC uses an unsupported key derivation")
 
     parameters = derivation[1].expect(der.SEQUENCE).children()
-    hmac_oid = der.read_dotted(hmac_algorithm[0])
-    prf_oid = der.read_dotted(parameters[-1].expect(der.SEQUENCE).children()[0])
+    hmac_oid = der.read_oid(hmac_algorithm[0])
+    prf_oid = der.read_oid(parameters[-1].expect(der.SEQUENCE).children()[0])
     if len(parameters) != 4 or hmac_oid not in _HMACS or prf_oid not in _HMACS:
         raise FormatError("the PKCS#12 file's MAC uses an unsupported key derivation")
 
-    salt = _encode_octets(parameters[0])
+    salt = _read_octet_string(parameters[0])
     iterations = parameters[1].integer()
     size = parameters[2].integer()
-    _check_work(iterations)
+    _check_iteration_count(iterations)
     if not 20 <= size <= 64:  # RFC 9879 section 9: shorter keys are weak
         raise FormatError("the PKCS#12 file's MAC has a key of an unreasonable size")
     key = hashlib.pbkdf2_hmac(_HMACS[prf_oid], password.encode("utf-8"), salt, iterations, size)
     return Mac(PBMAC1, _HMACS[hmac_oid], iterations), [key]
 
 
-def _check_work(iterations: int) -> None:
-    if not 1 <= iterations <= MOST_ITERATIONS:
+def _check_iteration_count(iterations: int) -> None:
+    if not 1 <= iterations <= MAX_ITERATIONS:
         raise FormatError("the PKCS#12 file's MAC asks for an unreasonable number of iterations")
 
 
@@ -161,15 +161,15 @@ def _encode_mac_data(algorithm: bytes, value: bytes, salt: bytes, iterations: in
     return _encode_sequence(*fields)
 
 
-def _encode_oid(names: dict[str, str], hash_name: str) -> str:
+def _get_oid(names: dict[str, str], hash_name: str) -> str:
     return next(oid for oid, name in names.items() if name == hash_name)
 
 
-def _encode_size(name: str) -> int:
+def _get_digest_size(name: str) -> int:
     return hashlib.new(name, usedforsecurity=False).digest_size
 
 
-def _encode_octets(element: der.Element) -> bytes:
+def _read_octet_string(element: der.Element) -> bytes:
     return element.expect(der.OCTET_STRING).body
 
 

@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyUnreadable,
     WrongPassphrase,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der, pem, pkcs8
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
@@ -37,16 +37,16 @@ try:
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
     from cryptography.hazmat.primitives.serialization.pkcs12 import load_key_and_certificates
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 _DATA = "1.2.840.113549.1.7.1"
 #: For all parts together.
-_MOST_ITERATIONS = 20_000_000
-_MOST_SECONDS = 20
+_MAX_ITERATIONS = 20_000_000
+_MAX_SECONDS = 20
 
 
 @dataclass(frozen=True)
-class Stored:
+class KeySummary:
     """A key in a PKCS#12 file; ``certificate`` is a digest."""
 
     key_id: str
@@ -55,7 +55,7 @@ class Stored:
 
 
 @dataclass(frozen=True)
-class Opened:
+class FileSummary:
     """The public facts of a PKCS#12 file.
 
     Attributes:
@@ -65,7 +65,7 @@ class Opened:
         windows_provider: The provider that all keys name, or None.
     """
 
-    keys: tuple[Stored, ...]
+    keys: tuple[KeySummary, ...]
     chain: tuple[str, ...]
     profile: str
     mac: pkcs12_mac.Mac
@@ -73,7 +73,7 @@ class Opened:
 
 
 @dataclass(frozen=True)
-class Whole:
+class DecryptedFile:
     """A completely decrypted PKCS#12 file, including its private keys.
 
     Attributes:
@@ -87,27 +87,30 @@ class Whole:
     is_key_rewritten: bool = False
 
 
-def read(data: bytes, password: str) -> Opened:
+def read(data: bytes, password: str) -> FileSummary:
     """Verify and decrypt a PKCS#12 file, and return its public facts.
 
     Raises:
         WrongPassphrase: The password is wrong.
         KeyUnreadable: The file is not valid PKCS#12, has no MAC, or has too many iterations.
     """
-    decrypted = read_whole(data, password)
+    decrypted = decrypt(data, password)
     if decrypted.mac is None:
         raise KeyUnreadable("not a readable PKCS#12 file: it has no MAC, so it may have been altered")
 
     contents = decrypted.contents
-    with _format_errors():
+    with _translate_format_errors():
         keys, chain = _describe_contents(contents)
-        providers = {_read_text(attributes, pkcs12_write.WINDOWS_PROVIDER) for attributes in contents.key_attributes}
-    profile = export_profiles.profile_of(list(decrypted.schemes), decrypted.mac.hash)
+        providers = {
+            _read_bmp_string_attribute(attributes, pkcs12_write.WINDOWS_PROVIDER)
+            for attributes in contents.key_attributes
+        }
+    profile = export_profiles.identify_profile(list(decrypted.schemes), decrypted.mac.hash)
     provider = providers.pop() if len(providers) == 1 else None
-    return Opened(keys, chain, profile, decrypted.mac, provider)
+    return FileSummary(keys, chain, profile, decrypted.mac, provider)
 
 
-def read_whole(data: bytes, password: str) -> Whole:
+def decrypt(data: bytes, password: str) -> DecryptedFile:
     """Decrypt every part of a PKCS#12 file, and verify its MAC if it has one.
 
     Raises:
@@ -117,12 +120,12 @@ def read_whole(data: bytes, password: str) -> Whole:
     if data[:1] != b"\x30":
         hint = "a PEM file, " if pem.looks_like_pem(data) else ""
         raise KeyUnreadable(f"it is {hint}not a PKCS#12 file")
-    with _format_errors():
-        return _read(data, password)
+    with _translate_format_errors():
+        return _verify_and_decrypt(data, password)
 
 
 @contextlib.contextmanager
-def _format_errors() -> Iterator[None]:
+def _translate_format_errors() -> Iterator[None]:
     """Translate parsing errors into KeyUnreadable."""
     try:
         yield
@@ -132,53 +135,55 @@ def _format_errors() -> Iterator[None]:
         raise KeyUnreadable("not a readable PKCS#12 file: damaged, or of a kind that is not supported") from error
 
 
-def _read(data: bytes, password: str) -> Whole:
+def _verify_and_decrypt(data: bytes, password: str) -> DecryptedFile:
     fields = der.read_sequence(ber.to_der(data))
     if not 2 <= len(fields) <= 3 or fields[0].integer() != 3:
         raise FormatError("it does not start with a PKCS#12 header")
     authenticated_safe = _read_authenticated_content(fields[1])
     mac = None
     if len(fields) == 3:
-        mac = pkcs12_mac.check(fields[2], authenticated_safe, password)
+        mac = pkcs12_mac.verify(fields[2], authenticated_safe, password)
 
     # Without a MAC, an attacker may have written the file, with any number of iterations.
-    deadline = time.monotonic() + _MOST_SECONDS
+    deadline = time.monotonic() + _MAX_SECONDS
     contents = pkcs12.read(data, password, lambda: mac is not None or time.monotonic() < deadline)
-    schemes = [export_profiles.scheme_of(algorithm) for algorithm in contents.algorithms]
-    if sum(scheme.iterations for scheme in schemes) > _MOST_ITERATIONS:
+    schemes = [export_profiles.identify_scheme(algorithm) for algorithm in contents.algorithms]
+    if sum(scheme.iterations for scheme in schemes) > _MAX_ITERATIONS:
         raise FormatError("it asks for an unreasonable number of iterations")
 
-    is_key_rewritten = contents.closed > 0 and not contents.keys
-    if contents.closed:
+    is_key_rewritten = contents.undecrypted_count > 0 and not contents.keys
+    if contents.undecrypted_count:
         try:
-            contents = _open_by_library(data, password, contents, schemes)
+            contents = _decrypt_with_cryptography(data, password, contents, schemes)
         except WrongPassphrase as error:
             if mac is None:
                 raise
-            unique_names = dict.fromkeys(scheme.text for scheme in schemes)
+            unique_names = dict.fromkeys(scheme.name for scheme in schemes)
             names = ", ".join(unique_names)
             raise FormatError(
                 f"the password is correct, but this host does not support all of its ciphers ({names}); re-export it "
                 "with openssl pkcs12"
             ) from error
-    return Whole(contents, tuple(schemes), mac, is_key_rewritten)
+    return DecryptedFile(contents, tuple(schemes), mac, is_key_rewritten)
 
 
 def _read_authenticated_content(element: der.Element) -> bytes:
     """Return the bytes that the MAC covers, from a ContentInfo of the type data."""
     kind, content = element.expect(der.SEQUENCE).children()[:2]
-    if der.read_dotted(kind) != _DATA or content.tag != 0xA0:
+    if der.read_oid(kind) != _DATA or content.tag != 0xA0:
         raise FormatError("it is protected by a certificate, which is unsupported")
     return der.read(content.body).expect(der.OCTET_STRING).body
 
 
-def _open_by_library(data: bytes, password: str, contents: pkcs12.Contents, schemes: list[Scheme]) -> pkcs12.Contents:
+def _decrypt_with_cryptography(
+    data: bytes, password: str, contents: pkcs12.Contents, schemes: list[Scheme]
+) -> pkcs12.Contents:
     """Decrypt a PKCS#12 file that uses RC2 or RC4 with cryptography, which reads only one key.
 
     Raises:
         WrongPassphrase: cryptography cannot decrypt the file either.
     """
-    has_legacy_cipher = any(scheme.text.startswith(("rc2", "rc4")) for scheme in schemes)
+    has_legacy_cipher = any(scheme.name.startswith(("rc2", "rc4")) for scheme in schemes)
     if not has_legacy_cipher or len(contents.keys) > 1:
         raise WrongPassphrase("the password decrypts only part of it")
     try:
@@ -200,52 +205,52 @@ def _open_by_library(data: bytes, password: str, contents: pkcs12.Contents, sche
     return pkcs12.Contents(keys, certificates, 0, contents.key_attributes or ({},), ({},) * len(certificates))
 
 
-def _describe_contents(contents: pkcs12.Contents) -> tuple[tuple[Stored, ...], tuple[str, ...]]:
+def _describe_contents(contents: pkcs12.Contents) -> tuple[tuple[KeySummary, ...], tuple[str, ...]]:
     """Return the keys in a PKCS#12 file, and the digests of the other certificates.
 
     Certificates are matched to keys by their public key, regardless of the bag attributes.
     """
-    certified_key_ids = [_key_id_of(certificate) for certificate in contents.certificates]
-    key_ids = [key_id_of(key) for key in contents.keys]
+    certified_key_ids = [_compute_certificate_key_id(certificate) for certificate in contents.certificates]
+    key_ids = [compute_key_id(key) for key in contents.keys]
 
     digests = set()
     digests_by_key_id: dict[str, str] = {}
     for certificate, key_id in zip(contents.certificates, certified_key_ids):
-        digest = _compute_digest(certificate)
+        digest = _compute_sha256(certificate)
         digests.add(digest)
         if key_id in key_ids:
             digests_by_key_id.setdefault(key_id, digest)
 
     keys = []
     for key_id, attributes in zip(key_ids, contents.key_attributes):
-        keys.append(Stored(key_id, read_friendly_name(attributes), digests_by_key_id.get(key_id)))
+        keys.append(KeySummary(key_id, read_friendly_name(attributes), digests_by_key_id.get(key_id)))
     keys.sort(key=lambda key: key.key_id)
     chain = digests - set(digests_by_key_id.values())
     return tuple(keys), tuple(sorted(chain))
 
 
-def key_id_of(key: bytes) -> str:
+def compute_key_id(key: bytes) -> str:
     """Return the key ID of a DER PrivateKeyInfo."""
-    return _compute_digest(pkcs8.read_public_half(pkcs8.parse(key)))
+    return _compute_sha256(pkcs8.extract_public_key(pkcs8.parse(key)))
 
 
-def _key_id_of(certificate: bytes) -> str:
+def _compute_certificate_key_id(certificate: bytes) -> str:
     """Return the key ID of a DER certificate, or an empty string if it is malformed."""
     with contextlib.suppress(FormatError):
-        return _compute_digest(cms_parts.read_certificate_parts(certificate)[2])
+        return _compute_sha256(cms_parts.read_certificate_parts(certificate)[2])
     return ""
 
 
-def _compute_digest(data: bytes) -> str:
+def _compute_sha256(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
 
 
 def read_friendly_name(attributes: dict[str, bytes]) -> str | None:
     """Return the friendlyName among a PKCS#12 bag's attributes, or None."""
-    return _read_text(attributes, pkcs12_write.FRIENDLY_NAME)
+    return _read_bmp_string_attribute(attributes, pkcs12_write.FRIENDLY_NAME)
 
 
-def _read_text(attributes: dict[str, bytes], oid: str) -> str | None:
+def _read_bmp_string_attribute(attributes: dict[str, bytes], oid: str) -> str | None:
     value = attributes.get(oid)
     if value is None or value[0] != pkcs12_write.BMP_STRING:
         return None

@@ -18,8 +18,8 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_mac
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import TRIPLE_DES, Profile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.pkcs12_mac import Mac
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import note_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, old_ciphers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, legacy_ciphers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2, pkcs12_kdf
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 
@@ -27,12 +27,12 @@ try:
     from cryptography.hazmat.primitives import padding
     from cryptography.hazmat.primitives.ciphers import Cipher, modes
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 _DATA = "1.2.840.113549.1.7.1"
-_ENCRYPTED = "1.2.840.113549.1.7.6"
-_SHROUDED = "1.2.840.113549.1.12.10.1.2"
-_CERTIFICATE = "1.2.840.113549.1.12.10.1.3"
+_ENCRYPTED_DATA = "1.2.840.113549.1.7.6"
+_SHROUDED_KEY_BAG = "1.2.840.113549.1.12.10.1.2"
+_CERTIFICATE_BAG = "1.2.840.113549.1.12.10.1.3"
 _X509 = "1.2.840.113549.1.9.22.1"
 FRIENDLY_NAME = "1.2.840.113549.1.9.20"
 LOCAL_KEY_ID = "1.2.840.113549.1.9.21"
@@ -69,7 +69,7 @@ def write(
     certificate_bags = []
     for entry in entries:
         if entry.certificate:
-            certificate_bags.append(_encode_certificate_bag(entry.certificate, _encode_attributes(entry)))
+            certificate_bags.append(_encode_certificate_bag(entry.certificate, _encode_bag_attributes(entry)))
     for certificate in chain:
         certificate_bags.append(_encode_certificate_bag(certificate, b""))
     for certificate, attributes in others:
@@ -82,12 +82,12 @@ def write(
     key_bags = []
     for entry in entries:
         encrypted_key = encrypt(entry.key.pkcs8, password, profile)
-        key_bags.append(_encode_bag(_SHROUDED, encrypted_key, _encode_attributes(entry, of_key=True)))
-    parts.append(_encode_content_info(_DATA, _encode_octets(_encode_sequence(*key_bags))))
+        key_bags.append(_encode_bag(_SHROUDED_KEY_BAG, encrypted_key, _encode_bag_attributes(entry, for_key_bag=True)))
+    parts.append(_encode_content_info(_DATA, _encode_octet_string(_encode_sequence(*key_bags))))
 
     authenticated_safe = _encode_sequence(*parts)
-    content_info = _encode_content_info(_DATA, _encode_octets(authenticated_safe))
-    mac_data = pkcs12_mac.make(authenticated_safe, password, mac)
+    content_info = _encode_content_info(_DATA, _encode_octet_string(authenticated_safe))
+    mac_data = pkcs12_mac.compute(authenticated_safe, password, mac)
     return _encode_sequence(der.write_integer(3), content_info, mac_data)
 
 
@@ -98,28 +98,28 @@ def encrypt(content: bytes, password: str, profile: Profile) -> bytes:
 
     salt = secrets.token_bytes(8)
     derive = pkcs12_kdf.Derivation(password, salt, profile.iterations, "sha1")
-    cipher = old_ciphers.load_triple_des(derive(pkcs12_kdf.KEY, 24))
-    iv = derive(pkcs12_kdf.START, 8)
+    cipher = legacy_ciphers.load_triple_des(derive(pkcs12_kdf.KEY, 24))
+    iv = derive(pkcs12_kdf.IV, 8)
     encryptor = Cipher(cipher, modes.CBC(iv)).encryptor()
     padder = padding.PKCS7(64).padder()
     padded = padder.update(content) + padder.finalize()
     encrypted = encryptor.update(padded) + encryptor.finalize()
 
-    parameters = _encode_sequence(_encode_octets(salt), der.write_integer(profile.iterations))
+    parameters = _encode_sequence(_encode_octet_string(salt), der.write_integer(profile.iterations))
     algorithm = _encode_sequence(der.oid(TRIPLE_DES), parameters)
-    return _encode_sequence(algorithm, _encode_octets(encrypted))
+    return _encode_sequence(algorithm, _encode_octet_string(encrypted))
 
 
 def _encode_encrypted_data(content: bytes, password: str, profile: Profile) -> bytes:
     """Encrypt content, and return a ContentInfo with EncryptedData (RFC 5652 section 8)."""
     algorithm, encrypted = der.read_sequence(encrypt(content, password, profile))
     inner = _encode_sequence(der.oid(_DATA), algorithm.whole, der.write(0x80, encrypted.body))
-    return _encode_content_info(_ENCRYPTED, _encode_sequence(der.write_integer(0), inner))
+    return _encode_content_info(_ENCRYPTED_DATA, _encode_sequence(der.write_integer(0), inner))
 
 
 def _encode_certificate_bag(certificate: bytes, attributes: bytes) -> bytes:
-    value = _encode_sequence(der.oid(_X509), der.write(0xA0, _encode_octets(certificate)))
-    return _encode_bag(_CERTIFICATE, value, attributes)
+    value = _encode_sequence(der.oid(_X509), der.write(0xA0, _encode_octet_string(certificate)))
+    return _encode_bag(_CERTIFICATE_BAG, value, attributes)
 
 
 def _encode_bag(oid: str, value: bytes, attributes: bytes) -> bytes:
@@ -129,11 +129,11 @@ def _encode_bag(oid: str, value: bytes, attributes: bytes) -> bytes:
     return _encode_sequence(*fields)
 
 
-def _encode_attributes(entry: Entry, of_key: bool = False) -> bytes:
+def _encode_bag_attributes(entry: Entry, for_key_bag: bool = False) -> bytes:
     name = der.write(BMP_STRING, entry.friendly_name.encode("utf-16-be"))
-    local_key_id = _encode_octets(bytes.fromhex(entry.key.facts.key_id)[:20])
+    local_key_id = _encode_octet_string(bytes.fromhex(entry.key.facts.key_id)[:20])
     attributes = [(FRIENDLY_NAME, name), (LOCAL_KEY_ID, local_key_id)]
-    if of_key and entry.windows_provider:
+    if for_key_bag and entry.windows_provider:
         provider = der.write(BMP_STRING, entry.windows_provider.encode("utf-16-be"))
         attributes.append((WINDOWS_PROVIDER, provider))
     return _encode_set(attributes)
@@ -149,7 +149,7 @@ def _encode_content_info(oid: str, content: bytes) -> bytes:
     return _encode_sequence(der.oid(oid), der.write(0xA0, content))
 
 
-def _encode_octets(data: bytes) -> bytes:
+def _encode_octet_string(data: bytes) -> bytes:
     return der.write(der.OCTET_STRING, data)
 
 

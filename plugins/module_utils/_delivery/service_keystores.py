@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
     OptionError,
     WrongPassphrase,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
@@ -31,13 +31,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import cer
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: The attribute with which Java marks a trustedCertEntry.
 _TRUSTED = "2.16.840.1.113894.746875.1.1"
 
 #: A DER certificate and its attributes.
-_Other = tuple[bytes, dict[str, bytes]]
+_CertificateBag = tuple[bytes, dict[str, bytes]]
 
 
 @dataclass(frozen=True)
@@ -54,7 +54,7 @@ class Keystore:
     key: PrivateKey = field(repr=False)
     alias: str = "1"
     certificates: tuple[bytes, ...] = ()
-    others: tuple[_Other, ...] = ()
+    others: tuple[_CertificateBag, ...] = ()
     profile: str = "windows"
 
 
@@ -68,7 +68,7 @@ def read(content: bytes, passphrase: str | None) -> Keystore:
     """
     if not passphrase:
         raise WrongPassphrase("it is a PKCS#12 keystore; give its password as passphrase")
-    decrypted = pkcs12_open.read_whole(content, passphrase)
+    decrypted = pkcs12_open.decrypt(content, passphrase)
     contents = decrypted.contents
     if len(contents.keys) != 1 or contents.other_bags or pkcs12.read(content).other_bags:
         raise KeyUnreadable(
@@ -78,8 +78,10 @@ def read(content: bytes, passphrase: str | None) -> Keystore:
 
     key = key_file.load(contents.keys[0])
     bags = list(zip(contents.certificates, contents.certificate_attributes))
-    certificates, others = _split(key, bags)
-    if decrypted.is_key_rewritten or (others and pkcs12.read(content, passphrase).closed):  # cryptography drops aliases
+    certificates, others = _extract_chain(key, bags)
+    if decrypted.is_key_rewritten or (
+        others and pkcs12.read(content, passphrase).undecrypted_count
+    ):  # cryptography drops aliases
         raise KeyUnreadable("its RC2 or RC4 encryption hides its entries; rewrite it with keytool -importkeystore")
 
     if decrypted.mac and decrypted.mac.hash == "sha1":
@@ -93,7 +95,9 @@ def read(content: bytes, passphrase: str | None) -> Keystore:
     return Keystore(key, alias, certificates, others, profile)
 
 
-def _split(key: PrivateKey, bags: list[_Other]) -> tuple[tuple[bytes, ...], tuple[_Other, ...]]:
+def _extract_chain(
+    key: PrivateKey, bags: list[_CertificateBag]
+) -> tuple[tuple[bytes, ...], tuple[_CertificateBag, ...]]:
     """Remove the key's certificate and its chain from ``bags``; return that chain, and the remaining bags."""
     untrusted = [bag for bag in bags if _TRUSTED not in bag[1]]
     matches = [bag for bag in untrusted if certificate_reading.read_tolerantly(bag[0], "").key_id == key.facts.key_id]
@@ -104,14 +108,14 @@ def _split(key: PrivateKey, bags: list[_Other]) -> tuple[tuple[bytes, ...], tupl
         certificate, _attributes = matches[0]
         chain.append(certificate)
 
-        subject, issuer = _read_names(certificate)
+        subject, issuer = _read_subject_and_issuer(certificate)
         if subject == issuer:
             break
-        matches = [bag for bag in untrusted if _read_names(bag[0])[0] == issuer]
+        matches = [bag for bag in untrusted if _read_subject_and_issuer(bag[0])[0] == issuer]
     return tuple(chain), tuple(bags)
 
 
-def _read_names(der: bytes) -> tuple[x509.Name, x509.Name]:
+def _read_subject_and_issuer(der: bytes) -> tuple[x509.Name, x509.Name]:
     try:
         certificate = x509.load_der_x509_certificate(der)
         return certificate.subject, certificate.issuer

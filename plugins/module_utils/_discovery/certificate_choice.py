@@ -17,19 +17,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import Place, PlacedCertificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import FileInfo, LocatedCertificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import CertificatePaths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, untrusted_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-_BLOCK = re.compile(rb"^-----BEGIN [A-Z0-9 ]+-----\r?$(?:\n(?!-----)[^\n]*)*\n-----END [A-Z0-9 ]+-----", re.MULTILINE)
+_PEM_BLOCK = re.compile(
+    rb"^-----BEGIN [A-Z0-9 ]+-----\r?$(?:\n(?!-----)[^\n]*)*\n-----END [A-Z0-9 ]+-----", re.MULTILINE
+)
 #: Comments, and the lines that ``openssl pkcs12`` and ``openssl x509 -text`` write before a PEM block.
 _ANNOTATION = re.compile(rb"[\s#]|$|(?:Bag|Key) Attributes|subject=|issuer=|Certificate:")
-_EXTENSIONS = (".pem", ".crt", ".cer")
+_FILE_EXTENSIONS = (".pem", ".crt", ".cer")
 _UTF8_BOM = b"\xef\xbb\xbf"
 
 
@@ -47,10 +49,10 @@ class CertificateFile:
         description = describe.describe_certificate(self.leaf)
         not_before = description["not_before"] or ""
         not_after = description["not_after"] or ""
-        return not_before <= times.write_time(times.now()) <= not_after
+        return not_before <= times.format_time(times.now()) <= not_after
 
 
-def is_plain(content: bytes) -> bool:
+def is_only_pem_or_der(content: bytes) -> bool:
     """Return whether a file contains only DER, or only PEM blocks and comments.
 
     A configuration file with embedded PEM does not qualify, because it must not be replaced.
@@ -58,22 +60,22 @@ def is_plain(content: bytes) -> bool:
     if content[:1] == b"\x30" and not pem.looks_like_pem(content):
         return True
 
-    other_text, block_count = _BLOCK.subn(b"", content.removeprefix(_UTF8_BOM))
+    other_text, block_count = _PEM_BLOCK.subn(b"", content.removeprefix(_UTF8_BOM))
     if block_count == 0 or b"-----BEGIN " in other_text:
         return False
     return all(_ANNOTATION.match(line) for line in other_text.splitlines())
 
 
-def can_be_named(path: str) -> bool:
+def is_usable_as_option(path: str) -> bool:
     """Return whether a path can be used unchanged as the value of a module option.
 
     Results escape characters that are not printable, and Ansible expands ``$NAME``.
     """
-    return reading.show(path) == path and "$" not in path
+    return untrusted_files.format_path(path) == path and "$" not in path
 
 
 def list_candidates(
-    key_file: Place, certificates: Sequence[PlacedCertificate], problems: list[str]
+    key_file: FileInfo, certificates: Sequence[LocatedCertificate], problems: list[str]
 ) -> list[CertificateFile]:
     """Return the files that may be a key's certificate file, the most likely first.
 
@@ -84,13 +86,13 @@ def list_candidates(
     candidates = []
     for certificate in certificates:
         for path in certificate.paths:
-            in_file = tuple(facts.der for facts in _read(path, key_file, problems))
+            in_file = tuple(facts.der for facts in _read_eligible_file(path, key_file, problems))
             if in_file and in_file[0] == certificate.facts.der:
                 candidates.append(CertificateFile(path, certificate.facts, in_file[1:]))
-    return sorted(candidates, key=lambda file: _rank(file, key_file.path))
+    return sorted(candidates, key=lambda file: _rank_candidate(file, key_file.path))
 
 
-def _rank(file: CertificateFile, key_path: str) -> tuple[bool, bool, int, bool, bool, bool, str]:
+def _rank_candidate(file: CertificateFile, key_path: str) -> tuple[bool, bool, int, bool, bool, bool, str]:
     """Return a sort key that puts the most likely certificate file of a key first.
 
     In order of importance, it prefers the key file itself, a currently valid certificate, a path close to the key, a
@@ -98,7 +100,7 @@ def _rank(file: CertificateFile, key_path: str) -> tuple[bool, bool, int, bool, 
     """
     common_length = len(os.path.commonpath([file.path, key_path]))
     has_other_name = os.path.basename(file.path).split(".")[0] != os.path.basename(key_path).split(".")[0]
-    is_backup = not file.path.endswith(_EXTENSIONS)
+    is_backup = not file.path.endswith(_FILE_EXTENSIONS)
     return (
         file.path != key_path,
         not file.is_valid,
@@ -110,7 +112,9 @@ def _rank(file: CertificateFile, key_path: str) -> tuple[bool, bool, int, bool, 
     )
 
 
-def _read(path: str, key_file: Place, problems: list[str], is_copy: bool = False) -> tuple[CertificateFacts, ...]:
+def _read_eligible_file(
+    path: str, key_file: FileInfo, problems: list[str], is_copy: bool = False
+) -> tuple[CertificateFacts, ...]:
     """Return a file's certificates in order, or none if it is not safe to manage the file for this key.
 
     Args:
@@ -121,9 +125,9 @@ def _read(path: str, key_file: Place, problems: list[str], is_copy: bool = False
         file = safe_files.read_existing(path)
         if file is None or file.uid not in (0, key_file.uid):
             return ()
-        if not can_be_named(path) or not is_plain(file.content):
+        if not is_usable_as_option(path) or not is_only_pem_or_der(file.content):
             return ()
-        if path != key_file.path and pem.names_private_key(file.content):
+        if path != key_file.path and pem.has_private_key_label(file.content):
             return ()
         if is_copy and any(block.label not in pem.CERTIFICATE for block in pem.split(file.content)):
             return ()
@@ -131,12 +135,12 @@ def _read(path: str, key_file: Place, problems: list[str], is_copy: bool = False
     except FormatError:  # another format, such as PKCS#7; the proposal lists it as a file that is not kept current
         return ()
     except KeyopsError as error:
-        problems.append(reading.show(str(error)))
+        problems.append(untrusted_files.format_path(str(error)))
         return ()
 
 
 def find_copies(
-    key_file: Place, chosen: CertificateFile, others: Sequence[CertificateFile], problems: list[str]
+    key_file: FileInfo, chosen: CertificateFile, others: Sequence[CertificateFile], problems: list[str]
 ) -> CertificatePaths:
     """Return paths for ``leaf``, ``chain`` and ``fullchain`` that already agree with the chosen certificate file."""
     directories = {os.path.dirname(key_file.path), os.path.dirname(chosen.path)}
@@ -145,9 +149,9 @@ def find_copies(
     for file in others:
         if file.leaf.der != chosen.leaf.der:
             continue
-        if os.path.dirname(file.path) not in directories or not file.path.endswith(_EXTENSIONS):
+        if os.path.dirname(file.path) not in directories or not file.path.endswith(_FILE_EXTENSIONS):
             continue
-        if not _read(file.path, key_file, problems, is_copy=True):
+        if not _read_eligible_file(file.path, key_file, problems, is_copy=True):
             continue
 
         if not file.chain:
@@ -157,7 +161,7 @@ def find_copies(
 
     chain_paths = []
     if chosen.chain or chosen.path != key_file.path:
-        chain_paths = _list_chains(key_file, chosen, problems)
+        chain_paths = _find_chain_files(key_file, chosen, problems)
 
     copies: CertificatePaths = {}
     if leaf_paths:
@@ -169,7 +173,7 @@ def find_copies(
     return copies
 
 
-def _list_chains(key_file: Place, chosen: CertificateFile, problems: list[str]) -> list[str]:
+def _find_chain_files(key_file: FileInfo, chosen: CertificateFile, problems: list[str]) -> list[str]:
     """Return the paths of the files in the chosen certificate's directory that contain its chain.
 
     The file name must contain "chain". The same content in ca.pem may be a service's trust anchors, which must not
@@ -177,14 +181,14 @@ def _list_chains(key_file: Place, chosen: CertificateFile, problems: list[str]) 
     """
     directory = os.path.dirname(chosen.path)
     chain_paths = []
-    for name in sorted(reading.names(directory, problems)):
-        if "chain" not in name or not name.endswith(_EXTENSIONS):
+    for name in sorted(untrusted_files.list_directory(directory, problems)):
+        if "chain" not in name or not name.endswith(_FILE_EXTENSIONS):
             continue
         path = os.path.join(directory, name)
         if os.path.islink(path) or path == chosen.path:
             continue
 
-        certificates = _read(path, key_file, problems, is_copy=True)
+        certificates = _read_eligible_file(path, key_file, problems, is_copy=True)
         if _is_chain(certificates, chosen):
             chain_paths.append(path)
     return chain_paths

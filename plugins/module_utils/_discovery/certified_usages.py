@@ -12,12 +12,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithm
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 
 _SIGNING_BITS = frozenset({"digitalSignature", "nonRepudiation", "contentCommitment"})
-_TRANSPORT = frozenset({"keyEncipherment", "dataEncipherment"})
-_AGREEMENT = frozenset({"keyAgreement", "encipherOnly", "decipherOnly"})
-_AUTHENTICATION = frozenset(usages.ALLOWED_EXTENDED_KEY_USAGES["authentication"])
+_TRANSPORT_BITS = frozenset({"keyEncipherment", "dataEncipherment"})
+_AGREEMENT_BITS = frozenset({"keyAgreement", "encipherOnly", "decipherOnly"})
+_AUTHENTICATION_PURPOSES = frozenset(usages.ALLOWED_EXTENDED_KEY_USAGES["authentication"])
 
 
-def read(
+def derive(
     key_usage: Collection[str] | None, purposes: Collection[str] | None, algorithm: str | None, is_for_efs: bool
 ) -> frozenset[str]:
     """Return the usages that keyUsage and extendedKeyUsage indicate for a key; none if they allow everything.
@@ -28,21 +28,23 @@ def read(
         is_for_efs: The result of ``usages.is_for_efs``; false for a CSR.
     """
     if is_for_efs:
-        return usages.NONSIGNING & frozenset(_algorithms.usages_of(algorithm or ""))
+        return usages.NONSIGNING & frozenset(_algorithms.get_usages(algorithm or ""))
     if usages.is_for_tls(key_usage, purposes):
         return frozenset({"authentication"})
 
     bits = frozenset(key_usage or ())
-    authenticates = any(usages.name_extended_key_usage(purpose) in _AUTHENTICATION for purpose in purposes or ())
+    authenticates = any(
+        usages.format_extended_key_usage(purpose) in _AUTHENTICATION_PURPOSES for purpose in purposes or ()
+    )
 
     indicated = set()
     if bits & {"keyCertSign", "cRLSign"}:
         indicated.add("certificate_signing")
     elif bits & _SIGNING_BITS:
         indicated.add("authentication" if authenticates else "signature")
-    if bits & _TRANSPORT:
+    if bits & _TRANSPORT_BITS:
         indicated.add("key_transport")
-    if bits & _AGREEMENT:
+    if bits & _AGREEMENT_BITS:
         indicated.add("key_agreement")
     if not bits and authenticates:
         indicated.add("authentication")

@@ -26,8 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descrip
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
-_LONGEST = 512
-_MOST_PURPOSES = 32
+_MAX_TEXT_LENGTH = 512
+_MAX_PURPOSES = 32
 #: RFC 4514 section 3; other attributes are named by their OIDs.
 _ATTRIBUTES = {
     "2.5.4.3": "CN",
@@ -41,7 +41,7 @@ _ATTRIBUTES = {
     "0.9.2342.19200300.100.1.1": "UID",
 }
 #: The encoding of each ASN.1 string type, by tag. In practice, T61String contains Latin-1.
-_STRINGS = {
+_STRING_ENCODINGS = {
     0x0C: "utf-8",
     0x12: "ascii",
     0x13: "ascii",
@@ -65,33 +65,37 @@ def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
     not_before, not_after = _read_validity(validity)
     extensions = parts.extensions or {}
     return {
-        **_describe_common(facts, parts),
-        "subject": _read_name(subject),
-        "issuer": _read_name(issuer),
+        **_describe_key_and_fingerprint(facts, parts),
+        "subject": _format_distinguished_name(subject),
+        "issuer": _format_distinguished_name(issuer),
         "serial": serial.body[:64].hex(),
         "not_before": not_before,
         "not_after": not_after,
-        **_describe_usages(facts),
+        **_describe_usage_extensions(facts),
         "ca": facts.is_authority,
-        "self_signed": issuer.whole == subject.whole and _names_own_key(extensions),
+        "self_signed": issuer.whole == subject.whole and _key_identifiers_agree(extensions),
     }
 
 
-def request(facts: CertificateFacts) -> RequestDescription:
+def describe_csr(facts: CertificateFacts) -> RequestDescription:
     """Return a CSR's subject, usages and public key facts."""
     parts = certificate_parts.read(facts.der, tolerant=True)
-    return {**_describe_common(facts, parts), "subject": _read_name(parts.fields[1]), **_describe_usages(facts)}
+    return {
+        **_describe_key_and_fingerprint(facts, parts),
+        "subject": _format_distinguished_name(parts.fields[1]),
+        **_describe_usage_extensions(facts),
+    }
 
 
-def describe_subject_and_end(facts: CertificateFacts) -> SubjectAndExpiry:
+def describe_subject_and_expiry(facts: CertificateFacts) -> SubjectAndExpiry:
     """Return the subject and expiry time of a certificate; for a CSR, the time is None."""
-    if facts.kind == certificate_parts.REQUEST:
-        return {"subject": request(facts)["subject"], "not_after": None}
+    if facts.kind == certificate_parts.CSR:
+        return {"subject": describe_csr(facts)["subject"], "not_after": None}
     description = describe_certificate(facts)
     return {"subject": description["subject"], "not_after": description["not_after"]}
 
 
-def _describe_common(facts: CertificateFacts, parts: certificate_parts.Parts) -> CommonDescription:
+def _describe_key_and_fingerprint(facts: CertificateFacts, parts: certificate_parts.Parts) -> CommonDescription:
     return {
         "key_id": facts.key_id,
         "algorithm": _find_algorithm(parts.public_key),
@@ -101,18 +105,18 @@ def _describe_common(facts: CertificateFacts, parts: certificate_parts.Parts) ->
 
 def _find_algorithm(public_key: bytes) -> str | None:
     try:
-        return identity.algorithm_of(public_key)
+        return identity.read_algorithm_name(public_key)
     except FormatError:
         return None
 
 
-def _describe_usages(facts: CertificateFacts) -> UsageDescription:
+def _describe_usage_extensions(facts: CertificateFacts) -> UsageDescription:
     description: UsageDescription = {"key_usage": None, "extended_key_usage": None}
     if facts.key_usage is not None:
         description["key_usage"] = list(facts.key_usage)
     if facts.extended_key_usage is not None:
-        oids = list(dict.fromkeys(facts.extended_key_usage))[:_MOST_PURPOSES]
-        description["extended_key_usage"] = [usages.name_extended_key_usage(oid) for oid in oids]
+        oids = list(dict.fromkeys(facts.extended_key_usage))[:_MAX_PURPOSES]
+        description["extended_key_usage"] = [usages.format_extended_key_usage(oid) for oid in oids]
     return description
 
 
@@ -146,7 +150,7 @@ def _read_time(element: der.Element) -> str | None:
     return timestamp.isoformat() + "Z"
 
 
-def _names_own_key(extensions: dict[str, bytes]) -> bool:
+def _key_identifiers_agree(extensions: dict[str, bytes]) -> bool:
     """Return whether the authority key identifier equals the subject key identifier, or either is missing."""
     try:
         fields = der.read_sequence(extensions.get(_AUTHORITY_KEY_ID, b"\x30\x00"))
@@ -160,39 +164,39 @@ def _names_own_key(extensions: dict[str, bytes]) -> bool:
 # --- names (RFC 4514) ---------------------------------------------------------------------------------------------
 
 
-def make_printable(text: str) -> str:
+def escape_for_display(text: str) -> str:
     """Truncate and escape untrusted text for display."""
-    if len(text) > _LONGEST:
-        text = text[:_LONGEST] + "..."
+    if len(text) > _MAX_TEXT_LENGTH:
+        text = text[:_MAX_TEXT_LENGTH] + "..."
     if text.isprintable():
         return text
     return text.encode("unicode_escape").decode("ascii")
 
 
-def _read_name(element: der.Element) -> str | None:
+def _format_distinguished_name(element: der.Element) -> str | None:
     try:
-        parts = [_read_relative_name(relative) for relative in element.expect(der.SEQUENCE).children()]
+        parts = [_format_rdn(relative) for relative in element.expect(der.SEQUENCE).children()]
     except (FormatError, ValueError):
         return None
-    return make_printable(",".join(reversed(parts)))
+    return escape_for_display(",".join(reversed(parts)))
 
 
-def _read_relative_name(element: der.Element) -> str:
+def _format_rdn(element: der.Element) -> str:
     pairs = [attribute.expect(der.SEQUENCE).children() for attribute in element.expect(der.SET).children()]
     if not pairs or any(len(pair) != 2 for pair in pairs):
         raise FormatError("not a name")
-    return "+".join(f"{_read_attribute(kind)}={_read_value(value)}" for kind, value in pairs)
+    return "+".join(f"{_format_rdn_attribute_type(kind)}={_format_rdn_attribute_value(value)}" for kind, value in pairs)
 
 
-def _read_attribute(element: der.Element) -> str:
-    oid = der.read_dotted(element)
+def _format_rdn_attribute_type(element: der.Element) -> str:
+    oid = der.read_oid(element)
     return _ATTRIBUTES.get(oid, oid)
 
 
-def _read_value(element: der.Element) -> str:
-    if element.tag not in _STRINGS:
-        return "#" + element.whole[:_LONGEST].hex()
-    text = element.body[: 4 * _LONGEST].decode(_STRINGS[element.tag], "replace")
+def _format_rdn_attribute_value(element: der.Element) -> str:
+    if element.tag not in _STRING_ENCODINGS:
+        return "#" + element.whole[:_MAX_TEXT_LENGTH].hex()
+    text = element.body[: 4 * _MAX_TEXT_LENGTH].decode(_STRING_ENCODINGS[element.tag], "replace")
     escaped = re.sub(r'([\\",+;<>])', r"\\\1", text).replace("\0", r"\00")
     if escaped[:1] in ("#", " "):
         escaped = "\\" + escaped

@@ -26,44 +26,46 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import (
     Contents,
     FoundKey,
-    make_unopened,
+    build_unread_key,
     read_key,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyUnreadable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import keystore, putty
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import embedded
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_walk import HEAD_SIZE
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_walk import HEAD_SIZE
 
 #: A file counts as text if this many leading bytes contain no NUL.
 TEXT_SIZE = 512
 #: Limits per file.
-_MOST_KEYS = 500
-_MOST_UNREADABLE = 16
+_MAX_KEYS = 500
+_MAX_UNREADABLE_KEYS = 16
 
-_SSH1 = b"SSH PRIVATE KEY FILE FORMAT 1.1\n\0"
+_SSH1_MAGIC = b"SSH PRIVATE KEY FILE FORMAT 1.1\n\0"
 _BEGIN = b"-----BEGIN "
-_UTF_16 = (b"\xff\xfe", b"\xfe\xff")
+_UTF_16_BOMS = (b"\xff\xfe", b"\xfe\xff")
 #: ``_BEGIN`` in UTF-16 of either byte order, for files without a byte order mark.
-_BEGIN_WIDE = _BEGIN.decode("ascii").encode("utf-16-le")[:-1]
+_BEGIN_UTF_16 = _BEGIN.decode("ascii").encode("utf-16-le")[:-1]
 #: "-----BEGIN" in Base64, for PEM inside YAML or JSON, as Kubernetes stores it.
-_BEGIN_ENCODED = b"LS0tLS1CRUdJTi"
-_ENCODED = re.compile(rb"LS0tLS1CRUdJTi[A-Za-z0-9+/]{64,}={0,2}")
+_BEGIN_BASE64 = b"LS0tLS1CRUdJTi"
+_BASE64_PEM = re.compile(rb"LS0tLS1CRUdJTi[A-Za-z0-9+/]{64,}={0,2}")
 
 #: The length octets of a DER or BER element.
 _LENGTH = rb"(?:[\x00-\x80]|\x81.|\x82..|\x83...|\x84....)"
 #: A SEQUENCE that begins with a version number. The groups are the version and the tag of the next element.
-_INTEGER_FIRST = re.compile(rb"\x30" + _LENGTH + rb"\x02\x01([\x00-\x03])([\x02\x04\x30])", re.S)
+_VERSIONED_SEQUENCE = re.compile(rb"\x30" + _LENGTH + rb"\x02\x01([\x00-\x03])([\x02\x04\x30])", re.S)
 #: PrivateKeyInfo up to the algorithm's OID. No other structure begins this way.
 _PKCS8 = re.compile(rb"\x30" + _LENGTH + rb"\x02\x01[\x00\x01]\x30" + _LENGTH + rb"\x06[\x03-\x0b]", re.S)
 #: EncryptedPrivateKeyInfo, which begins with an AlgorithmIdentifier of PKCS#5 or PKCS#12.
-_ENCRYPTED = re.compile(rb"\x30" + _LENGTH + rb"\x30" + _LENGTH + rb"\x06.\x2a\x86\x48\x86\xf7\x0d\x01[\x05\x0c]", re.S)
+_ENCRYPTED_PKCS8 = re.compile(
+    rb"\x30" + _LENGTH + rb"\x30" + _LENGTH + rb"\x06.\x2a\x86\x48\x86\xf7\x0d\x01[\x05\x0c]", re.S
+)
 _SIGNED_DATA = re.compile(rb"\x30" + _LENGTH + rb"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02", re.S)
-_SEQUENCES = re.compile(rb"\x30" + _LENGTH + rb"\x30", re.S)
+_NESTED_SEQUENCE = re.compile(rb"\x30" + _LENGTH + rb"\x30", re.S)
 
-_DER = (_SEQUENCES, _INTEGER_FIRST, _SIGNED_DATA)
+_DER_PATTERNS = (_NESTED_SEQUENCE, _VERSIONED_SEQUENCE, _SIGNED_DATA)
 #: The first bytes of the formats other than PEM in ASCII.
-_MARKS = (b"\x30", putty.MAGIC, _SSH1, *_UTF_16, *keystore.CONTAINERS)
+_MAGIC_PREFIXES = (b"\x30", putty.MAGIC, _SSH1_MAGIC, *_UTF_16_BOMS, *keystore.CONTAINERS)
 
 #: The start of the body of a real PEM block: optional headers, then Base64.
 _REAL_BODY = re.compile(rb"\s+(?:[ \t]*[A-Za-z][A-Za-z-]{0,40}:[^\n]{0,200}\n){0,8}\s{0,200}[A-Za-z0-9+/]{16}")
@@ -76,26 +78,26 @@ def is_candidate(head: bytes) -> bool:
         head: The first ``HEAD_SIZE`` bytes of the file, or all of a smaller file.
     """
     # A search spends a quarter of its time here, so the work per file is kept small.
-    if head.startswith(_MARKS) and (head[0] != 0x30 or any(pattern.match(head) for pattern in _DER)):
+    if head.startswith(_MAGIC_PREFIXES) and (head[0] != 0x30 or any(pattern.match(head) for pattern in _DER_PATTERNS)):
         return True
     if head.find(0, 0, TEXT_SIZE) >= 0:  # a binary file, or UTF-16
-        return _BEGIN in head or _BEGIN_WIDE in head
+        return _BEGIN in head or _BEGIN_UTF_16 in head
     if len(head) == HEAD_SIZE:  # a longer text file may have a PEM block further on
         return True
     # Searching for one byte is many times faster than searching for a string, and most files do not have the byte.
-    return (b"G" in head and _BEGIN in head) or (b"J" in head and _BEGIN_ENCODED in head)
+    return (b"G" in head and _BEGIN in head) or (b"J" in head and _BEGIN_BASE64 in head)
 
 
 def read(data: bytes) -> Contents:
     """Return the private keys, certificates and CSRs in a file's content."""
-    if data.startswith(_UTF_16) or _BEGIN_WIDE in data:
+    if data.startswith(_UTF_16_BOMS) or _BEGIN_UTF_16 in data:
         data = data.replace(b"\0", b"")
     has_pem = _BEGIN in data
-    has_base64_pem = _BEGIN_ENCODED in data
+    has_base64_pem = _BEGIN_BASE64 in data
     is_binary = data[:1] == b"\x30" or data[:4] in keystore.CONTAINERS
 
     all_keys = list(_find_keys(data, has_pem, has_base64_pem))
-    keys, limit_messages = _bound(all_keys)
+    keys, limit_messages = _limit_keys(all_keys)
 
     certificates = []
     problems = []
@@ -106,8 +108,8 @@ def read(data: bytes) -> Contents:
             if isinstance(found, bytes):
                 certificates.append(found)
             elif isinstance(found, embedded.Damaged):
-                problems.append(found.what)
-            elif isinstance(found, embedded.Locked):
+                problems.append(found.description)
+            elif isinstance(found, embedded.EncryptedPkcs12):
                 locked = True
     return Contents(keys, tuple(certificates), (*problems, *limit_messages), locked)
 
@@ -118,19 +120,19 @@ def _find_keys(data: bytes, has_pem: bool, has_base64_pem: bool) -> Iterator[Fou
         yield from keystores.read_java_keystore(data)
     elif data.startswith(putty.MAGIC):
         yield keystores.read_putty_key(data)
-    elif data.startswith(_SSH1):
-        yield make_unopened("ssh1")
+    elif data.startswith(_SSH1_MAGIC):
+        yield build_unread_key("ssh1")
     elif data[:1] == b"\x30":
-        yield from _read_der(data)
+        yield from _find_der_keys(data)
 
     if has_pem:
-        yield from _in_pem(data)
+        yield from _find_pem_keys(data)
     if has_base64_pem:
-        for match in _ENCODED.finditer(data):
-            yield from _in_pem(_decode(match.group()))
+        for match in _BASE64_PEM.finditer(data):
+            yield from _find_pem_keys(_decode_base64(match.group()))
 
 
-def _bound(keys: list[FoundKey]) -> tuple[tuple[FoundKey, ...], tuple[str, ...]]:
+def _limit_keys(keys: list[FoundKey]) -> tuple[tuple[FoundKey, ...], tuple[str, ...]]:
     """Limit the keys of one file, and return those that are kept and a message if any are omitted.
 
     No single file may fill the result. The limit is lower for data that only resembles a key.
@@ -140,10 +142,10 @@ def _bound(keys: list[FoundKey]) -> tuple[tuple[FoundKey, ...], tuple[str, ...]]
     for key in keys:
         if key.error is not None:
             unreadable_count += 1
-            if unreadable_count > _MOST_UNREADABLE:
+            if unreadable_count > _MAX_UNREADABLE_KEYS:
                 continue
         kept.append(key)
-    kept = kept[:_MOST_KEYS]
+    kept = kept[:_MAX_KEYS]
 
     omitted = len(keys) - len(kept)
     if omitted:
@@ -154,24 +156,24 @@ def _bound(keys: list[FoundKey]) -> tuple[tuple[FoundKey, ...], tuple[str, ...]]
 # --- PEM ----------------------------------------------------------------------------------------------------------
 
 
-def _in_pem(data: bytes) -> Iterator[FoundKey]:
+def _find_pem_keys(data: bytes) -> Iterator[FoundKey]:
     """Yield a key for each PEM or OpenPGP private key block."""
     for block in pem.split(data):
-        if block.label == "PGP PRIVATE KEY BLOCK" and block.whole:
-            yield make_unopened("openpgp")
+        if block.label == "PGP PRIVATE KEY BLOCK" and block.is_complete:
+            yield build_unread_key("openpgp")
         elif block.label.endswith("PRIVATE KEY") and _REAL_BODY.match(block.body):
             yield _read_pem_key(block)
 
 
-def _read_pem_key(block: pem.Piece) -> FoundKey:
+def _read_pem_key(block: pem.RawBlock) -> FoundKey:
     """Return the public facts of the private key in a PEM block, or the reason why it cannot be read."""
-    if not block.whole:
+    if not block.is_complete:
         return FoundKey(None, None, error=KeyUnreadable("not a readable private key: a PEM block is truncated"))
     label_suffix = block.label.encode("ascii") + b"-----\n"
     return read_key(b"-----BEGIN " + label_suffix + block.body.strip() + b"\n-----END " + label_suffix)
 
 
-def _decode(text: bytes) -> bytes:
+def _decode_base64(text: bytes) -> bytes:
     """Decode Base64 regardless of its padding; return no bytes if it is invalid."""
     unpadded = text.rstrip(b"=")
     padding = b"=" * (-len(unpadded) % 4)
@@ -184,24 +186,24 @@ def _decode(text: bytes) -> bytes:
 # --- DER and BER --------------------------------------------------------------------------------------------------
 
 
-def _read_der(data: bytes) -> Iterator[FoundKey]:
+def _find_der_keys(data: bytes) -> Iterator[FoundKey]:
     """Yield the private keys in DER or BER data: PKCS#8, PKCS#12 or a traditional format."""
-    if _ENCRYPTED.match(data):
-        if _is_pair(data):
-            yield read_key(_trim(data))
+    if _ENCRYPTED_PKCS8.match(data):
+        if _has_encrypted_pkcs8_fields(data):
+            yield read_key(_strip_trailing_bytes(data))
         return
 
-    match = _INTEGER_FIRST.match(data)
+    match = _VERSIONED_SEQUENCE.match(data)
     if match is None:
         return
     version, next_tag = match.groups()
     if version == b"\x03" and next_tag == b"\x30":
         yield from keystores.read_pkcs12_file(data)
     elif version in b"\x00\x01" and (_PKCS8.match(data) or _is_traditional(data)):
-        yield read_key(_trim(data))
+        yield read_key(_strip_trailing_bytes(data))
 
 
-def _trim(data: bytes) -> bytes:
+def _strip_trailing_bytes(data: bytes) -> bytes:
     """Remove any bytes after the first DER element, because OpenSSL also accepts a key file with such bytes."""
     try:
         return der.read_first(data).whole
@@ -209,7 +211,7 @@ def _trim(data: bytes) -> bytes:
         return data
 
 
-def _is_pair(data: bytes) -> bool:
+def _has_encrypted_pkcs8_fields(data: bytes) -> bool:
     """Return whether DER data is an algorithm and an OCTET STRING, and thus neither a public key nor malformed."""
     try:
         tags = [element.tag for element in der.read_first(data).children()]

@@ -19,9 +19,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import iden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 
 #: In bytes. An RSA-16384 public key has about 2,100.
-LARGEST_PUBLIC_KEY = 16 * 1024
+MAX_PUBLIC_KEY_BYTES = 16 * 1024
 
-_NOT_OPENED = {
+_UNREAD_MESSAGES = {
     "openpgp": "an OpenPGP private key; it is not parsed",
     "ssh1": "an SSH protocol 1 private key; it is not parsed",
     "pkcs12": "a PKCS#12 file that cannot be decrypted",
@@ -39,14 +39,14 @@ class FoundKey:
         encrypted: Whether the key is encrypted, or None if that is unknown.
         facts: The key's public facts, or None if they cannot be read.
         error: The reason why the facts cannot be read, or None.
-        sealed: The encrypted data on which passphrases can be tried (opening.py), or no bytes.
+        encrypted_data: The encrypted data on which passphrases can be tried (key_decryption.py), or no bytes.
     """
 
     container: str | None
     encrypted: bool | None
     facts: KeyFacts | None = None
     error: KeyopsError | None = None
-    sealed: bytes = field(default=b"", repr=False)
+    encrypted_data: bytes = field(default=b"", repr=False)
 
 
 @dataclass(frozen=True)
@@ -56,14 +56,14 @@ class Contents:
     Attributes:
         keys: The private keys, in the order of the file.
         certificates: The DER of everything that resembles a certificate or CSR, not yet parsed.
-        broken: Messages about malformed certificates, and about keys that exceed the limit per file.
-        locked: Whether the file may contain encrypted certificates.
+        problems: Messages about malformed certificates, and about keys that exceed the limit per file.
+        has_encrypted_parts: Whether the file may contain encrypted certificates.
     """
 
     keys: tuple[FoundKey, ...] = ()
     certificates: tuple[bytes, ...] = ()
-    broken: tuple[str, ...] = ()
-    locked: bool = False
+    problems: tuple[str, ...] = ()
+    has_encrypted_parts: bool = False
 
 
 def read_key(data: bytes, container: str | None = None) -> FoundKey:
@@ -72,14 +72,14 @@ def read_key(data: bytes, container: str | None = None) -> FoundKey:
     If the key is unreadable or needs a passphrase, the result has the error instead.
     """
     try:
-        facts = key_file.facts_of(data)
+        facts = key_file.read_facts(data)
     except WrongPassphrase as error:
-        return FoundKey(container or _name_container(data), encrypted=True, error=error, sealed=data)
+        return FoundKey(container or _detect_encrypted_format(data), encrypted=True, error=error, encrypted_data=data)
     except KeyUnreadable as error:
         return FoundKey(container, encrypted=None, error=error)
 
     container = container or facts.container
-    if len(facts.public_key) > LARGEST_PUBLIC_KEY:
+    if len(facts.public_key) > MAX_PUBLIC_KEY_BYTES:
         return FoundKey(container, encrypted=None, error=KeyUnreadable("its public key is too large"))
 
     # OpenSSH never encrypts the public key. In other formats, a key that was read without a passphrase has none.
@@ -87,20 +87,20 @@ def read_key(data: bytes, container: str | None = None) -> FoundKey:
     return FoundKey(container, encrypted, replace(facts, container=container))
 
 
-def _name_container(data: bytes) -> str:
+def _detect_encrypted_format(data: bytes) -> str:
     """Return the name of an encrypted key's format: traditional PEM encryption or encrypted PKCS#8."""
     return "traditional" if b"Proc-Type:" in data else "encrypted-pkcs8"
 
 
-def make_unopened(
+def build_unread_key(
     kind: str, container: str | None = None, encrypted: bool | None = None, sealed: bytes = b""
 ) -> FoundKey:
     """Return the search result for a key container that was not parsed or decrypted; ``kind`` selects the message."""
-    return FoundKey(container or kind, encrypted, error=KeyUnreadable(_NOT_OPENED[kind]), sealed=sealed)
+    return FoundKey(container or kind, encrypted, error=KeyUnreadable(_UNREAD_MESSAGES[kind]), encrypted_data=sealed)
 
 
 def read_public_facts(public_key: bytes, container: str) -> KeyFacts:
     """Return a key's ID and algorithm from its public key; raise FormatError if that is malformed or too large."""
-    if len(public_key) > LARGEST_PUBLIC_KEY:
+    if len(public_key) > MAX_PUBLIC_KEY_BYTES:
         raise FormatError("its public key is too large")
-    return KeyFacts(identity.key_id(public_key), identity.algorithm_of(public_key), public_key, None, container)
+    return KeyFacts(identity.key_id(public_key), identity.read_algorithm_name(public_key), public_key, None, container)

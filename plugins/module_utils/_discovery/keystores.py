@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import (
     FoundKey,
-    make_unopened,
+    build_unread_key,
     read_key,
     read_public_facts,
 )
@@ -24,11 +24,11 @@ def read_pkcs12_file(data: bytes) -> list[FoundKey]:
     try:
         contents = pkcs12.read(data)
     except FormatError:
-        return [make_unopened("pkcs12")]
+        return [build_unread_key("pkcs12")]
 
     keys = [replace(read_key(key_der, "pkcs12"), encrypted=False) for key_der in contents.keys]
-    if contents.closed:
-        keys.append(make_unopened("pkcs12", encrypted=True, sealed=data))
+    if contents.undecrypted_count:
+        keys.append(build_unread_key("pkcs12", encrypted=True, sealed=data))
     return keys
 
 
@@ -36,17 +36,17 @@ def read_java_keystore(data: bytes) -> list[FoundKey]:
     """Return the keys in a JKS or JCEKS keystore, and one more entry if the keystore could not be read completely."""
     container = keystore.CONTAINERS[data[:4]]
     contents = keystore.read(data)
-    keys = [_make_from_certificate(chain[:1], container) for chain in contents.keys]
-    if not contents.whole:
-        keys.append(make_unopened("keystore", container))
+    keys = [_describe_by_certificate(chain[:1], container) for chain in contents.key_chains]
+    if not contents.is_complete:
+        keys.append(build_unread_key("keystore", container))
     return keys
 
 
-def _make_from_certificate(chain: tuple[bytes, ...], container: str) -> FoundKey:
+def _describe_by_certificate(chain: tuple[bytes, ...], container: str) -> FoundKey:
     """Describe an encrypted key in a Java keystore by the public key in the first certificate of its chain."""
     try:
         public_key = identity.public_key_of_certificate(chain[0])
-        facts = read_public_facts(identity.make_canonical(public_key), container)
+        facts = read_public_facts(identity.canonicalize(public_key), container)
     except (FormatError, IndexError):
         error = KeyUnreadable("a key in a Java keystore whose certificate cannot be read")
         return FoundKey(container, encrypted=True, error=error)
@@ -57,7 +57,7 @@ def read_putty_key(data: bytes) -> FoundKey:
     """Describe the key in a PuTTY key file by its public key, which is never encrypted."""
     encrypted = putty.is_encrypted(data)
     try:
-        facts = read_public_facts(putty.read_public_half(data), "putty")
+        facts = read_public_facts(putty.extract_public_key(data), "putty")
     except FormatError as error:
         return FoundKey("putty", encrypted, error=KeyUnreadable(str(error)))
     return FoundKey("putty", encrypted, facts)

@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyReferenceError,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -39,11 +39,11 @@ try:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 @dataclass(frozen=True)
-class Handover:
+class PasswordDelivery:
     """The delivery of a generated password to the key owner.
 
     Attributes:
@@ -56,14 +56,14 @@ class Handover:
 
 
 @dataclass(frozen=True)
-class Wish:
+class ExportSpec:
     """One validated item of ``exports``.
 
     Attributes:
         item: The item's options.
         dest: The path of the file, or the URI of the key on a token.
-        handover: The delivery of the generated password, or None if no password is generated.
-        sealed_to: The owner's DER certificate to which the whole file is encrypted, or None.
+        password_delivery: The delivery of the generated password, or None if no password is generated.
+        envelope_certificate: The owner's DER certificate to which the whole file is encrypted, or None.
     """
 
     item: ExportItem = field(repr=False)
@@ -71,8 +71,8 @@ class Wish:
     format: str
     profile: Profile
     mac: str
-    handover: Handover | None = None
-    sealed_to: bytes | None = field(default=None, repr=False)
+    password_delivery: PasswordDelivery | None = None
+    envelope_certificate: bytes | None = field(default=None, repr=False)
     mode: int | None = None
 
     @property
@@ -86,38 +86,38 @@ class Wish:
         return cast(EncryptToOption, self.item["encrypt_to"])
 
     @property
-    def mail(self) -> envelope.Mail:
+    def mail(self) -> envelope.MailHeader:
         """The header of the S/MIME mail that has the exported file as its attachment."""
         options = self.encrypt_to
         stem = os.path.splitext(os.path.basename(self.dest))[0]
         extension = ".pem" if self.format == "pkcs8" else ".p12"
-        return envelope.Mail(options["from"] or "", options["to"] or "", options["subject"], stem + extension)
+        return envelope.MailHeader(options["from"] or "", options["to"] or "", options["subject"], stem + extension)
 
     @property
-    def opens_here(self) -> bool:
+    def can_decrypt_on_host(self) -> bool:
         """Whether the task's password is sufficient to decrypt the exported file."""
-        return self.handover is None and self.sealed_to is None
+        return self.password_delivery is None and self.envelope_certificate is None
 
 
-def read_wishes(items: Sequence[ExportItem]) -> list[Wish]:
+def read_specs(items: Sequence[ExportItem]) -> list[ExportSpec]:
     """Validate the items of the option ``exports``, and check that no output overwrites an input or another output.
 
     Raises:
         OptionError, KeyReferenceError: An option is invalid; the message names it.
     """
-    specs = [_read_wish(item) for item in items]
+    specs = [_read_spec(item) for item in items]
 
     output_paths = [spec.dest for spec in specs]
     for spec in specs:
-        if spec.handover and spec.handover.dest:
-            output_paths.append(spec.handover.dest)
+        if spec.password_delivery and spec.password_delivery.dest:
+            output_paths.append(spec.password_delivery.dest)
     if len(set(output_paths)) != len(output_paths):
         raise OptionError("exports: two of them would write the same file")
 
     input_paths = set()
     for item in items:
         for key in item["keys"]:
-            for path in _files_of(key):
+            for path in _list_input_paths(key):
                 input_paths.add(os.path.realpath(path))
     for path in output_paths:
         if os.path.realpath(path) in input_paths:
@@ -125,13 +125,13 @@ def read_wishes(items: Sequence[ExportItem]) -> list[Wish]:
     return specs
 
 
-def _files_of(key: KeyItem) -> list[str]:
+def _list_input_paths(key: KeyItem) -> list[str]:
     """Return the paths of a key's file, its certificate and its chain."""
     paths = [key["key"], key["certificate"], *key["chain"]]
     return [path for path in paths if path]
 
 
-def _read_wish(item: ExportItem) -> Wish:
+def _read_spec(item: ExportItem) -> ExportSpec:
     """Validate one item of the option ``exports``."""
     if not item["keys"]:
         raise OptionError("keys: name at least one key")
@@ -141,9 +141,9 @@ def _read_wish(item: ExportItem) -> Wish:
                 "key: a key on a token never leaves it in plaintext, so it cannot be exported; archive it, and "
                 "recover it into the other token"
             )
-    _check_provider(item)
+    _check_windows_provider(item)
     if item["format"] == "token":
-        return _read_token_wish(item)
+        return _read_token_spec(item)
 
     if item["pin"] is not None or item["extractable"]:
         raise OptionError("pin, extractable: these options apply only to tokens; leave them out, or give format: token")
@@ -152,23 +152,23 @@ def _read_wish(item: ExportItem) -> Wish:
     if item["mac"] == PBMAC1 and (item["format"] != "pkcs12" or item["profile"] != "modern"):
         raise OptionError("mac: pbmac1 requires format: pkcs12 with profile: modern")
 
-    spec = Wish(
+    spec = ExportSpec(
         item=item,
         dest=_read_path(item["dest"], "dest"),
         format=item["format"],
         profile=PROFILES[item["profile"]],
         mac=item["mac"],
-        handover=_read_handover(item),
+        password_delivery=_read_password_delivery(item),
         mode=None if item["mode"] is None else read_mode(item["mode"]),
     )
     if item["encrypt_to"]:
-        certificate = _read_certificate(item["encrypt_to"]["certificate"], "encrypt_to.certificate")
-        spec = replace(spec, sealed_to=certificate)
-        envelope.check_mail(spec.mail)
+        certificate = _read_recipient_certificate(item["encrypt_to"]["certificate"], "encrypt_to.certificate")
+        spec = replace(spec, envelope_certificate=certificate)
+        envelope.check_mail_header(spec.mail)
     return spec
 
 
-def _read_token_wish(item: ExportItem) -> Wish:
+def _read_token_spec(item: ExportItem) -> ExportSpec:
     """Validate an item of the option ``exports`` whose destination is a PKCS#11 token."""
     for option in ("password", "password_to", "encrypt_to", "owner", "group"):
         if item[option] is not None:
@@ -176,10 +176,10 @@ def _read_token_wish(item: ExportItem) -> Wish:
     if not reference.is_token(item["dest"]) or len(item["keys"]) != 1:
         raise OptionError("format: token takes one key, and its dest is a pkcs11: URI")
     reference.parse(item["dest"])
-    return Wish(item, item["dest"], "token", PROFILES["modern"], HMAC)
+    return ExportSpec(item, item["dest"], "token", PROFILES["modern"], HMAC)
 
 
-def _check_provider(item: ExportItem) -> None:
+def _check_windows_provider(item: ExportItem) -> None:
     """Raise OptionError unless ``windows_provider`` is unset, or a valid provider name for a PKCS#12 file."""
     provider = item["windows_provider"]
     if provider is None:
@@ -206,7 +206,7 @@ def _read_path(text: str, option: str) -> str:
         raise OptionError(f"{option}: {str(error).removeprefix('key: ')}") from error
 
 
-def _read_handover(item: ExportItem) -> Handover | None:
+def _read_password_delivery(item: ExportItem) -> PasswordDelivery | None:
     """Validate the password options, and return how to deliver a generated password; None if the task gives one."""
     password_to = item["password_to"]
     if (item["password"] is None) == (password_to is None):
@@ -221,27 +221,27 @@ def _read_handover(item: ExportItem) -> Handover | None:
         raise OptionError("password_to: give either the owner's certificate or public_key")
 
     if password_to["certificate"] is not None:
-        recipient = _read_certificate(password_to["certificate"], "password_to.certificate")
+        recipient = _read_recipient_certificate(password_to["certificate"], "password_to.certificate")
     else:
         recipient = _read_public_key(password_to["public_key"] or "")
     if not password_to["dest"]:
-        return Handover(recipient)
-    return Handover(recipient, _read_path(password_to["dest"], "password_to.dest"))
+        return PasswordDelivery(recipient)
+    return PasswordDelivery(recipient, _read_path(password_to["dest"], "password_to.dest"))
 
 
-def _read_certificate(text: str, option: str) -> bytes:
+def _read_recipient_certificate(text: str, option: str) -> bytes:
     """Return a recipient's PEM certificate as DER, and check that it allows encryption. It may have expired."""
     certificate = sealing_certificates.read_certificate(text, option, None)
-    sealing_certificates.check_encrypts(certificate, option)
+    sealing_certificates.check_can_encrypt(certificate, option)
     return certificate
 
 
 def _read_public_key(text: str) -> bytes:
     """Return a recipient's PEM public key as DER, or raise OptionError if it is not suitable for encryption."""
-    if pem.names_private_key(text):
+    if pem.has_private_key_label(text):
         raise OptionError("password_to.public_key: holds a private key; replace that key, because it was disclosed")
     try:
-        loaded = serialization.load_der_public_key(pem.read_only(text, pem.PUBLIC_KEY))
+        loaded = serialization.load_der_public_key(pem.read_single_block(text, pem.PUBLIC_KEY))
         data: bytes = loaded.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
         cms_parts.read_key_recipient(data)
     except (ValueError, TypeError, UnsupportedAlgorithm, FormatError) as error:
@@ -252,7 +252,7 @@ def _read_public_key(text: str) -> bytes:
     return data
 
 
-def require_writable(spec: Wish) -> None:
+def require_writable(spec: ExportSpec) -> None:
     """Check that an export's files can be created, and that its recipients' certificates are valid now.
 
     This is called only for an export that will be written, so an existing file that is encrypted to a certificate that
@@ -267,7 +267,7 @@ def require_writable(spec: Wish) -> None:
         if certificate:
             sealing_certificates.read_certificate(certificate, f"{option}.certificate", times.now())
 
-    message_path = spec.handover.dest if spec.handover else None
+    message_path = spec.password_delivery.dest if spec.password_delivery else None
     for path in (spec.dest, message_path):
         if path:
             safe_files.check_target(path, spec.item["owner"], spec.item["group"])

@@ -22,16 +22,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
     WrongPassphrase,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import Wish, require_writable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import (
+    ExportSpec,
+    require_writable,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import (
     ExportedKeyFacts,
     ExportFacts,
-    Source,
+    SourceKey,
+    describe_export,
     describe_provider,
-    facts_of,
-    read_noted_facts,
+    get_recorded_facts,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import Made
+from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import ExportVersion
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import ExistingFile
@@ -49,18 +52,18 @@ class Plan:
         facts: The public facts of the export after the action.
         before: The public facts of the existing file, or None.
         existing: The existing file at the destination.
-        message: The existing file with the encrypted password.
-        known: The export history of the destination, oldest first.
+        existing_password_file: The existing file with the encrypted password.
+        history: The export history of the destination, oldest first.
     """
 
-    wish: Wish
-    sources: Sequence[Source] = field(repr=False)
+    spec: ExportSpec
+    sources: Sequence[SourceKey] = field(repr=False)
     action: str
     facts: ExportFacts
     before: ExportFacts | None = None
     existing: ExistingFile | None = field(default=None, repr=False)
-    message: ExistingFile | None = field(default=None, repr=False)
-    known: tuple[Made, ...] = ()
+    existing_password_file: ExistingFile | None = field(default=None, repr=False)
+    history: tuple[ExportVersion, ...] = ()
     warnings: tuple[str, ...] = ()
 
     @property
@@ -69,7 +72,7 @@ class Plan:
         return self.action in ("created", "replaced")
 
 
-def plan(spec: Wish, sources: Sequence[Source], history: tuple[Made, ...], tokens: Any) -> Plan:
+def build_plan(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[ExportVersion, ...], tokens: Any) -> Plan:
     """Decide whether to create, replace or keep one export.
 
     Args:
@@ -80,37 +83,41 @@ def plan(spec: Wish, sources: Sequence[Source], history: tuple[Made, ...], token
     Raises:
         KeyExists, KeyNotFound, WrongPassphrase, KeyUnreadable, FileError: The export is impossible without a loss.
     """
-    facts = facts_of(spec, sources)
-    planned = Plan(spec, sources, "created", facts, known=history, warnings=_warn_of_bare_keys(spec, sources))
+    facts = describe_export(spec, sources)
+    planned = Plan(
+        spec, sources, "created", facts, history=history, warnings=_warn_of_missing_certificates(spec, sources)
+    )
     if spec.format == "token":
         return replace(planned, **tokens.plan(spec, sources[0], history))
 
     existing = safe_files.read_existing(spec.dest)
     if existing is not None:
-        _require_no_working_key(spec.dest, existing)
-        _require_no_unknown_key(spec.dest, existing, spec, history)
+        _refuse_to_replace_key_file(spec.dest, existing)
+        _refuse_to_replace_unknown_encrypted_key(spec.dest, existing, spec, history)
 
     removed_sources = [source for source in sources if source.facts is None and source.key_id]
     if removed_sources:
         return _plan_delivered(replace(planned, existing=existing), removed_sources)
     if existing is None:
-        planned = replace(planned, message=_read_message(spec, history))
+        planned = replace(planned, existing_password_file=_read_existing_password_file(spec, history))
         require_writable(spec)
         return planned
 
-    before = _read_facts(spec, existing, history)
+    before = _read_existing_facts(spec, existing, history)
     if before is not None and before == facts:
-        attributes_differ = safe_files.needs_attributes(existing, spec.mode, spec.item["owner"], spec.item["group"])
+        attributes_differ = safe_files.needs_attribute_change(
+            existing, spec.mode, spec.item["owner"], spec.item["group"]
+        )
         action = "adjusted" if attributes_differ else "kept"
         return replace(planned, action=action, before=before, existing=existing, facts=before)
 
     _require_nothing_lost(spec, sources, before)
     require_writable(spec)
-    message = _read_message(spec, history)
-    return replace(planned, action="replaced", before=before, existing=existing, message=message)
+    message = _read_existing_password_file(spec, history)
+    return replace(planned, action="replaced", before=before, existing=existing, existing_password_file=message)
 
 
-def _warn_of_bare_keys(spec: Wish, sources: Sequence[Source]) -> tuple[str, ...]:
+def _warn_of_missing_certificates(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[str, ...]:
     """Return a warning if a PKCS#12 file would have keys without a certificate."""
     paths = [source.item["key"] for source in sources if source.facts and source.certificate is None]
     if spec.format != "pkcs12" or not paths:
@@ -119,16 +126,16 @@ def _warn_of_bare_keys(spec: Wish, sources: Sequence[Source]) -> tuple[str, ...]
     return (f"{spec.dest}: {listed} is exported without a certificate, and most programs cannot import such a key",)
 
 
-def _plan_delivered(planned: Plan, removed_sources: Sequence[Source]) -> Plan:
+def _plan_delivered(planned: Plan, removed_sources: Sequence[SourceKey]) -> Plan:
     """Plan to keep an earlier export whose keys have since been removed from this host.
 
     Raises:
         KeyNotFound: The requested export differs from the last one, and cannot be written without the keys.
     """
-    newest = planned.known[-1]
+    newest = planned.history[-1]
     desired_key_ids = {source.key_id for source in planned.sources}
     exported_key_ids = {key["key_id"] for key in newest.keys}
-    recorded = read_noted_facts(newest)
+    recorded = get_recorded_facts(newest)
     differences = _list_differing_settings(recorded, planned.facts)
 
     # The certificate of a removed key, and so its friendly name, may have been removed too.
@@ -136,7 +143,7 @@ def _plan_delivered(planned: Plan, removed_sources: Sequence[Source]) -> Plan:
     present_keys = [key for key in planned.facts["keys"] if key["key_id"] not in removed_key_ids]
     if desired_key_ids != exported_key_ids or differences or any(key not in recorded["keys"] for key in present_keys):
         raise KeyNotFound(
-            f"{removed_sources[0].item['key']}: the key was exported to {planned.wish.dest} earlier and is no longer "
+            f"{removed_sources[0].item['key']}: the key was exported to {planned.spec.dest} earlier and is no longer "
             f"on this host; the requested export differs ({', '.join(differences) or 'keys'}), so recover the key, or "
             "leave the export as it was"
         )
@@ -144,7 +151,7 @@ def _plan_delivered(planned: Plan, removed_sources: Sequence[Source]) -> Plan:
     warnings: tuple[str, ...] = ()
     if planned.existing is None or canonical.hash_bytes(planned.existing.content) != newest.digest:
         warnings = (
-            f"{planned.wish.dest}: it was removed or changed after its key was exported and deleted from this host",
+            f"{planned.spec.dest}: it was removed or changed after its key was exported and deleted from this host",
         )
     return replace(planned, action="delivered", facts=recorded, warnings=warnings)
 
@@ -164,21 +171,21 @@ def _list_differing_settings(recorded: ExportFacts, desired: ExportFacts) -> lis
     return [name for name, is_same in matches.items() if not is_same]
 
 
-def _read_message(spec: Wish, history: tuple[Made, ...]) -> ExistingFile | None:
+def _read_existing_password_file(spec: ExportSpec, history: tuple[ExportVersion, ...]) -> ExistingFile | None:
     """Return the existing file that the encrypted password message will replace, or None.
 
     Raises:
         KeyExists: The file is a private key or, without ``force``, not an earlier password message for this export.
     """
-    if not spec.handover or spec.handover.dest is None:
+    if not spec.password_delivery or spec.password_delivery.dest is None:
         return None
-    path = spec.handover.dest
+    path = spec.password_delivery.dest
     existing = safe_files.read_existing(path)
     if existing is None:
         return None
 
-    _require_no_working_key(path, existing)
-    _require_no_unknown_key(path, existing, spec, ())
+    _refuse_to_replace_key_file(path, existing)
+    _refuse_to_replace_unknown_encrypted_key(path, existing, spec, ())
     known_digests = {export.password_digest for export in history}
     if canonical.hash_bytes(existing.content) not in known_digests and not spec.item["force"]:
         raise KeyExists(
@@ -188,7 +195,7 @@ def _read_message(spec: Wish, history: tuple[Made, ...]) -> ExistingFile | None:
     return existing
 
 
-def _require_no_working_key(path: str, existing: ExistingFile) -> None:
+def _refuse_to_replace_key_file(path: str, existing: ExistingFile) -> None:
     """Raise KeyExists if the file is a private key in a format that no export has. Even ``force`` keeps such a file."""
     labels = {piece.label for piece in pem.split(existing.content)}
     is_key_file = False
@@ -196,7 +203,7 @@ def _require_no_working_key(path: str, existing: ExistingFile) -> None:
         is_key_file = any(label.endswith("PRIVATE KEY") and label != "ENCRYPTED PRIVATE KEY" for label in labels)
     else:
         with contextlib.suppress(WrongPassphrase, KeyUnreadable):
-            is_key_file = key_file.facts_of(existing.content, None) is not None
+            is_key_file = key_file.read_facts(existing.content, None) is not None
 
     if is_key_file:
         raise KeyExists(
@@ -205,7 +212,9 @@ def _require_no_working_key(path: str, existing: ExistingFile) -> None:
         )
 
 
-def _require_no_unknown_key(path: str, existing: ExistingFile, spec: Wish, history: tuple[Made, ...]) -> None:
+def _refuse_to_replace_unknown_encrypted_key(
+    path: str, existing: ExistingFile, spec: ExportSpec, history: tuple[ExportVersion, ...]
+) -> None:
     """Raise KeyExists if ``force`` would replace an encrypted key file that is not known to be an export."""
     if not spec.item["force"]:
         return
@@ -220,7 +229,7 @@ def _require_no_unknown_key(path: str, existing: ExistingFile, spec: Wish, histo
         return
 
     try:
-        key_file.facts_of(existing.content, spec.item["password"])
+        key_file.read_facts(existing.content, spec.item["password"])
     except (WrongPassphrase, KeyUnreadable) as error:
         raise KeyExists(
             f"{path}: it is an encrypted private key that this host did not export, so it is not overwritten: it may "
@@ -228,7 +237,9 @@ def _require_no_unknown_key(path: str, existing: ExistingFile, spec: Wish, histo
         ) from error
 
 
-def _read_facts(spec: Wish, existing: ExistingFile, history: tuple[Made, ...]) -> ExportFacts | None:
+def _read_existing_facts(
+    spec: ExportSpec, existing: ExistingFile, history: tuple[ExportVersion, ...]
+) -> ExportFacts | None:
     """Return the public facts of the file at the destination, from its content or from the export history.
 
     Returns:
@@ -237,11 +248,11 @@ def _read_facts(spec: Wish, existing: ExistingFile, history: tuple[Made, ...]) -
     Raises:
         KeyExists, WrongPassphrase, KeyUnreadable: The file's content is unknown, and ``force`` is not set.
     """
-    if not spec.opens_here:
+    if not spec.can_decrypt_on_host:
         digest = canonical.hash_bytes(existing.content)
         for export in history:
             if export.digest == digest:
-                return read_noted_facts(export)
+                return get_recorded_facts(export)
         if spec.item["force"]:
             return None
         raise KeyExists(
@@ -250,7 +261,7 @@ def _read_facts(spec: Wish, existing: ExistingFile, history: tuple[Made, ...]) -
         )
 
     try:
-        return _open(spec, existing.content)
+        return _describe_exported_file(spec, existing.content)
     except (WrongPassphrase, KeyUnreadable) as error:
         if spec.item["force"]:
             return None
@@ -261,16 +272,16 @@ def _read_facts(spec: Wish, existing: ExistingFile, history: tuple[Made, ...]) -
         ) from error
 
 
-def _open(spec: Wish, content: bytes) -> ExportFacts:
+def _describe_exported_file(spec: ExportSpec, content: bytes) -> ExportFacts:
     """Decrypt an exported file with the task's password, and return its public facts."""
     if spec.format == "pkcs8":
         return _describe_pkcs8(spec, content)
     return _describe_pkcs12(spec, content)
 
 
-def _describe_pkcs8(spec: Wish, content: bytes) -> ExportFacts:
+def _describe_pkcs8(spec: ExportSpec, content: bytes) -> ExportFacts:
     """Decrypt an exported PKCS#8 file, and return its public facts."""
-    facts = key_file.facts_of(content, spec.password)
+    facts = key_file.read_facts(content, spec.password)
     if facts.container != "encrypted-pkcs8":
         raise KeyUnreadable("it is not encrypted PKCS#8")
 
@@ -278,10 +289,10 @@ def _describe_pkcs8(spec: Wish, content: bytes) -> ExportFacts:
     if pem.looks_like_pem(content):
         encrypted_key = pem.read_private_key_block(content).content
     algorithm = der.read_sequence(encrypted_key)[0]
-    scheme = export_profiles.scheme_of(algorithm.whole)
+    scheme = export_profiles.identify_scheme(algorithm.whole)
     return {
         "format": "pkcs8",
-        "profile": export_profiles.profile_of([scheme], None),
+        "profile": export_profiles.identify_profile([scheme], None),
         "mac": None,
         "keys": [ExportedKeyFacts(key_id=facts.key_id, certificate=None, friendly_name=None)],
         "chain": [],
@@ -291,7 +302,7 @@ def _describe_pkcs8(spec: Wish, content: bytes) -> ExportFacts:
     }
 
 
-def _describe_pkcs12(spec: Wish, content: bytes) -> ExportFacts:
+def _describe_pkcs12(spec: ExportSpec, content: bytes) -> ExportFacts:
     """Decrypt an exported PKCS#12 file, and return its public facts."""
     summary = pkcs12_open.read(content, spec.password)
     keys = [
@@ -316,7 +327,7 @@ def _describe_pkcs12(spec: Wish, content: bytes) -> ExportFacts:
     }
 
 
-def _require_nothing_lost(spec: Wish, sources: Sequence[Source], before: ExportFacts | None) -> None:
+def _require_nothing_lost(spec: ExportSpec, sources: Sequence[SourceKey], before: ExportFacts | None) -> None:
     """Raise KeyExists if the existing file holds a key that the new file would lack, unless ``force`` is set."""
     if before is None or spec.item["force"]:
         return

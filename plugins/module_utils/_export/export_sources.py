@@ -7,7 +7,7 @@
 - A key that may not be archived may not be exported, for the same reasons (_usage/eligibility.py). The exception is a
   signing key that is moved to a token, if the policy allows that for its usage.
 - A certificate of another key is refused. The certificates of the chain count as usage evidence for the key, so that a
-  file that was exported here hides no evidence (_usage/folder_certificates.py).
+  file that was exported here hides no evidence (_usage/directory_certificates.py).
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ForeignCertificateRefused,
     KeyNotFound,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import Wish
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import ExportSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
@@ -39,9 +39,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-_NAME_LIMIT = 128
+_MAX_NAME_LENGTH = 128
 
 
 class ExportedKeyFacts(TypedDict):
@@ -72,7 +72,7 @@ class ExportFacts(ProviderFact):
 
 
 @dataclass(frozen=True)
-class Source:
+class SourceKey:
     """A key to export.
 
     Attributes:
@@ -96,12 +96,12 @@ class Source:
 
 
 def read_sources(
-    specs: Sequence[Wish],
-    histories: Sequence[tuple[_exports.Made, ...]],
+    specs: Sequence[ExportSpec],
+    histories: Sequence[tuple[_exports.ExportVersion, ...]],
     state_dir: str,
     signing_usages: Sequence[str],
     check_mode: bool,
-) -> tuple[list[list[Source]], list[str]]:
+) -> tuple[list[list[SourceKey]], list[str]]:
     """Read the keys of all exports, and check that they may be exported.
 
     Args:
@@ -124,20 +124,20 @@ def read_sources(
 
     facts: dict[tuple[str, str | None], KeyFacts | None] = {}
     for _spec, item in spec_items:
-        path, passphrase = _find_place(item)
+        path, passphrase = _get_path_and_passphrase(item)
         if (path, passphrase) not in facts:
             facts[path, passphrase] = read_facts(path, passphrase)
 
-    subjects = [_make_subject(item, facts) for _spec, item in spec_items]
+    subjects = [_build_evidence_subject(item, facts) for _spec, item in spec_items]
     gathered = evidences.gather([subject for subject in subjects if subject], state_dir)
 
     # There is one piece of evidence for each existing key, and one entry here for each item.
     remaining_evidence = iter(gathered.evidence)
-    validated: list[Source | None] = []
+    validated: list[SourceKey | None] = []
     for (spec, item), subject in zip(spec_items, subjects):
         if subject:
             evidence = next(remaining_evidence)
-            validated.append(_judge(spec, item, evidence, signing_usages))
+            validated.append(_validate_key(spec, item, evidence, signing_usages))
         else:
             validated.append(None)
 
@@ -148,32 +148,32 @@ def read_sources(
         for item in spec.item["keys"]:
             source = next(remaining_sources)
             if source is None:
-                source = _recall(item, history, check_mode)
+                source = _describe_missing_key(item, history, check_mode)
             sources.append(source)
-        sources_by_export.append(_add_names(sources))
+        sources_by_export.append(_assign_friendly_names(sources))
 
     warnings = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
     return sources_by_export, warnings
 
 
-def _find_place(item: KeyItem) -> tuple[str, str | None]:
+def _get_path_and_passphrase(item: KeyItem) -> tuple[str, str | None]:
     return reference.parse_path(item["key"]).path, item["passphrase"]
 
 
-def _make_subject(
+def _build_evidence_subject(
     item: KeyItem, facts_by_file: dict[tuple[str, str | None], KeyFacts | None]
-) -> evidences.Subject | None:
+) -> evidences.KeyToExamine | None:
     """Describe a key for the search for its usage evidence, or return None if its file does not exist."""
-    path, passphrase = _find_place(item)
+    path, passphrase = _get_path_and_passphrase(item)
     facts = facts_by_file[path, passphrase]
     if facts is None:
         return None
     certificate_paths = [item["certificate"]] if item["certificate"] else []
-    certificates = evidences.read_named(certificate_paths)
-    return evidences.Subject(facts, path, item["usage"], certificates, item["accept_declared_usage"])
+    certificates = evidences.read_named_certificates(certificate_paths)
+    return evidences.KeyToExamine(facts, path, item["usage"], certificates, item["accept_declared_usage"])
 
 
-def _judge(spec: Wish, item: KeyItem, evidence: Evidence, signing_usages: Sequence[str]) -> Source:
+def _validate_key(spec: ExportSpec, item: KeyItem, evidence: Evidence, signing_usages: Sequence[str]) -> SourceKey:
     """Check that a key may be exported, and return it with its usage, certificate and chain."""
     facts = evidence.facts
     if spec.format == "pkcs12" and _algorithms.can_only_agree(facts.algorithm):
@@ -184,7 +184,7 @@ def _judge(spec: Wish, item: KeyItem, evidence: Evidence, signing_usages: Sequen
     chain = _read_chain(item)
     evidence = replace(evidence, nearby=(*evidence.nearby, *chain))
     try:
-        usage = eligibility.judge(evidence)
+        usage = eligibility.check_archivable(evidence)
     except ArchiveRefusal as refusal:
         signing_usage = _find_signing_usage(spec, item, evidence, signing_usages)
         if signing_usage is None:
@@ -204,10 +204,12 @@ def _judge(spec: Wish, item: KeyItem, evidence: Evidence, signing_usages: Sequen
         if certificate.der not in key_certificates and certificate.der not in ca_certificates:
             ca_certificates.append(certificate.der)
     key_certificate = key_certificates[0] if key_certificates else None
-    return Source(item, facts, facts.key_id, usage, key_certificate, tuple(ca_certificates))
+    return SourceKey(item, facts, facts.key_id, usage, key_certificate, tuple(ca_certificates))
 
 
-def _find_signing_usage(spec: Wish, item: KeyItem, evidence: Evidence, signing_usages: Sequence[str]) -> str | None:
+def _find_signing_usage(
+    spec: ExportSpec, item: KeyItem, evidence: Evidence, signing_usages: Sequence[str]
+) -> str | None:
     """Return the key's signing usage if the export is to a token and the policy allows it; otherwise None.
 
     Raises:
@@ -223,11 +225,11 @@ def _find_signing_usage(spec: Wish, item: KeyItem, evidence: Evidence, signing_u
 
 def _read_chain(item: KeyItem) -> tuple[CertificateFacts, ...]:
     """Return the certificates in the files of the option ``chain``."""
-    parts = evidences.read_named(item["chain"])
+    parts = evidences.read_named_certificates(item["chain"])
     return tuple(part for part in parts if part.kind == certificate_parts.CERTIFICATE)
 
 
-def _recall(item: KeyItem, history: tuple[_exports.Made, ...], check_mode: bool) -> Source:
+def _describe_missing_key(item: KeyItem, history: tuple[_exports.ExportVersion, ...], check_mode: bool) -> SourceKey:
     """Describe a key whose file does not exist, with its key ID from the last export.
 
     Raises:
@@ -236,23 +238,23 @@ def _recall(item: KeyItem, history: tuple[_exports.Made, ...], check_mode: bool)
     if history:
         for key in history[-1].keys:
             if key["key"] == item["key"]:
-                return Source(item, None, key["key_id"])
+                return SourceKey(item, None, key["key_id"])
     if not check_mode:
         raise KeyNotFound(f"there is no key at {item['key']}, and it was not exported from there before")
-    return Source(item, None, None)
+    return SourceKey(item, None, None)
 
 
-def _add_names(sources: Sequence[Source]) -> list[Source]:
+def _assign_friendly_names(sources: Sequence[SourceKey]) -> list[SourceKey]:
     """Return the keys of one export with unique friendly names, because some tools keep only one key per name."""
     key_ids = [source.key_id for source in sources if source.key_id]
     if len(set(key_ids)) != len(key_ids):
         raise OptionError("keys: the same key is named twice")
     for source in sources:
         name = source.item["friendly_name"]
-        if name is not None and not (name.isprintable() and 1 <= len(name) <= _NAME_LIMIT):
-            raise OptionError(f"friendly_name: it must have 1 to {_NAME_LIMIT} printable characters")
+        if name is not None and not (name.isprintable() and 1 <= len(name) <= _MAX_NAME_LENGTH):
+            raise OptionError(f"friendly_name: it must have 1 to {_MAX_NAME_LENGTH} printable characters")
 
-    names = [source.item["friendly_name"] or _make_default_name(source) for source in sources]
+    names = [source.item["friendly_name"] or _build_default_name(source) for source in sources]
     lower_case_names = [name.lower() for name in names]  # Java ignores the case of aliases
     named_sources = []
     for source, name in zip(sources, names):
@@ -266,7 +268,7 @@ def _add_names(sources: Sequence[Source]) -> list[Source]:
     return named_sources
 
 
-def _make_default_name(source: Source) -> str:
+def _build_default_name(source: SourceKey) -> str:
     """Return a key's default friendly name: its certificate's common name, or else its file name without extension."""
     name = os.path.splitext(os.path.basename(source.item["key"]))[0]
     if source.certificate:
@@ -275,16 +277,16 @@ def _make_default_name(source: Source) -> str:
         if common_names:
             name = str(common_names[0].value)
     printable = "".join(character if character.isprintable() else "?" for character in name)
-    return printable[:_NAME_LIMIT]
+    return printable[:_MAX_NAME_LENGTH]
 
 
-def facts_of(spec: Wish, sources: Sequence[Source]) -> ExportFacts:
+def describe_export(spec: ExportSpec, sources: Sequence[SourceKey]) -> ExportFacts:
     """Return the public facts of the desired export as JSON values, for comparison with an existing file."""
     keys = [_describe_key(spec, source) for source in sources]
     facts: ExportFacts = {
         "format": spec.format,
         "profile": None if spec.format == "token" else spec.profile.name,
-        "mac": name_mac(spec),
+        "mac": get_mac_name(spec),
         "keys": sorted(keys, key=lambda key: str(key["key_id"])),
         "chain": [],
         "password_to": None,
@@ -293,26 +295,26 @@ def facts_of(spec: Wish, sources: Sequence[Source]) -> ExportFacts:
         **describe_provider(spec.item["windows_provider"]),
     }
     if spec.format == "pkcs12":
-        facts["chain"] = sorted(_name_digest(certificate) for certificate in list_ca_certificates(sources))
-    if spec.handover:
-        facts["password_to"] = _name_digest(spec.handover.recipient)
-    if spec.sealed_to:
-        facts["encrypted_to"] = _name_digest(spec.sealed_to)
+        facts["chain"] = sorted(_compute_sha256(certificate) for certificate in list_ca_certificates(sources))
+    if spec.password_delivery:
+        facts["password_to"] = _compute_sha256(spec.password_delivery.recipient)
+    if spec.envelope_certificate:
+        facts["encrypted_to"] = _compute_sha256(spec.envelope_certificate)
         facts["form"] = spec.encrypt_to["form"]
     return facts
 
 
-def _describe_key(spec: Wish, source: Source) -> ExportedKeyFacts:
+def _describe_key(spec: ExportSpec, source: SourceKey) -> ExportedKeyFacts:
     """Return the public facts of one key in an export. PKCS#8 stores neither certificate nor friendly name."""
     facts = ExportedKeyFacts(key_id=source.key_id, certificate=None, friendly_name=None)
     if spec.format != "pkcs8":
         facts["friendly_name"] = source.friendly_name
         if source.certificate:
-            facts["certificate"] = _name_digest(source.certificate)
+            facts["certificate"] = _compute_sha256(source.certificate)
     return facts
 
 
-def list_ca_certificates(sources: Sequence[Source]) -> list[bytes]:
+def list_ca_certificates(sources: Sequence[SourceKey]) -> list[bytes]:
     """Return the DER certificates of the keys' chains in order, without duplicates and the keys' own certificates."""
     included = {source.certificate for source in sources}
     certificates = []
@@ -324,7 +326,7 @@ def list_ca_certificates(sources: Sequence[Source]) -> list[bytes]:
     return certificates
 
 
-def read_noted_facts(export: _exports.Made) -> ExportFacts:
+def get_recorded_facts(export: _exports.ExportVersion) -> ExportFacts:
     """Return the facts that this host stored when it wrote the export."""
     return cast(ExportFacts, export.facts)
 
@@ -334,12 +336,12 @@ def describe_provider(provider: str | None) -> ProviderFact:
     return {"windows_provider": provider} if provider else {}
 
 
-def name_mac(spec: Wish) -> str | None:
+def get_mac_name(spec: ExportSpec) -> str | None:
     """Return the name of a PKCS#12 export's MAC, such as ``hmac-sha1`` or ``pbmac1-sha256``; None for other formats."""
     if spec.format != "pkcs12":
         return None
     return f"{spec.mac}-{spec.profile.mac_hash}"
 
 
-def _name_digest(data: bytes) -> str:
+def _compute_sha256(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()

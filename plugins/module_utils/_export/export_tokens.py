@@ -23,21 +23,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     UnsafeTokenRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import Wish
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import ExportSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import (
     ExportFacts,
-    Source,
-    read_noted_facts,
+    SourceKey,
+    get_recorded_facts,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import Made
+from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import ExportVersion
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    Asked,
     OpenToken,
     OpenTokens,
-    named,
+    RequestedKey,
+    key_in_errors,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_halves
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     importing,
@@ -45,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     leftovers,
     objects,
     probe,
-    probed,
+    probe_cache,
     session,
     templates,
 )
@@ -53,19 +53,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrappin
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 
 
-class _NotedFacts(TypedDict, total=False):
+class _RecordedFacts(TypedDict, total=False):
     """The member that is present if the key was removed from this host, so that only the history describes it."""
 
     facts: ExportFacts
 
 
-class TokenPlan(_NotedFacts):
+class TokenPlan(_RecordedFacts):
     """The attributes of ``export_plan.Plan`` that depend on the token's content."""
 
     action: str
 
 
-class Cards:
+class DestinationTokens:
     """The open tokens that are the destinations of exports."""
 
     def __init__(self, tokens: OpenTokens, state_dir: str | None) -> None:
@@ -74,7 +74,7 @@ class Cards:
         for token in tokens.all:
             token.objects = objects.survey(token.session)
 
-    def plan(self, spec: Wish, source: Source, history: tuple[Made, ...]) -> TokenPlan:
+    def plan(self, spec: ExportSpec, source: SourceKey, history: tuple[ExportVersion, ...]) -> TokenPlan:
         """Decide whether the key must be imported into the token, and check that it can be.
 
         Raises:
@@ -82,26 +82,28 @@ class Cards:
                 or with other attributes than its usage requires.
             KeyUnreadable: The private key on the token does not match its public key.
         """
-        with named(spec.dest):
-            token = self._token_of(spec)
+        with key_in_errors(spec.dest):
+            token = self._get_destination_token(spec)
             for key in token.objects:
                 if key.kind == "private_key" and key.key_id == source.key_id:
-                    return self._compare(spec, source, key, history)
+                    return self._plan_existing_key(spec, source, key, history)
             if source.facts is None:
-                return self._plan_absent(source, history)
+                return self._plan_missing_key(source, history)
 
             importing.check_algorithm(source.facts.algorithm)
-            self._require_free(spec, source, token)
-            if token.copies and source.usage in usages.SIGNING:  # a smart card is not probed (probe.py)
-                self._require_safe(spec, token)
+            self._require_unused_label_and_id(spec, source, token)
+            if token.can_copy_objects and source.usage in usages.SIGNING:  # a smart card is not probed (probe.py)
+                self._require_safe_token(spec, token)
             return {"action": "created"}
 
-    def _compare(self, spec: Wish, source: Source, key: objects.TokenObject, history: tuple[Made, ...]) -> TokenPlan:
+    def _plan_existing_key(
+        self, spec: ExportSpec, source: SourceKey, key: objects.TokenObject, history: tuple[ExportVersion, ...]
+    ) -> TokenPlan:
         """Plan to keep a key that the token already has, after checking its label, identity and attributes."""
         label = reference.parse(spec.dest).uri.label
         if label not in (None, key.label):
             raise KeyExists(f"the token already has this key; refer to it as object={key.label}")
-        token_halves.prove(key)
+        token_key_match.prove_match(key)
 
         if source.usage:
             faults = templates.find_faults(key.attributes, source.usage, bool(spec.item["extractable"]))
@@ -116,10 +118,10 @@ class Cards:
             return TokenPlan(action="kept")
         planned = TokenPlan(action="delivered")
         if history:
-            planned["facts"] = read_noted_facts(history[-1])
+            planned["facts"] = get_recorded_facts(history[-1])
         return planned
 
-    def _plan_absent(self, source: Source, _history: tuple[Made, ...]) -> TokenPlan:
+    def _plan_missing_key(self, source: SourceKey, _history: tuple[ExportVersion, ...]) -> TokenPlan:
         """Raise KeyNotFound for a key that neither host nor token has, unless check mode skipped its generation."""
         if source.key_id is None:  # check mode
             return {"action": "created"}
@@ -128,25 +130,25 @@ class Cards:
             "host; request it with keyops_request_places, and recover it first"
         )
 
-    def _require_free(self, spec: Wish, source: Source, token: OpenToken) -> None:
+    def _require_unused_label_and_id(self, spec: ExportSpec, source: SourceKey, token: OpenToken) -> None:
         """Raise KeyExists if another private key on the token has the label or object ID for the new key."""
         label = _choose_label(spec, source)
-        object_id = _make_object_id(spec, source).hex()
+        object_id = _choose_object_id(spec, source).hex()
         for key in token.objects:
             if key.kind != "private_key":
                 continue
             has_same_name = key.label == label or key.object_id == object_id
-            if has_same_name and not leftovers.is_part(key):
+            if has_same_name and not leftovers.is_partial_key(key):
                 raise KeyExists(
                     f"the token has another key {key.label!r} (ID {key.object_id}), which is not overwritten; give "
                     "another object= or id=, or first remove that key with private_key, which refuses if it is the "
                     "only usable copy of a decryption key"
                 )
 
-    def _require_safe(self, spec: Wish, token: OpenToken) -> None:
+    def _require_safe_token(self, spec: ExportSpec, token: OpenToken) -> None:
         """Raise UnsafeTokenRefused if the token fails a test of key protection that is not in ``accept_findings``."""
         store_findings = self._state_dir is not None
-        findings = probed.read_findings(
+        findings = probe_cache.read_findings(
             token.session, token.library, token.facts, self._state_dir or "", store_findings
         )
         reasons = []
@@ -159,20 +161,20 @@ class Cards:
                 "the owner another token, or accept these findings by name with accept_findings"
             )
 
-    def write(self, spec: Wish, source: Source, key: PrivateKey) -> None:
+    def write(self, spec: ExportSpec, source: SourceKey, key: PrivateKey) -> None:
         """Import a private key into its destination token, and verify that it works there.
 
         Raises:
             TokenError: The token refused the key, or stored it with other attributes. Nothing of the key remains on it.
         """
-        token = self._token_of(spec)
-        object_id = _make_object_id(spec, source)
-        with named(spec.dest):
-            leftovers.remove_unwritten(token.session)
+        token = self._get_destination_token(spec)
+        object_id = _choose_object_id(spec, source)
+        with key_in_errors(spec.dest):
+            leftovers.remove_empty_keys(token.session)
             for item in token.objects:
                 if item.object_id != object_id.hex():
                     continue
-                if item.kind in ("public_key", "certificate") or leftovers.is_part(item):
+                if item.kind in ("public_key", "certificate") or leftovers.is_partial_key(item):
                     key_pairs.destroy_object(item)
 
             new_key = NewKey(
@@ -184,33 +186,33 @@ class Cards:
                 extractable=bool(spec.item["extractable"]) and source.usage in usages.NONSIGNING,
             )
             private_key = key_file.to_cryptography(key)
-            imported = importing.write(token.session, importing.Imported(new_key, private_key, source.certificate))
+            imported = importing.write(token.session, importing.KeyToImport(new_key, private_key, source.certificate))
             try:
-                token_halves.prove(imported)
+                token_key_match.prove_match(imported)
             except KeyopsError:
                 importing.remove(token.session, imported)
                 raise
 
-    def _token_of(self, spec: Wish) -> OpenToken:
-        token = self._tokens.of(spec.dest)
+    def _get_destination_token(self, spec: ExportSpec) -> OpenToken:
+        token = self._tokens.get_token(spec.dest)
         if token is None:
             raise AssertionError("a missing token is an error where keys are brought in")
         return token
 
 
-def _choose_label(spec: Wish, source: Source) -> str:
+def _choose_label(spec: ExportSpec, source: SourceKey) -> str:
     """Return the label in the destination's PKCS#11 URI, or else the key's file name up to its first dot."""
     file_name = os.path.basename(str(source.item["key"]))
     return reference.parse(spec.dest).uri.label or file_name.partition(".")[0]
 
 
-def _make_object_id(spec: Wish, source: Source) -> bytes:
+def _choose_object_id(spec: ExportSpec, source: SourceKey) -> bytes:
     """Return the object ID in the destination's PKCS#11 URI, or else the first 20 bytes of the key ID."""
     return reference.parse(spec.dest).uri.object_id or bytes.fromhex(str(source.key_id))[:20]
 
 
 @contextlib.contextmanager
-def opened(specs: Sequence[Wish], state_dir: str | None) -> Iterator[Cards | None]:
+def open_destinations(specs: Sequence[ExportSpec], state_dir: str | None) -> Iterator[DestinationTokens | None]:
     """Log in to the destination tokens of these exports, and yield them; yield None if there are no exports.
 
     Args:
@@ -225,9 +227,9 @@ def opened(specs: Sequence[Wish], state_dir: str | None) -> Iterator[Cards | Non
 
     requested = []
     for spec in specs:
-        with named(spec.dest):
+        with key_in_errors(spec.dest):
             uri = reference.parse(spec.dest).uri
             pin = session.choose_pin(spec.item["pin"], uri)
-            requested.append(Asked(spec.dest, uri, pin))
+            requested.append(RequestedKey(spec.dest, uri, pin))
     with OpenTokens(requested, state_dir) as tokens:
-        yield Cards(tokens, state_dir)
+        yield DestinationTokens(tokens, state_dir)

@@ -19,7 +19,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, UnknownVersion
 
-_LIMIT = 2**53 - 1
+_MAX_INTEGER = 2**53 - 1
 
 
 def hash_bytes(data: bytes) -> str:
@@ -27,15 +27,15 @@ def hash_bytes(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
 
 
-def encode(data: bytes) -> str:
+def encode_base64(data: bytes) -> str:
     """Return standard base64 with padding, on one line (RFC 4648 section 4)."""
     return base64.b64encode(data).decode("ascii")
 
 
-def decode(text: object) -> bytes:
+def decode_base64(text: object) -> bytes:
     """Decode strict standard base64, or raise FormatError."""
     try:
-        return base64.b64decode(_decode_text(text), validate=True)
+        return base64.b64decode(_require_string(text), validate=True)
     except (ValueError, binascii.Error) as error:
         raise FormatError("a value is not base64") from error
 
@@ -46,7 +46,7 @@ def dumps(value: object) -> bytes:
     Raises:
         FormatError: The value contains an unsupported type or number.
     """
-    _check(value)
+    _check_serializable(value)
     try:
         return json.dumps(value, sort_keys=True, separators=(",", ":"), ensure_ascii=False).encode("utf-8")
     except UnicodeEncodeError as error:
@@ -101,13 +101,13 @@ def check_fields(value: Any, fields: Mapping[str, type], label: str) -> None:
             raise FormatError(f"{label}: {name} has the wrong type")
 
 
-def _decode_text(value: object) -> str:
+def _require_string(value: object) -> str:
     if not isinstance(value, str):
         raise FormatError("a string was expected")
     return value
 
 
-def _check(value: object) -> None:
+def _check_serializable(value: object) -> None:
     """Raise FormatError if a value, at any depth, cannot be serialized as canonical JSON."""
     if isinstance(value, dict):
         for name, item in value.items():
@@ -115,11 +115,11 @@ def _check(value: object) -> None:
             if not (isinstance(name, str) and name.isascii()):
                 raise FormatError("a member name is not ASCII text")
             if not isinstance(item, str):
-                _check(item)
+                _check_serializable(item)
     elif isinstance(value, (list, tuple)):
         for item in value:
-            _check(item)
+            _check_serializable(item)
     elif isinstance(value, bool) or value is None or isinstance(value, str):
         return
-    elif not isinstance(value, int) or abs(value) > _LIMIT:
+    elif not isinstance(value, int) or abs(value) > _MAX_INTEGER:
         raise FormatError("a value is not a string, an integer below 2**53, a boolean or null")

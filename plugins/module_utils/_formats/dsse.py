@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
     SignatureInvalid,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 
@@ -31,7 +31,7 @@ try:
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import ec, padding
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 def sign(payload: bytes, payload_type: str, private_key: Any) -> bytes:
@@ -46,20 +46,20 @@ def sign(payload: bytes, payload_type: str, private_key: Any) -> bytes:
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
     envelope = {
-        "payload": canonical.encode(payload),
+        "payload": canonical.encode_base64(payload),
         "payloadType": payload_type,
-        "signatures": [{"keyid": canonical.hash_bytes(spki), "sig": canonical.encode(signature)}],
+        "signatures": [{"keyid": canonical.hash_bytes(spki), "sig": canonical.encode_base64(signature)}],
     }
     return canonical.dumps(envelope)
 
 
-def payload_of(envelope: bytes, payload_type: str) -> bytes:
+def read_unverified_payload(envelope: bytes, payload_type: str) -> bytes:
     """Return a DSSE envelope's payload WITHOUT verifying it. Use it only to find the certificate to verify with.
 
     Raises:
         FormatError: The data is not an envelope of this type with one signature.
     """
-    payload, _signature = _parse(envelope, payload_type)
+    payload, _signature = _parse_envelope(envelope, payload_type)
     return payload
 
 
@@ -70,7 +70,7 @@ def verify_with_key(envelope: bytes, payload_type: str, public_key: Any) -> byte
         FormatError: The data is not an envelope of this type with one signature.
         SignatureInvalid: This key did not sign this payload and type.
     """
-    payload, signature = _parse(envelope, payload_type)
+    payload, signature = _parse_envelope(envelope, payload_type)
     try:
         _verify(public_key, signature, _encode_for_signing(payload_type, payload))
     except (InvalidSignature, OptionError) as error:
@@ -78,7 +78,7 @@ def verify_with_key(envelope: bytes, payload_type: str, public_key: Any) -> byte
     return payload
 
 
-def _parse(envelope: bytes, payload_type: str) -> tuple[bytes, bytes]:
+def _parse_envelope(envelope: bytes, payload_type: str) -> tuple[bytes, bytes]:
     """Return the payload and signature of a DSSE envelope of this type, or raise FormatError."""
     value = canonical.loads(envelope)
     canonical.check_fields(value, {"payload": str, "payloadType": str, "signatures": list}, "envelope")
@@ -89,7 +89,7 @@ def _parse(envelope: bytes, payload_type: str) -> tuple[bytes, bytes]:
 
     signature = value["signatures"][0]
     canonical.check_fields(signature, {"keyid": str, "sig": str}, "signature")
-    return canonical.decode(value["payload"]), canonical.decode(signature["sig"])
+    return canonical.decode_base64(value["payload"]), canonical.decode_base64(signature["sig"])
 
 
 def _encode_for_signing(payload_type: str, payload: bytes) -> bytes:

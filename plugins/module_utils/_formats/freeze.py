@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 
 VERSION = "keyops-freeze/1"
-_ALL_VERSION = "keyops-frozen/1"
+_FREEZE_ID_VERSION = "keyops-frozen/1"
 _FIELDS = {"key_id": str, "number": int, "state": str, "reason": str, "evidence": list, "created": str}
 
 
@@ -56,7 +56,7 @@ def parse(key_id: str, number: int, content: bytes) -> Freeze:
     return Freeze(key_id, number, value["reason"], tuple(value["evidence"]), value["created"])
 
 
-def freeze_id(key_id: str, contents: Sequence[bytes]) -> str:
+def compute_freeze_id(key_id: str, contents: Sequence[bytes]) -> str:
     """Return a digest of all stored freezes of a key. It changes if a freeze is added or altered."""
     digests = [canonical.hash_bytes(content) for content in contents]
-    return canonical.hash_bytes(canonical.dumps({"format": _ALL_VERSION, "key_id": key_id, "freezes": digests}))
+    return canonical.hash_bytes(canonical.dumps({"format": _FREEZE_ID_VERSION, "key_id": key_id, "freezes": digests}))

@@ -15,15 +15,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 _CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
-def check_name(text: object, label: str, longest: int = 200) -> None:
+def check_name(text: object, label: str, max_length: int = 200) -> None:
     """Raise FormatError, naming ``label``, unless ``text`` is a valid key owner or group name (docs/formats.md)."""
-    if not isinstance(text, str) or not 1 <= len(text) <= longest or text != text.strip() or _CONTROL.search(text):
+    if not isinstance(text, str) or not 1 <= len(text) <= max_length or text != text.strip() or _CONTROL.search(text):
         raise FormatError(
-            f"{label} must have 1 to {longest} characters, no control characters and no leading or trailing space"
+            f"{label} must have 1 to {max_length} characters, no control characters and no leading or trailing space"
         )
 
 
-def show(text: str) -> str:
+def escape_controls(text: str) -> str:
     """Return text that is safe to display, with control and bidirectional characters replaced by Unicode escapes."""
     if text.isprintable():  # a fast path: no such character is printable
         return text

@@ -11,13 +11,13 @@ import unicodedata
 from collections.abc import Iterable
 
 
-def suggest_alike(name: str, others: Iterable[str]) -> str:
+def suggest_similar_name(name: str, others: Iterable[str]) -> str:
     """Return a hint for an error message if another name differs from ``name`` only in case, padding or Unicode form.
 
     The hint shows how to write that name. Without such a name, the result is empty.
     """
     for other in sorted(others):
-        if other != name and _read(other) == _read(name):
+        if other != name and _normalize_name(other) == _normalize_name(name):
             return (
                 f". The names look the same but consist of different characters: write it as {json.dumps(other)}, "
                 "including the quotes"
@@ -25,5 +25,5 @@ def suggest_alike(name: str, others: Iterable[str]) -> str:
     return ""
 
 
-def _read(name: str) -> str:
+def _normalize_name(name: str) -> str:
     return unicodedata.normalize("NFC", name).casefold().strip()

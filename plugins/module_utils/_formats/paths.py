@@ -13,7 +13,7 @@ EVENTS = "events/"
 
 #: Every top-level prefix, in the order in which objects may appear: no object comes before one that it refers to or
 #: that forbids its use, and the event that records an action comes last.
-FOLDERS = (
+PREFIXES = (
     "sealed",
     "shares",
     "layered",
@@ -38,7 +38,7 @@ def record(key_id: str, number: int) -> str:
     return f"records/{key_id}/{number}"
 
 
-def places(host_digest: str, number: int) -> str:
+def key_locations(host_digest: str, number: int) -> str:
     """Return the vault path of a list of the archived keys that are expected on a host, with their locations."""
     return f"places/{host_digest}/{number}"
 
@@ -58,7 +58,7 @@ def layered_share(agent_id: str, digest: str) -> str:
     return f"layered/{agent_id}/{digest}"
 
 
-def request(request_id: str) -> str:
+def recovery_request(request_id: str) -> str:
     """Return the vault path of a recovery request."""
     return f"requests/{request_id}"
 
@@ -73,7 +73,7 @@ def mailbox(number: int) -> str:
     return f"requests/mailbox/{number:012d}"
 
 
-def answer(letter_id: str, agent_id: str, number: int) -> str:
+def letter_reply(letter_id: str, agent_id: str, number: int) -> str:
     """Return the vault path of a recovery agent's signed reply to a letter."""
     return f"approvals/answer/{letter_id}/{agent_id}/{number}"
 
@@ -214,7 +214,7 @@ def decision_approval(decision_id: str, agent_id: str, number: int) -> str:
     return f"approvals/{decision_id}/decision/{agent_id}/{number}"
 
 
-def lift(key_id: str, freeze_id: str, agent_id: str, number: int) -> str:
+def unfreeze_approval(key_id: str, freeze_id: str, agent_id: str, number: int) -> str:
     """Return the vault path of a recovery agent's approval to unfreeze a key."""
     return f"lifts/{key_id}/{freeze_id}/{agent_id}/{number}"
 

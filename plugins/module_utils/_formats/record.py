@@ -23,9 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 
 VERSION = "keyops-record/1"
-SECOND_VERSION = "keyops-record/2"
+WRAPPED_KEY_VERSION = "keyops-record/2"
 
-MOST_AGENTS = 255
+MAX_AGENTS = 255
 _FIELDS = {
     "key_id": str,
     "number": int,
@@ -40,8 +40,8 @@ _FIELDS = {
     "certificates": list,
     "groups": list,
 }
-_GROUP = {"name": str, "threshold": int, "kek_id": str, "agents": list}
-_AGENT: dict[str, type] = {
+_GROUP_FIELDS = {"name": str, "threshold": int, "kek_id": str, "agents": list}
+_AGENT_FIELDS: dict[str, type] = {
     "name": str,
     "agent_id": str,
     "encryption_certificate": str,
@@ -51,10 +51,10 @@ _AGENT: dict[str, type] = {
 }
 #: The members in version 2.
 _TOKEN_FIELDS = {**_FIELDS, "wrapping": str}
-_TOKEN_AGENT = {**_AGENT, "wrapping_certificate": str}
+_TOKEN_AGENT_FIELDS = {**_AGENT_FIELDS, "wrapping_certificate": str}
 _HEX = re.compile("[0-9a-f]*")
 #: Every record names the same few agents, so their certificates are decoded and kept in memory only once.
-_decode_certificate = functools.lru_cache(maxsize=1024)(canonical.decode)
+_decode_certificate = functools.lru_cache(maxsize=1024)(canonical.decode_base64)
 _WRAPPINGS = ("aes-kwp", "aes-kw", "aes-kw-pkcs7", "aes-cbc-pad")
 
 
@@ -132,12 +132,12 @@ def dump(record: Record) -> bytes:
         "place": record.place,
         "created": record.created,
         "sealed_key": record.sealed_key,
-        "public_key": canonical.encode(record.public_key),
-        "certificates": [canonical.encode(certificate) for certificate in record.certificates],
+        "public_key": canonical.encode_base64(record.public_key),
+        "certificates": [canonical.encode_base64(certificate) for certificate in record.certificates],
         "groups": [_dump_group(group, from_token) for group in record.groups],
     }
     if from_token:
-        value["format"] = SECOND_VERSION
+        value["format"] = WRAPPED_KEY_VERSION
         value["wrapping"] = record.wrapping
     return canonical.dumps(value)
 
@@ -149,8 +149,8 @@ def parse(data: bytes) -> Record:
         UnknownVersion: The format version is not supported.
         FormatError: The data does not conform to docs/formats.md.
     """
-    value = _load(data)
-    public_key = canonical.decode(value["public_key"])
+    value = _load_any_version(data)
+    public_key = canonical.decode_base64(value["public_key"])
     _require(value["key_id"] == canonical.hash_bytes(public_key), "the key ID does not match the public key")
     _require(value["number"] >= 1, "the number is below 1")
     _require(value["usage"] in ("key_transport", "key_agreement"), "the usage is not key_transport or key_agreement")
@@ -158,10 +158,10 @@ def parse(data: bytes) -> Record:
     times.parse(value["created"])
     _require(len(value["groups"]) >= 1, "there is no recovery group")
 
-    agent_fields = _AGENT
+    agent_fields = _AGENT_FIELDS
     if "wrapping" in value:
         _require(value["wrapping"] in _WRAPPINGS, "the wrapping is unknown")
-        agent_fields = _TOKEN_AGENT
+        agent_fields = _TOKEN_AGENT_FIELDS
     groups = tuple(_parse_group(item, agent_fields) for item in value["groups"])
     kek_ids = {group.kek_id for group in groups}
     _require(len(kek_ids) == len(groups), "two groups have the same KEK identifier")
@@ -177,18 +177,18 @@ def parse(data: bytes) -> Record:
         place=value["place"],
         created=value["created"],
         sealed_key=value["sealed_key"],
-        certificates=tuple(canonical.decode(item) for item in value["certificates"]),
+        certificates=tuple(canonical.decode_base64(item) for item in value["certificates"]),
         groups=groups,
         wrapping=value.get("wrapping", ""),
     )
 
 
-def _load(data: bytes) -> dict[str, Any]:
+def _load_any_version(data: bytes) -> dict[str, Any]:
     """Parse the JSON object of an archive record in either format version."""
     try:
         return canonical.load_object(data, VERSION, _FIELDS)
     except UnknownVersion:
-        return canonical.load_object(data, SECOND_VERSION, _TOKEN_FIELDS)
+        return canonical.load_object(data, WRAPPED_KEY_VERSION, _TOKEN_FIELDS)
 
 
 def check_digest(value: object, digits: int = 64) -> str:
@@ -221,21 +221,21 @@ def _dump_group(group: RecordedGroup, from_token: bool) -> dict[str, object]:
             "agent_id": agent.agent_id,
             "share_digest": agent.share_digest,
             "share": agent.share,
-            "encryption_certificate": canonical.encode(agent.encryption_certificate),
-            "signing_certificate": canonical.encode(agent.signing_certificate),
+            "encryption_certificate": canonical.encode_base64(agent.encryption_certificate),
+            "signing_certificate": canonical.encode_base64(agent.signing_certificate),
         }
         if from_token:
-            members["wrapping_certificate"] = canonical.encode(agent.wrapping_certificate)
+            members["wrapping_certificate"] = canonical.encode_base64(agent.wrapping_certificate)
         agents.append(members)
     return {"name": group.name, "threshold": group.threshold, "kek_id": group.kek_id, "agents": agents}
 
 
 def _parse_group(value: Any, agent_fields: dict[str, type]) -> RecordedGroup:
     """Parse and validate a recovery group of an archive record."""
-    canonical.check_fields(value, _GROUP, "record group")
+    canonical.check_fields(value, _GROUP_FIELDS, "record group")
     agents = tuple(_parse_agent(item, agent_fields) for item in value["agents"])
     check_digest(value["kek_id"], 32)
-    _require(1 <= value["threshold"] <= len(agents) <= MOST_AGENTS, "the threshold is invalid for the number of agents")
+    _require(1 <= value["threshold"] <= len(agents) <= MAX_AGENTS, "the threshold is invalid for the number of agents")
     _require(len({agent.agent_id for agent in agents}) == len(agents), "an agent is listed twice")
     return RecordedGroup(value["name"], value["threshold"], value["kek_id"], agents)
 

@@ -19,7 +19,7 @@ _DIGITS = 6
 _FACTOR = 11
 
 
-def write(digest: str) -> str:
+def format_code(digest: str) -> str:
     """Format the first 128 bits of a hex digest as eight groups of six digits, to be read out by telephone."""
     groups = []
     for index in range(_GROUPS):
@@ -33,7 +33,7 @@ def hash_agent(agent_id: str, signer_id: str) -> str:
     return canonical.hash_bytes(f"keyops-agent-code/1 {agent_id} {signer_id}".encode())
 
 
-def read(typed: str) -> str:
+def normalize_code(typed: str) -> str:
     """Normalize a typed 48-digit code, or a full hex ID, to eight groups of six digits.
 
     Raises:
@@ -41,7 +41,7 @@ def read(typed: str) -> str:
     """
     text = re.sub(r"[\W_]", "", typed).lower()
     if re.fullmatch("[0-9a-f]{64}", text):
-        return write(text)
+        return format_code(text)
     if not re.fullmatch(f"[0-9]{{{_GROUPS * _DIGITS}}}", text):
         raise FormatError(f"a code has {_GROUPS} groups of {_DIGITS} digits, and you typed {len(text)} characters")
 

@@ -13,12 +13,12 @@ import re
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 
 #: This is ten times as fast as strptime, and an audit parses several timestamps for each key.
-_MOMENT = re.compile("([1-9][0-9]{3})-([0-9]{2})-([0-9]{2})T([0-9]{2}):([0-9]{2}):([0-9]{2})Z")
+_TIMESTAMP = re.compile("([1-9][0-9]{3})-([0-9]{2})-([0-9]{2})T([0-9]{2}):([0-9]{2}):([0-9]{2})Z")
 #: The units of periods. ``m`` means minutes, not months.
-_SECONDS = {"min": 60, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
-_MONTHS = {"mo": 1, "y": 12}
+_SECONDS_PER_UNIT = {"min": 60, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
+_MONTHS_PER_UNIT = {"mo": 1, "y": 12}
 UNITS = "min, h, d, w, mo or y"
-_UNIT_PATTERN = "|".join([*_SECONDS, *_MONTHS])
+_UNIT_PATTERN = "|".join([*_SECONDS_PER_UNIT, *_MONTHS_PER_UNIT])
 _PERIOD = re.compile(rf"([0-9]{{1,6}})({_UNIT_PATTERN})")
 
 
@@ -27,7 +27,7 @@ def now() -> datetime.datetime:
     return datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0)
 
 
-def write_time(time: datetime.datetime) -> str:
+def format_time(time: datetime.datetime) -> str:
     """Format a timezone-aware time as ``YYYY-MM-DDTHH:MM:SSZ``."""
     naive_utc = time.astimezone(datetime.timezone.utc).replace(tzinfo=None)
     return f"{naive_utc.isoformat(timespec='seconds')}Z"
@@ -35,7 +35,7 @@ def write_time(time: datetime.datetime) -> str:
 
 def parse(value: str) -> datetime.datetime:
     """Parse a timestamp of the form ``YYYY-MM-DDTHH:MM:SSZ``, or raise FormatError."""
-    match = _MOMENT.fullmatch(value)
+    match = _TIMESTAMP.fullmatch(value)
     try:
         if match is None:
             raise ValueError(value)
@@ -51,13 +51,13 @@ def is_period(value: str) -> bool:
 
 
 @functools.lru_cache(maxsize=1024)  # an audit repeats the same call for each key
-def find_period_end(start: datetime.datetime, period: str) -> datetime.datetime:
+def add_period(start: datetime.datetime, period: str) -> datetime.datetime:
     """Add a valid period such as ``30d`` to ``start``. Months and years follow the calendar."""
     number, unit = _PERIOD.fullmatch(period).groups()  # type: ignore[union-attr]  # the caller has validated it
     try:
-        if unit in _SECONDS:
-            return start + datetime.timedelta(seconds=int(number) * _SECONDS[unit])
-        return _add_months(start, int(number) * _MONTHS[unit])
+        if unit in _SECONDS_PER_UNIT:
+            return start + datetime.timedelta(seconds=int(number) * _SECONDS_PER_UNIT[unit])
+        return _add_months(start, int(number) * _MONTHS_PER_UNIT[unit])
     except (ValueError, OverflowError):  # after the year 9999
         return datetime.datetime.max.replace(tzinfo=start.tzinfo)
 
@@ -82,7 +82,7 @@ def parse_duration(value: str, option: str) -> datetime.timedelta:
     start = now()
     length = None
     if is_period(value):
-        length = find_period_end(start, value) - start
+        length = add_period(start, value) - start
     if not length:
         raise OptionError(f"{option}: give a number followed by {UNITS}, for example 24h")
     if length > datetime.timedelta(days=90):

@@ -6,7 +6,7 @@
 
 If the file system supports ``O_TMPFILE``, a draft has no name, so ``kill -9`` leaves nothing. Otherwise, and briefly
 while it replaces another file, it has a hidden temporary name and is locked until it is renamed. The next writer in
-that directory removes unlocked temporary files (see ``safe_directories.sweep``).
+that directory removes unlocked temporary files (see ``safe_directories.remove_abandoned_files``).
 """
 
 from __future__ import annotations
@@ -34,8 +34,9 @@ class NewFile:
     Attributes:
         owner: A user name or number; None for the process's own.
         group: A group name or number; None for the process's own.
-        inherits: Whether to copy the ACL and other extended attributes of the file that is replaced.
-        more: Chunks to write after ``content``, for data that should not be in memory at once. Iterated only once.
+        inherit_attributes: Whether to copy the ACL and other extended attributes of the file that is replaced.
+        extra_chunks: Chunks to write after ``content``, for data that should not be in memory at once. Iterated only
+            once.
     """
 
     path: str
@@ -43,8 +44,8 @@ class NewFile:
     mode: int = 0o600
     owner: str | None = None
     group: str | None = None
-    inherits: bool = False
-    more: Iterable[bytes] = field(default=(), repr=False)
+    inherit_attributes: bool = False
+    extra_chunks: Iterable[bytes] = field(default=(), repr=False)
 
 
 class Draft:
@@ -53,16 +54,16 @@ class Draft:
     def __init__(self, file: NewFile, directory: int, owner_ids: tuple[int, int]) -> None:
         """Write a temporary file in an open directory, with the uid and gid in ``owner_ids``."""
         self.file = file
-        self.folder = directory
+        self.directory = directory
         self.name = os.path.basename(file.path)
-        self.hidden: str | None = None
-        self.descriptor = self._open()
+        self.temporary_name: str | None = None
+        self.descriptor = self._create_temporary_file()
         try:
             os.fchown(self.descriptor, *owner_ids)
-            if file.inherits:
-                self._inherit()
+            if file.inherit_attributes:
+                self._inherit_attributes()
             os.fchmod(self.descriptor, file.mode)
-            for chunk in itertools.chain([file.content], file.more):
+            for chunk in itertools.chain([file.content], file.extra_chunks):
                 remaining = memoryview(chunk)
                 while remaining:
                     written = os.write(self.descriptor, remaining)
@@ -71,24 +72,24 @@ class Draft:
             self.close()
             raise
 
-    def _inherit(self) -> None:
+    def _inherit_attributes(self) -> None:
         """Copy the extended attributes of the file that will be replaced, if it exists."""
         try:
-            old = os.open(self.name, os.O_RDONLY | os.O_NONBLOCK | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=self.folder)
+            old = os.open(self.name, os.O_RDONLY | os.O_NONBLOCK | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=self.directory)
         except FileNotFoundError:
             return
         # Imported lazily, because most files are new.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes
 
         try:
-            extended_attributes.hand_on(old, self.descriptor, self.file.mode)
+            extended_attributes.copy_attributes(old, self.descriptor, self.file.mode)
         finally:
             os.close(old)
 
-    def _open(self) -> int:
+    def _create_temporary_file(self) -> int:
         """Create and lock the temporary file, without a name if possible, and return its descriptor."""
         try:
-            descriptor = os.open(".", os.O_WRONLY | os.O_CLOEXEC | os.O_TMPFILE, 0o600, dir_fd=self.folder)
+            descriptor = os.open(".", os.O_WRONLY | os.O_CLOEXEC | os.O_TMPFILE, 0o600, dir_fd=self.directory)
         except OSError as error:
             # These errors mean that the kernel or the file system (NFS, some overlays) lacks O_TMPFILE.
             if error.errno not in (errno.EOPNOTSUPP, errno.EISDIR, errno.ENOENT, errno.EINVAL):
@@ -101,13 +102,13 @@ class Draft:
                 return descriptor
             os.close(descriptor)
 
-        self.hidden, descriptor = safe_directories.create_hidden(self.folder)
+        self.temporary_name, descriptor = safe_directories.create_temporary_file(self.directory)
         return descriptor
 
     def link(self) -> bool:
         """Give the temporary file its final name, or return False if that name exists."""
         try:
-            self._link(self.name)
+            self._create_hard_link(self.name)
         except FileExistsError:
             return False
         except OSError as error:
@@ -117,31 +118,33 @@ class Draft:
     def rename(self) -> None:
         """Give the temporary file its final name, atomically replacing any existing file."""
         try:
-            if self.hidden is None:
-                temporary_name = safe_directories.make_hidden_name()
-                self._link(temporary_name)
-                self.hidden = temporary_name
-            os.rename(self.hidden, self.name, src_dir_fd=self.folder, dst_dir_fd=self.folder)
-            self.hidden = None
+            if self.temporary_name is None:
+                temporary_name = safe_directories.generate_temporary_name()
+                self._create_hard_link(temporary_name)
+                self.temporary_name = temporary_name
+            os.rename(self.temporary_name, self.name, src_dir_fd=self.directory, dst_dir_fd=self.directory)
+            self.temporary_name = None
         except OSError as error:
             raise explain_error(error, self.file.path) from error
 
-    def _link(self, name: str) -> None:
-        if self.hidden is None:
-            os.link(f"/proc/self/fd/{self.descriptor}", name, dst_dir_fd=self.folder, follow_symlinks=True)
+    def _create_hard_link(self, name: str) -> None:
+        if self.temporary_name is None:
+            os.link(f"/proc/self/fd/{self.descriptor}", name, dst_dir_fd=self.directory, follow_symlinks=True)
         else:
-            os.link(self.hidden, name, src_dir_fd=self.folder, dst_dir_fd=self.folder, follow_symlinks=False)
+            os.link(
+                self.temporary_name, name, src_dir_fd=self.directory, dst_dir_fd=self.directory, follow_symlinks=False
+            )
 
     def close(self) -> None:
         """Remove the temporary name, if there is one, and close the file."""
-        if self.hidden is not None:
+        if self.temporary_name is not None:
             with contextlib.suppress(FileNotFoundError):
-                os.unlink(self.hidden, dir_fd=self.folder)
+                os.unlink(self.temporary_name, dir_fd=self.directory)
         os.close(self.descriptor)
 
 
 @contextlib.contextmanager
-def drafts_of(files: Sequence[NewFile]) -> Iterator[tuple[list[Draft], list[int]]]:
+def create_drafts(files: Sequence[NewFile]) -> Iterator[tuple[list[Draft], list[int]]]:
     """Write and sync each file as a temporary file, and yield these with the descriptors of their directories."""
     with contextlib.ExitStack() as stack:
         directories: dict[str, int] = {}
@@ -149,9 +152,9 @@ def drafts_of(files: Sequence[NewFile]) -> Iterator[tuple[list[Draft], list[int]
         for file in files:
             parent = os.path.dirname(file.path)
             if parent not in directories:
-                safe_directories.make_missing(parent)
-                directories[parent] = stack.enter_context(safe_directories.opened(parent, to_write=True))
-                safe_directories.sweep(directories[parent])
+                safe_directories.create_if_missing(parent)
+                directories[parent] = stack.enter_context(safe_directories.open_directory(parent, for_writing=True))
+                safe_directories.remove_abandoned_files(directories[parent])
 
             owner_ids = file_owners.find_owner_ids(file.owner, file.group)
             try:

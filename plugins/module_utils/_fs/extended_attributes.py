@@ -16,11 +16,11 @@ import errno
 import os
 import struct
 
-_ACCESS = "system.posix_acl_access"
+_POSIX_ACL = "system.posix_acl_access"
 #: The attributes that users and security modules set. Others are internal to the file system, and are not copied.
-_KINDS = ("user.", "security.", "trusted.", _ACCESS, "system.nfs4_acl")
+_COPIED_PREFIXES = ("user.", "security.", "trusted.", _POSIX_ACL, "system.nfs4_acl")
 #: The kernel recomputes these from the file's content.
-_OF_CONTENT = ("security.ima", "security.evm")
+_DERIVED_FROM_CONTENT = ("security.ima", "security.evm")
 
 #: The kernel's encoding of an ACL: a version, then the tag, permissions and uid or gid of each entry.
 _VERSION = struct.Struct("<I")
@@ -31,24 +31,24 @@ _MASK = 0x10
 _OTHERS = 0x20
 
 
-def hand_on(source: int, target: int, mode: int) -> None:
+def copy_attributes(source: int, target: int, mode: int) -> None:
     """Copy the extended attributes of one open file to another, which has or will get this ``mode``.
 
     Raises:
         OSError: An attribute cannot be set. Skipping it could silently cut a service off from its key.
     """
-    existing = _read(target)
-    desired = _read(source)
-    if _ACCESS in existing and _ACCESS not in desired:
-        os.removexattr(target, _ACCESS)  # the directory's default ACL, which the source does not have
+    existing = _read_attributes(target)
+    desired = _read_attributes(source)
+    if _POSIX_ACL in existing and _POSIX_ACL not in desired:
+        os.removexattr(target, _POSIX_ACL)  # the directory's default ACL, which the source does not have
 
     for name, value in desired.items():
-        inherited = _set_mode(value, mode) if name == _ACCESS else value
+        inherited = _apply_mode_to_acl(value, mode) if name == _POSIX_ACL else value
         if existing.get(name) != inherited:
             os.setxattr(target, name, inherited)
 
 
-def _read(file: int) -> dict[str, bytes]:
+def _read_attributes(file: int) -> dict[str, bytes]:
     """Return those extended attributes of an open file that should be copied."""
     if not hasattr(os, "listxattr"):
         return {}
@@ -61,12 +61,12 @@ def _read(file: int) -> dict[str, bytes]:
 
     attributes = {}
     for name in names:
-        if name.startswith(_KINDS) and name not in _OF_CONTENT:
+        if name.startswith(_COPIED_PREFIXES) and name not in _DERIVED_FROM_CONTENT:
             attributes[name] = os.getxattr(file, name)
     return attributes
 
 
-def _set_mode(acl: bytes, mode: int) -> bytes:
+def _apply_mode_to_acl(acl: bytes, mode: int) -> bytes:
     """Return the POSIX ACL with these permission bits. As in chmod, the group bits set the mask if there is one."""
     entries = list(_ENTRY.iter_unpack(acl[_VERSION.size :]))
     has_mask = any(tag == _MASK for tag, _permissions, _entry_id in entries)

@@ -25,11 +25,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
-_PAUSE = 0.02
+_RETRY_SECONDS = 0.02
 #: Seconds to wait for a directory lock, whose holder only renames or removes files.
-_FOLDER_PATIENCE = 10.0
+_DIRECTORY_TIMEOUT = 10.0
 #: The errors of file systems that cannot lock directories (NFS).
-_NO_LOCKS = (errno.EBADF, errno.ENOLCK, errno.EOPNOTSUPP, errno.EINVAL)
+_UNSUPPORTED_ERRNOS = (errno.EBADF, errno.ENOLCK, errno.EOPNOTSUPP, errno.EINVAL)
 #: The process ID and path of each named lock that is held here.
 _held: set[tuple[int, str]] = set()
 
@@ -56,22 +56,22 @@ def hold(
         FileError: The state directory cannot be used.
     """
     locks_path = os.path.join(state_dir, "locks")
-    safe_directories.make_folder(state_dir, 0o700)
-    safe_directories.make_folder(locks_path, 0o700)
+    safe_directories.create_with_parents(state_dir, 0o700)
+    safe_directories.create_with_parents(locks_path, 0o700)
 
-    with safe_directories.opened(locks_path, to_write=True) as directory, contextlib.ExitStack() as locks:
+    with safe_directories.open_directory(locks_path, for_writing=True) as directory, contextlib.ExitStack() as locks:
         for subject in sorted(set(subjects)):
             name = prefix + hashlib.sha256(subject.encode()).hexdigest()[:32]
             lock = _NamedLock(directory, locks_path, name)
             if (os.getpid(), lock.path) in _held:
                 continue
-            if not _wait_for(lock.take, timeout):
-                raise build_error(subject, lock.holder())
+            if not _retry_until_timeout(lock.try_acquire, timeout):
+                raise build_error(subject, lock.describe_holder())
             locks.callback(lock.release)
         yield
 
 
-def lock_folders(directories: Sequence[int]) -> None:
+def lock_directories(directories: Sequence[int]) -> None:
     """Keep other runs from replacing or removing files in these open directories until the descriptors are closed.
 
     If the file system cannot lock directories, the comparison with a file's old content is the only guard.
@@ -86,30 +86,30 @@ def lock_folders(directories: Sequence[int]) -> None:
         by_inode[status.st_ino, status.st_dev] = directory
 
     def lock_all() -> bool:
-        return all(_lock_folder(by_inode[inode]) for inode in sorted(by_inode))
+        return all(_try_lock_directory(by_inode[inode]) for inode in sorted(by_inode))
 
-    if not _wait_for(lock_all, _FOLDER_PATIENCE):
+    if not _retry_until_timeout(lock_all, _DIRECTORY_TIMEOUT):
         raise FileError("another process holds the lock on the key directory; try again later")
 
 
-def _wait_for(attempt: Callable[[], bool], timeout: float) -> bool:
+def _retry_until_timeout(attempt: Callable[[], bool], timeout: float) -> bool:
     """Repeat ``attempt`` until it returns True or ``timeout`` seconds have passed, and return whether it succeeded."""
     deadline = time.monotonic() + timeout
     while not attempt():
         if time.monotonic() > deadline:
             return False
-        time.sleep(_PAUSE)
+        time.sleep(_RETRY_SECONDS)
     return True
 
 
-def _lock_folder(directory: int) -> bool:
+def _try_lock_directory(directory: int) -> bool:
     """Try to lock an open directory, and return False if it is busy. Missing support for locks counts as success."""
     try:
         fcntl.flock(directory, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         return False
     except OSError as error:
-        if error.errno not in _NO_LOCKS:
+        if error.errno not in _UNSUPPORTED_ERRNOS:
             raise safe_directories.explain_error(error, "the lock on the key directory") from error
     return True
 
@@ -118,16 +118,16 @@ class _NamedLock:
     """An exclusive lock on a lock file."""
 
     def __init__(self, directory: int, directory_path: str, name: str) -> None:
-        self._folder = directory
+        self._directory = directory
         self._name = name
         self._file = -1
         self.path = f"{directory_path}/{name}"
 
-    def take(self) -> bool:
+    def try_acquire(self) -> bool:
         """Acquire the lock if it is free, and return whether it was acquired."""
         flags = os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC
         try:
-            file = os.open(self._name, flags, 0o600, dir_fd=self._folder)
+            file = os.open(self._name, flags, 0o600, dir_fd=self._directory)
         except OSError as error:
             raise safe_directories.explain_error(error, self.path) from error
 
@@ -151,7 +151,7 @@ class _NamedLock:
             raise FileError(f"{self.path} is not a regular file: remove it, and find out who created it")
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            status_at_path = os.stat(self._name, dir_fd=self._folder, follow_symlinks=False)
+            status_at_path = os.stat(self._name, dir_fd=self._directory, follow_symlinks=False)
         except (BlockingIOError, FileNotFoundError):
             return False
         except OSError as error:
@@ -162,10 +162,10 @@ class _NamedLock:
         """Remove the lock file and then release the lock, so that waiting processes create a new file."""
         _held.discard((os.getpid(), self.path))
         with contextlib.suppress(OSError):
-            os.unlink(self._name, dir_fd=self._folder)
+            os.unlink(self._name, dir_fd=self._directory)
         os.close(self._file)
 
-    def holder(self) -> str:
+    def describe_holder(self) -> str:
         """Describe the process that holds the lock, for an error message."""
         pid = ""
         with contextlib.suppress(OSError, ValueError), open(self.path, encoding="ascii") as file:

@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictio
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 
 #: In check mode, the ID of a user or group that an earlier task would create. No file has this ID.
-_NOT_YET = 2**32 - 2
+_PLACEHOLDER_ID = 2**32 - 2
 
 
 def find_owner_ids(owner: str | None, group: str | None) -> tuple[int, int]:
@@ -26,25 +26,27 @@ def find_owner_ids(owner: str | None, group: str | None) -> tuple[int, int]:
     """
     uid = -1
     if owner is not None:
-        uid = _number(owner, "owner", "user", lambda name: pwd.getpwnam(name).pw_uid)
+        uid = _resolve_id(owner, "owner", "user", lambda name: pwd.getpwnam(name).pw_uid)
     gid = -1
     if group is not None:
-        gid = _number(group, "group", "group", lambda name: grp.getgrnam(name).gr_gid)
+        gid = _resolve_id(group, "group", "group", lambda name: grp.getgrnam(name).gr_gid)
     return uid, gid
 
 
-def _number(name: str, option: str, kind: str, get_id: Callable[[str], int]) -> int:
+def _resolve_id(name: str, option: str, kind: str, get_id: Callable[[str], int]) -> int:
     """Return the ID for a user or group name or number; ``option`` and ``kind`` are for the error message."""
     try:
         return get_id(name)
     except KeyError:
         if name.isascii() and name.isdigit() and int(name) < 2**32 - 1:
             return int(name)
-        _predictions.presume(FileError(f"{option}: there is no {kind} {name!r} on this host; create it first"))
-        return _NOT_YET
+        _predictions.raise_unless_check_mode(
+            FileError(f"{option}: there is no {kind} {name!r} on this host; create it first")
+        )
+        return _PLACEHOLDER_ID
 
 
-def check_may_give(uid: int, gid: int) -> None:
+def check_may_chown(uid: int, gid: int) -> None:
     """Raise FileError unless this process may create files with this owner and group (-1: its own)."""
     if os.geteuid() == 0:
         return

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from typing import BinaryIO
 
 #: MFD_CLOEXEC of memfd_create(2).
-_CLOSED_IN_PROGRAMS = 1
+_MFD_CLOEXEC = 1
 
 
 def create(name: str) -> int:
@@ -30,14 +30,14 @@ def create(name: str) -> int:
     descriptor = -1
     memfd_create = getattr(ctypes.CDLL(None, use_errno=True), "memfd_create", None)
     if memfd_create:
-        descriptor = memfd_create(name.encode(), _CLOSED_IN_PROGRAMS)
+        descriptor = memfd_create(name.encode(), _MFD_CLOEXEC)
     if descriptor < 0:
         raise OSError(ctypes.get_errno() or errno.ENOSYS, "this system does not support in-memory files")
     return descriptor
 
 
 @contextlib.contextmanager
-def opened(content: bytes) -> Iterator[BinaryIO]:
+def open_with_content(content: bytes) -> Iterator[BinaryIO]:
     """Yield an in-memory file with this content, positioned at its start, for a program that reads only files."""
     with os.fdopen(create("content"), "w+b") as file:
         file.write(content)

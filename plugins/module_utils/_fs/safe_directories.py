@@ -8,7 +8,7 @@ A directory is opened component by component, and a symbolic link is followed on
 so the owner of a parent directory cannot redirect what root writes. A world-writable directory without the sticky bit
 is refused. Afterwards only the descriptor is used, so the directory that was checked is the one that is used.
 
-``open_behind_links`` follows all links. It is only for reading, and its caller must validate the owners of the path.
+``open_through_links`` follows all links. It is only for reading, and its caller must validate the owners of the path.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from collections.abc import Iterator
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
 
-_LEFTOVER = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
+_TEMPORARY_NAME = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
 _O_PATH = getattr(os, "O_PATH", os.O_RDONLY)
 _LINK_LIMIT = 40
 
@@ -70,17 +70,17 @@ def explain_denied(path: str) -> FileError:
 
 
 @contextlib.contextmanager
-def opened(path: str, to_write: bool = False) -> Iterator[int]:
-    """Yield a directory's descriptor for ``dir_fd``; with ``to_write``, it can also be listed, locked and synced.
+def open_directory(path: str, for_writing: bool = False) -> Iterator[int]:
+    """Yield a directory's descriptor for ``dir_fd``; with ``for_writing``, it can also be listed, locked and synced.
 
     Raises:
         FileMissing: The directory does not exist.
         FileError: The path is not an accessible directory, contains another user's symbolic link, or (with
-            ``to_write``) is world-writable.
+            ``for_writing``) is world-writable.
     """
-    access = os.O_RDONLY if to_write else _O_PATH
+    access = os.O_RDONLY if for_writing else _O_PATH
     try:
-        directory = _walk(path, access)
+        directory = _open_by_components(path, access)
     except FileNotFoundError as error:
         raise FileMissing(f"{path}: the directory does not exist; create it first") from error
     except OSError as error:
@@ -88,7 +88,7 @@ def opened(path: str, to_write: bool = False) -> Iterator[int]:
 
     try:
         mode = os.fstat(directory).st_mode
-        if to_write and _lets_anyone_rename(mode):
+        if for_writing and _lets_anyone_rename(mode):
             raise FileError(f"{path}: the directory is world-writable; remove that permission (chmod o-w)")
         yield directory
     finally:
@@ -100,7 +100,7 @@ def _lets_anyone_rename(mode: int) -> bool:
     return bool(mode & stat.S_IWOTH) and not mode & stat.S_ISVTX
 
 
-def open_behind_links(path: str, flags: int) -> tuple[int, dict[int, str]]:
+def open_through_links(path: str, flags: int) -> tuple[int, dict[int, str]]:
     """Open a file through symbolic links, and return its descriptor and the users who could redirect the path.
 
     The mapping gives, by uid, a path component that this user owns, and for -1 a world-writable directory. Each
@@ -111,7 +111,7 @@ def open_behind_links(path: str, flags: int) -> tuple[int, dict[int, str]]:
     """
     owners: dict[int, str] = {}
     try:
-        file = _follow(path, flags, owners)
+        file = _follow_links(path, flags, owners)
     except FileNotFoundError as error:
         raise FileError(f"{path}: it is a dangling symbolic link; fix the link") from error
     except OSError as error:
@@ -119,11 +119,11 @@ def open_behind_links(path: str, flags: int) -> tuple[int, dict[int, str]]:
     return file, owners
 
 
-def _follow(path: str, flags: int, owners: dict[int, str]) -> int:
+def _follow_links(path: str, flags: int, owners: dict[int, str]) -> int:
     """Open the file at the end of a chain of symbolic links, and add the owners of the path to ``owners``."""
     for _hop in range(_LINK_LIMIT):
         parent, name = os.path.split(path)
-        with _closing(_walk(parent, _O_PATH, owners)) as directory:
+        with _closing(_open_by_components(parent, _O_PATH, owners)) as directory:
             owner, target = _read_link(name, directory)
             if target is None:
                 return os.open(name, flags | os.O_NOFOLLOW, dir_fd=directory)
@@ -160,7 +160,7 @@ def _closing(descriptor: int) -> Iterator[int]:
         os.close(descriptor)
 
 
-def _walk(path: str, access: int, owners: dict[int, str] | None = None) -> int:
+def _open_by_components(path: str, access: int, owners: dict[int, str] | None = None) -> int:
     """Open a directory component by component, and return its descriptor.
 
     Without ``owners``, other users' symbolic links are refused. With it, all links are followed, and the owners of
@@ -175,7 +175,7 @@ def _walk(path: str, access: int, owners: dict[int, str] | None = None) -> int:
             status = os.stat(name, dir_fd=current, follow_symlinks=False)
             if stat.S_ISLNK(status.st_mode):
                 link_count += 1
-                target = _link(name, current, status, link_count, path, owners)
+                target = _check_and_read_link(name, current, status, link_count, path, owners)
                 components.extendleft(reversed(_split_path(target)))
                 if not target.startswith("/"):
                     continue
@@ -186,7 +186,7 @@ def _walk(path: str, access: int, owners: dict[int, str] | None = None) -> int:
             os.close(current)
             current = child
             if owners is not None:
-                _note_owner(owners, name, os.fstat(current))
+                _record_directory_owner(owners, name, os.fstat(current))
         return os.open(".", access | os.O_DIRECTORY | os.O_CLOEXEC, dir_fd=current)
     finally:
         os.close(current)
@@ -196,14 +196,14 @@ def _split_path(path: str) -> list[str]:
     return [name for name in path.split("/") if name not in ("", ".")]
 
 
-def _note_owner(owners: dict[int, str], name: str, status: os.stat_result) -> None:
+def _record_directory_owner(owners: dict[int, str], name: str, status: os.stat_result) -> None:
     """Add a directory's name to ``owners`` under its uid, and also under -1 if it is world-writable."""
     owners.setdefault(status.st_uid, name)
     if _lets_anyone_rename(status.st_mode):
         owners.setdefault(-1, name)
 
 
-def _link(
+def _check_and_read_link(
     name: str, directory: int, status: os.stat_result, link_count: int, path: str, owners: dict[int, str] | None
 ) -> str:
     """Return a symbolic link's target. Add its owner to ``owners``; if that is None, refuse another user's link."""
@@ -223,10 +223,10 @@ def check_writable(path: str) -> None:
     if not os.path.lexists(path):
         path = os.path.dirname(path)
     if not os.path.lexists(path):
-        _predictions.presume(FileMissing(f"{path}: the directory does not exist; create it first"))
+        _predictions.raise_unless_check_mode(FileMissing(f"{path}: the directory does not exist; create it first"))
         return
 
-    with opened(path, to_write=True) as directory:
+    with open_directory(path, for_writing=True) as directory:
         if os.fstatvfs(directory).f_flag & os.ST_RDONLY:
             raise FileError(f"{path}: the file system is read-only; use another directory")
         effective_ids = os.access in os.supports_effective_ids
@@ -234,7 +234,7 @@ def check_writable(path: str) -> None:
             raise explain_denied(path)
 
 
-def make_missing(path: str) -> None:
+def create_if_missing(path: str) -> None:
     """Create a directory if it is missing, but not its parents.
 
     A mistyped path or an unmounted file system thus causes an error instead of a new tree. Other users may traverse
@@ -244,10 +244,10 @@ def make_missing(path: str) -> None:
         FileMissing: The parent does not exist either.
     """
     if not os.path.lexists(path):
-        _make_folder(os.path.dirname(path), os.path.basename(path), 0o711)
+        _create_directory(os.path.dirname(path), os.path.basename(path), 0o711)
 
 
-def make_folder(path: str, mode: int) -> None:
+def create_with_parents(path: str, mode: int) -> None:
     """Create a directory and its missing parents, durably and with ``mode``.
 
     Raises:
@@ -258,8 +258,8 @@ def make_folder(path: str, mode: int) -> None:
         existing = os.stat(path)
     except FileNotFoundError:
         if not os.path.isdir(parent):
-            make_folder(parent, mode)
-        _make_folder(parent, name, mode)
+            create_with_parents(parent, mode)
+        _create_directory(parent, name, mode)
         return
     except OSError as error:
         raise explain_error(error, path) from error
@@ -269,9 +269,9 @@ def make_folder(path: str, mode: int) -> None:
         raise FileError(f"{path}: the directory belongs to another user; use another directory")
 
 
-def _make_folder(parent: str, name: str, mode: int) -> None:
+def _create_directory(parent: str, name: str, mode: int) -> None:
     """Create one directory durably, regardless of the umask."""
-    with opened(parent, to_write=True) as directory:
+    with open_directory(parent, for_writing=True) as directory:
         try:
             # A concurrent run may have created the same directory.
             with contextlib.suppress(FileExistsError):
@@ -291,16 +291,16 @@ def _undo_umask(directory: int, mode: int) -> None:
         os.fchmod(directory, actual | mode)
 
 
-def make_hidden_name() -> str:
+def generate_temporary_name() -> str:
     """Return a random, hidden name for a temporary file."""
     return f".keyops-{secrets.token_hex(8)}.tmp"
 
 
-def create_hidden(directory: int) -> tuple[str, int]:
+def create_temporary_file(directory: int) -> tuple[str, int]:
     """Create a temporary file, lock it against cleanup by other runs, and return its name and descriptor."""
     flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
     while True:
-        name = make_hidden_name()
+        name = generate_temporary_name()
         file = os.open(name, flags, 0o600, dir_fd=directory)
         fcntl.flock(file, fcntl.LOCK_EX)
         # Another run may have removed the file before it was locked.
@@ -309,15 +309,15 @@ def create_hidden(directory: int) -> tuple[str, int]:
         os.close(file)
 
 
-def is_leftover(name: str) -> bool:
+def is_temporary_name(name: str) -> bool:
     """Return whether a name is that of one of this collection's temporary files, whether in use or abandoned."""
-    return _LEFTOVER.fullmatch(name) is not None
+    return _TEMPORARY_NAME.fullmatch(name) is not None
 
 
-def sweep(directory: int) -> None:
+def remove_abandoned_files(directory: int) -> None:
     """Remove abandoned temporary files from an open directory. A running writer holds a lock on its file."""
     for name in os.listdir(directory):
-        if is_leftover(name):
+        if is_temporary_name(name):
             # Skip a file that is locked, belongs to another user, or is just being removed by its writer.
             with contextlib.suppress(OSError):
                 _remove_unlocked(name, directory)

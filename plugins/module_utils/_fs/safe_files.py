@@ -29,14 +29,14 @@ from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, file_owners, safe_directories
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile, drafts_of, sync
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile, create_drafts, sync
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
 #: Private keys and our own formats are far smaller.
 DEFAULT_LIMIT = 1024 * 1024
 #: The number of files written at once, each with an open descriptor (the usual limit of a process is 1024).
-_BATCH = 256
-_READ = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
+_BATCH_SIZE = 256
+_READ_FLAGS = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
 
 
 @dataclass(frozen=True)
@@ -53,12 +53,12 @@ class ExistingFile:
     @property
     def owner(self) -> str:
         """The name of the file's owner, or the uid if it has no name."""
-        return _make_name(pwd.getpwuid, self.uid, "pw_name")
+        return _get_account_name(pwd.getpwuid, self.uid, "pw_name")
 
     @property
     def group(self) -> str:
         """The name of the file's group, or the gid if it has no name."""
-        return _make_name(grp.getgrgid, self.gid, "gr_name")
+        return _get_account_name(grp.getgrgid, self.gid, "gr_name")
 
 
 def read_file(path: str, limit: int = DEFAULT_LIMIT, follow_links: bool = False) -> bytes:
@@ -84,7 +84,7 @@ def read_existing(path: str, limit: int = DEFAULT_LIMIT, follow_links: bool = Fa
     resolved_path = os.path.realpath(path) if follow_links else path
     parent, name = os.path.split(resolved_path)
     try:
-        with safe_directories.opened(parent) as directory:
+        with safe_directories.open_directory(parent) as directory:
             return _read_at(directory, name, path, limit)
     except FileMissing:
         return None
@@ -102,18 +102,18 @@ def read_key_file(path: str, limit: int = DEFAULT_LIMIT) -> ExistingFile | None:
     if not os.path.islink(path):
         return read_existing(path, limit)
 
-    file, path_owners = safe_directories.open_behind_links(path, _READ)
+    file, path_owners = safe_directories.open_through_links(path, _READ_FLAGS)
     with _closing(file):
         file_owner = os.fstat(file).st_uid
         untrusted = path_owners.keys() - {0, os.geteuid(), file_owner}
         if untrusted:
             uid = next(iter(untrusted))
-            who = "everybody may write to" if uid < 0 else f"{_make_name(pwd.getpwuid, uid, 'pw_name')} owns"
+            who = "everybody may write to" if uid < 0 else f"{_get_account_name(pwd.getpwuid, uid, 'pw_name')} owns"
             raise FileError(
                 f"{path}: this symbolic link could be redirected to another key, because {who} {path_owners[uid]!r} on "
                 "its path. Give the path of the file itself, or let only root or the key's owner control that path"
             )
-        return _read_open(file, path, limit)
+        return _read_open_file(file, path, limit)
 
 
 def write_new(files: Sequence[NewFile]) -> list[bool]:
@@ -123,9 +123,9 @@ def write_new(files: Sequence[NewFile]) -> list[bool]:
         FileError: A directory, owner or group is unusable, or the disk is full; that batch of files was not created.
     """
     created: list[bool] = []
-    for start in range(0, len(files), _BATCH):
-        batch = files[start : start + _BATCH]
-        with drafts_of(batch) as (drafts, directories):
+    for start in range(0, len(files), _BATCH_SIZE):
+        batch = files[start : start + _BATCH_SIZE]
+        with create_drafts(batch) as (drafts, directories):
             for draft in drafts:
                 was_created = draft.link()
                 created.append(was_created)
@@ -151,15 +151,15 @@ def replace_all(files: Sequence[NewFile], observed: Sequence[ExistingFile | None
     Raises:
         FileError: As for ``write_new``, or a file has changed since it was read; the files before it were replaced.
     """
-    for start in range(0, len(files), _BATCH):
-        with drafts_of(files[start : start + _BATCH]) as (drafts, directories):
-            file_locks.lock_folders(directories)
-            snapshots = observed[start : start + _BATCH]
+    for start in range(0, len(files), _BATCH_SIZE):
+        with create_drafts(files[start : start + _BATCH_SIZE]) as (drafts, directories):
+            file_locks.lock_directories(directories)
+            snapshots = observed[start : start + _BATCH_SIZE]
             if not snapshots:
                 snapshots = [None] * len(drafts)
             for draft, snapshot in zip(drafts, snapshots):
                 if observed:
-                    _check_unchanged(draft.folder, draft.name, draft.file.path, snapshot)
+                    _check_unchanged(draft.directory, draft.name, draft.file.path, snapshot)
                 draft.rename()
             sync(directories)
 
@@ -174,8 +174,8 @@ def remove(path: str, observed: ExistingFile | None = None) -> None:
         FileError: The file cannot be removed, or has changed since it was read.
     """
     parent, name = os.path.split(path)
-    with safe_directories.opened(parent, to_write=True) as directory:
-        file_locks.lock_folders([directory])
+    with safe_directories.open_directory(parent, for_writing=True) as directory:
+        file_locks.lock_directories([directory])
         if observed is not None:
             _check_unchanged(directory, name, path, observed)
         try:
@@ -186,25 +186,25 @@ def remove(path: str, observed: ExistingFile | None = None) -> None:
             raise explain_error(error, path) from error
 
 
-def make_private_folder(path: str) -> None:
+def create_private_directory(path: str) -> None:
     """Create a directory and its missing parents, durably and with mode 0700.
 
     Raises:
         FileError: The directory cannot be created, or exists and belongs to another user.
     """
-    safe_directories.make_folder(path, 0o700)
+    safe_directories.create_with_parents(path, 0o700)
 
 
-def sweep_leftovers(path: str) -> None:
+def remove_abandoned_files(path: str) -> None:
     """Remove the temporary files that killed runs left in a directory. An unwritable one has none, and is skipped."""
-    with contextlib.suppress(FileError, OSError), safe_directories.opened(path, to_write=True) as directory:
-        safe_directories.sweep(directory)
+    with contextlib.suppress(FileError, OSError), safe_directories.open_directory(path, for_writing=True) as directory:
+        safe_directories.remove_abandoned_files(directory)
 
 
 def check_target(path: str, owner: str | None = None, group: str | None = None) -> None:
     """Raise FileError unless a file with this owner and group can be written at the path. Nothing is changed."""
     uid, gid = file_owners.find_owner_ids(owner, group)
-    file_owners.check_may_give(uid, gid)
+    file_owners.check_may_chown(uid, gid)
     safe_directories.check_writable(os.path.dirname(path))
     # Only for root: other users can replace a file to which they may not write.
     if os.geteuid() == 0 and os.path.isfile(path) and not os.access(path, os.W_OK):
@@ -219,7 +219,7 @@ class Protection(TypedDict):
     group: str | None
 
 
-def choose_next_protection(
+def choose_replacement_protection(
     existing: ExistingFile, mode: int | None, owner: str | None, group: str | None
 ) -> Protection:
     """Return the mode, owner and group for a file's replacement: as given, or for None those of the existing file.
@@ -240,7 +240,7 @@ def choose_next_protection(
     return {"mode": mode, "owner": owner, "group": group}
 
 
-def needs_attributes(existing: ExistingFile, mode: int | None, owner: str | None, group: str | None) -> bool:
+def needs_attribute_change(existing: ExistingFile, mode: int | None, owner: str | None, group: str | None) -> bool:
     """Return whether a file's mode, owner or group differs from the given one; None matches any.
 
     Raises:
@@ -260,17 +260,21 @@ def needs_attributes(existing: ExistingFile, mode: int | None, owner: str | None
         uid = -1
     if gid == existing.gid:
         gid = -1
-    file_owners.check_may_give(uid, gid)
+    file_owners.check_may_chown(uid, gid)
     return True
 
 
 def set_attributes(
-    existing: ExistingFile, mode: int | None, owner: str | None, group: str | None, like: str | None = None
+    existing: ExistingFile,
+    mode: int | None,
+    owner: str | None,
+    group: str | None,
+    extended_attributes_from: str | None = None,
 ) -> None:
     """Set the mode, owner and group of a file that was read before; None leaves a value unchanged.
 
     Args:
-        like: The path of a file whose extended attributes are copied too.
+        extended_attributes_from: The path of a file whose extended attributes are copied too.
 
     Raises:
         FileError: This process may not change the file, or the file has changed since it was read.
@@ -280,18 +284,18 @@ def set_attributes(
         mode = existing.mode
 
     parent, name = os.path.split(existing.path)
-    with safe_directories.opened(parent) as directory:
+    with safe_directories.open_directory(parent) as directory:
         _check_unchanged(directory, name, existing.path, existing)
         try:
-            with _closing(os.open(name, _READ | os.O_NOFOLLOW, dir_fd=directory)) as file:
+            with _closing(os.open(name, _READ_FLAGS | os.O_NOFOLLOW, dir_fd=directory)) as file:
                 status = os.fstat(file)
                 if status.st_nlink != 1 or status.st_uid != existing.uid:
                     raise FileError(f"{existing.path}: another process changed it meanwhile; run again")
                 # Narrow the mode first, so that the new owner or group never has the old, wider permissions.
                 os.fchmod(file, mode & existing.mode)
                 os.fchown(file, uid, gid)
-                if like is not None:
-                    _copy_extended_attributes(like, file, mode)
+                if extended_attributes_from is not None:
+                    _copy_extended_attributes(extended_attributes_from, file, mode)
                 os.fchmod(file, mode)
                 os.fsync(file)
         except OSError as error:
@@ -303,10 +307,10 @@ def _copy_extended_attributes(source_path: str, target: int, mode: int) -> None:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes
 
     parent, name = os.path.split(source_path)
-    with safe_directories.opened(parent) as directory:
-        source = os.open(name, _READ | os.O_NOFOLLOW, dir_fd=directory)
+    with safe_directories.open_directory(parent) as directory:
+        source = os.open(name, _READ_FLAGS | os.O_NOFOLLOW, dir_fd=directory)
     with _closing(source):
-        extended_attributes.hand_on(source, target, mode)
+        extended_attributes.copy_attributes(source, target, mode)
 
 
 @contextlib.contextmanager
@@ -320,16 +324,16 @@ def _closing(descriptor: int) -> Iterator[int]:
 def _read_at(directory: int, name: str, path: str, limit: int) -> ExistingFile | None:
     """Read a file in an open directory without following a symbolic link; return None if it does not exist."""
     try:
-        file = os.open(name, _READ | os.O_NOFOLLOW, dir_fd=directory)
+        file = os.open(name, _READ_FLAGS | os.O_NOFOLLOW, dir_fd=directory)
     except FileNotFoundError:
         return None
     except OSError as error:
         raise explain_error(error, path) from error
     with _closing(file):
-        return _read_open(file, path, limit)
+        return _read_open_file(file, path, limit)
 
 
-def _read_open(file: int, path: str, limit: int) -> ExistingFile:
+def _read_open_file(file: int, path: str, limit: int) -> ExistingFile:
     """Read an open file, or raise FileError unless it is a regular file of at most ``limit`` bytes."""
     status = os.fstat(file)
     if stat.S_ISDIR(status.st_mode):
@@ -337,7 +341,7 @@ def _read_open(file: int, path: str, limit: int) -> ExistingFile:
     if not stat.S_ISREG(status.st_mode):
         raise FileError(f"{path}: it is not a regular file")
     try:
-        content = _read_all(file, limit)
+        content = _read_bounded(file, limit)
     except OSError as error:
         raise explain_error(error, path) from error
     if len(content) > limit:
@@ -346,7 +350,7 @@ def _read_open(file: int, path: str, limit: int) -> ExistingFile:
     return ExistingFile(path, content, mode, status.st_uid, status.st_gid, status.st_nlink)
 
 
-def _read_all(file: int, limit: int) -> bytes:
+def _read_bounded(file: int, limit: int) -> bytes:
     """Read up to ``limit`` + 1 bytes, so that the caller can detect a file that is too large."""
     chunks = []
     remaining = limit + 1
@@ -362,18 +366,18 @@ def _read_all(file: int, limit: int) -> bytes:
 def _check_unchanged(directory: int, name: str, path: str, observed: ExistingFile | None) -> None:
     """Raise FileError if a file has changed since it was read; None means that it did not exist."""
     current = _read_at(directory, name, path, DEFAULT_LIMIT)
-    if _read_state(current) != _read_state(observed):
+    if _build_comparison_key(current) != _build_comparison_key(observed):
         raise FileError(f"{path}: another process changed it meanwhile; run again")
 
 
-def _read_state(file: ExistingFile | None) -> tuple[bytes, int, int, int] | None:
+def _build_comparison_key(file: ExistingFile | None) -> tuple[bytes, int, int, int] | None:
     """Return a file's digest, mode, uid and gid. All are compared, because its replacement copies mode and owner."""
     if file is None:
         return None
     return hashlib.sha256(file.content).digest(), file.mode, file.uid, file.gid
 
 
-def _make_name(get_entry: Callable[[int], object], number: int, attribute: str) -> str:
+def _get_account_name(get_entry: Callable[[int], object], number: int, attribute: str) -> str:
     """Return the user or group name for a uid or gid, or the number if it has no name."""
     try:
         return getattr(get_entry(number), attribute)

@@ -21,8 +21,8 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Optional, Protocol
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
-    USUAL,
-    check_new,
+    DEFAULT_BY_USAGE,
+    check_can_generate,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -36,12 +36,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.token_options import TokenWish
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.token_options import TokenSpec
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
 #: The options that apply only to tokens or only to files, each with the values that have no effect.
-_OF_TOKENS: dict[str, list[object]] = {
+_TOKEN_ONLY_OPTIONS: dict[str, list[object]] = {
     "pin": [None],
     "archive": ["possible"],
     "unwrap": [False],
@@ -49,11 +49,16 @@ _OF_TOKENS: dict[str, list[object]] = {
     "accept_findings": [[]],
     "sealed": [True],
 }
-_OF_FILES: dict[str, list[object]] = {"passphrase": [None], "mode": [None, "0600"], "owner": [None], "group": [None]}
+_FILE_ONLY_OPTIONS: dict[str, list[object]] = {
+    "passphrase": [None],
+    "mode": [None, "0600"],
+    "owner": [None],
+    "group": [None],
+}
 
 
 @dataclass(frozen=True)
-class Wish:
+class KeySpec:
     """The desired state of a key: one validated item of the option ``keys``.
 
     Attributes:
@@ -77,7 +82,7 @@ class Wish:
     group: str | None
     destroy_unarchived: bool
     lost: str
-    token: TokenWish | None = None
+    token: TokenSpec | None = None
     certificate: str | None = None
     is_bundle: bool = False
     certificates: tuple[str, ...] = ()
@@ -85,10 +90,10 @@ class Wish:
     @property
     def new_algorithm(self) -> str:
         """The algorithm of a newly generated key."""
-        return self.algorithm or USUAL[self.usage]
+        return self.algorithm or DEFAULT_BY_USAGE[self.usage]
 
     @property
-    def token_spec(self) -> TokenWish:
+    def token_spec(self) -> TokenSpec:
         """The token options, for code that handles only keys on tokens."""
         if self.token is None:
             raise AssertionError("only keys on tokens come here")
@@ -113,7 +118,7 @@ class ExistingKey:
     token: Pair | None = field(default=None, repr=False, compare=False)
 
     @property
-    def present_file(self) -> safe_files.ExistingFile:
+    def required_file(self) -> safe_files.ExistingFile:
         """The key file, for code that handles only files."""
         if self.file is None:
             raise AssertionError("only keys in files come here")
@@ -137,7 +142,7 @@ class Decision:
         removal, permit: For ``replace`` and ``remove``, the risk of destroying the existing key, and the permission.
     """
 
-    wish: Wish
+    spec: KeySpec
     existing: ExistingKey | None
     action: str
     warning: str | None = None
@@ -145,14 +150,14 @@ class Decision:
     permit: key_removal.Permit | None = None
 
     @property
-    def present_permit(self) -> key_removal.Permit:
+    def required_permit(self) -> key_removal.Permit:
         """The permit, for actions that destroy the existing key."""
         if self.permit is None:
             raise AssertionError("no key is destroyed without a permit")
         return self.permit
 
     @property
-    def present_key(self) -> ExistingKey:
+    def required_key(self) -> ExistingKey:
         """The existing key, for actions that need one."""
         if self.existing is None:
             raise AssertionError("only actions on an existing key come here")
@@ -166,36 +171,36 @@ AppliedDecision = tuple[Decision, Optional[ExistingKey]]
 class KeyStorage(Protocol):
     """The operations that differ between key files and tokens; ``Files`` and ``Tokens`` document them."""
 
-    def survey(self, specs: Sequence[Wish]) -> list[ExistingKey | None]: ...
+    def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]: ...
 
-    def unprotected(self, spec: Wish, existing: ExistingKey) -> list[str]: ...
+    def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]: ...
 
-    def adjusts(self, spec: Wish, existing: ExistingKey) -> bool: ...
+    def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool: ...
 
-    def kept_open(self, spec: Wish, existing: ExistingKey) -> list[str]: ...
+    def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]: ...
 
-    def check(self, decision: Decision) -> None: ...
+    def check_decision(self, decision: Decision) -> None: ...
 
-    def prove(self, spec: Wish, existing: ExistingKey) -> bytes | None: ...
+    def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None: ...
 
-    def carry_out(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]: ...
+    def apply_decisions(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]: ...
 
 
-def read_wishes(items: Sequence[KeyItem]) -> list[Wish]:
+def read_key_specs(items: Sequence[KeyItem]) -> list[KeySpec]:
     """Validate the items of the option ``keys``, and return the desired state of each key.
 
     Raises:
         OptionError: An item is invalid, or two items name the same key.
     """
-    specs: list[Wish] = []
+    specs: list[KeySpec] = []
     indexes: dict[object, int] = {}
     for index, item in enumerate(items):
         try:
-            spec = _read_wish(item)
+            spec = _read_key_spec(item)
         except KeyopsError as error:
             raise type(error)(f"keys[{index}].{error}") from error
 
-        location = _identify_place(spec)
+        location = _identify_location(spec)
         if location in indexes:
             raise OptionError(
                 f"keys[{index}].key: {spec.key} is also the key of keys[{indexes[location]}]; name it once"
@@ -205,7 +210,7 @@ def read_wishes(items: Sequence[KeyItem]) -> list[Wish]:
     return specs
 
 
-def _identify_place(spec: Wish) -> object:
+def _identify_location(spec: KeySpec) -> object:
     """Return a value that identifies the key's location. Two names for one token are detected only at login."""
     if spec.token is not None:
         uri = spec.token.uri
@@ -214,30 +219,30 @@ def _identify_place(spec: Wish) -> object:
     return os.path.join(os.path.realpath(directory), name)
 
 
-def _read_wish(item: KeyItem) -> Wish:
+def _read_key_spec(item: KeyItem) -> KeySpec:
     """Validate one item of the option ``keys``, and return the key's desired state."""
     location = reference.parse(item["key"])
     if item["state"] == "present":
         if item["usage"] is None:
             raise OptionError("usage: is missing; a key with state: present needs it")
-        check_new(item["algorithm"] or USUAL[item["usage"]], item["usage"])
+        check_can_generate(item["algorithm"] or DEFAULT_BY_USAGE[item["usage"]], item["usage"])
     if location.uri:
-        _refuse_options(item, _OF_FILES, "a key file")
+        _refuse_options(item, _FILE_ONLY_OPTIONS, "a key file")
     else:
-        _refuse_options(item, _OF_TOKENS, "a key on a token")
+        _refuse_options(item, _TOKEN_ONLY_OPTIONS, "a key on a token")
     check_new_passphrase(item["passphrase"])
     if item["certificate"] and not os.path.isabs(item["certificate"]):
         raise OptionError(f"certificate: {item['certificate']!r} is not an absolute path")
 
-    return Wish(
+    return KeySpec(
         key=item["key"],
         path=location.path,
         usage=item["usage"] or "",
         algorithm=item["algorithm"] or "",
         mode=None if item["mode"] is None else read_mode(item["mode"]),
-        token=_read_token_wish(item, location.uri) if location.uri else None,
+        token=_read_token_spec(item, location.uri) if location.uri else None,
         certificate=item["certificate"],
-        is_bundle=key_bundles.is_wanted(item),
+        is_bundle=key_bundles.is_requested(item),
         certificates=tuple(item["certificates"]),
         state=item["state"],
         regenerate=item["regenerate"],
@@ -256,14 +261,14 @@ def _refuse_options(item: KeyItem, options: dict[str, list[object]], kind: str) 
             raise OptionError(f"{name}: applies only to {kind}; leave it out")
 
 
-def _read_token_wish(item: KeyItem, uri: TokenUri) -> TokenWish:
+def _read_token_spec(item: KeyItem, uri: TokenUri) -> TokenSpec:
     # Not at the top: key files need no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import token_options
 
     return token_options.read(item, uri)
 
 
-def decide(spec: Wish, existing: ExistingKey | None, storage: KeyStorage, is_expected: bool) -> Decision:
+def decide(spec: KeySpec, existing: ExistingKey | None, storage: KeyStorage, is_expected: bool) -> Decision:
     """Choose the action that brings a key to its desired state, without changing anything.
 
     Args:
@@ -281,8 +286,8 @@ def decide(spec: Wish, existing: ExistingKey | None, storage: KeyStorage, is_exp
         return Decision(spec, None, "create")
 
     key_differences = list_differences(spec, existing)
-    protection_differences = storage.unprotected(spec, existing)
-    if _is_replaced(spec.regenerate, key_differences, protection_differences):
+    protection_differences = storage.list_protection_differences(spec, existing)
+    if _requires_replacement(spec.regenerate, key_differences, protection_differences):
         return Decision(spec, existing, "replace")
 
     differences = "; ".join(key_differences + protection_differences)
@@ -301,13 +306,15 @@ def decide(spec: Wish, existing: ExistingKey | None, storage: KeyStorage, is_exp
     warnings = []
     if differences:
         warnings.append(f"the key was kept although it does not match: {differences}")
-    warnings += storage.kept_open(spec, existing)
+    warnings += storage.list_access_warnings(spec, existing)
     warning = f"{spec.key}: {'; '.join(warnings)}" if warnings else None
-    action = "adjust" if storage.adjusts(spec, existing) else "keep"
+    action = "adjust" if storage.needs_adjustment(spec, existing) else "keep"
     return Decision(spec, existing, action, warning)
 
 
-def _is_replaced(regenerate: str, key_differences: Sequence[str], protection_differences: Sequence[str]) -> bool:
+def _requires_replacement(
+    regenerate: str, key_differences: Sequence[str], protection_differences: Sequence[str]
+) -> bool:
     """Return whether the option ``regenerate`` requires replacing a key with these differences."""
     if regenerate == "partial_idempotence":
         return bool(key_differences)
@@ -316,7 +323,7 @@ def _is_replaced(regenerate: str, key_differences: Sequence[str], protection_dif
     return regenerate == "always"
 
 
-def list_differences(spec: Wish, existing: ExistingKey) -> list[str]:
+def list_differences(spec: KeySpec, existing: ExistingKey) -> list[str]:
     """Describe how the existing key's algorithm and usage differ from the desired ones."""
     differences = []
     if spec.algorithm and existing.facts.algorithm != spec.algorithm:
@@ -331,7 +338,7 @@ def list_differences(spec: Wish, existing: ExistingKey) -> list[str]:
 def add_removals(decisions: Sequence[Decision], state_dir: str) -> list[Decision]:
     """Return the decisions, adding to each one that destroys a key whether the key may have encrypted data."""
     indexes = [index for index, decision in enumerate(decisions) if decision.action in ("replace", "remove")]
-    candidates = [_make_candidate(decisions[index]) for index in indexes]
+    candidates = [_build_removal_candidate(decisions[index]) for index in indexes]
     removals = key_removal.inspect(candidates, state_dir)
 
     result = list(decisions)
@@ -340,17 +347,17 @@ def add_removals(decisions: Sequence[Decision], state_dir: str) -> list[Decision
     return result
 
 
-def _make_candidate(decision: Decision) -> key_removal.Candidate:
+def _build_removal_candidate(decision: Decision) -> key_removal.Candidate:
     """Describe a key that is to be destroyed, with the certificates that show how it was used."""
-    spec = decision.wish
-    facts = decision.present_key.facts
+    spec = decision.spec
+    facts = decision.required_key.facts
     certificates = list(spec.certificates)
     embedded = []
     if spec.is_bundle:
         # Not at the top: few keys share a file with their certificate.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 
-        embedded = certificate_files.read_own(spec.path, facts.key_id, spec.passphrase)
+        embedded = certificate_files.read_key_certificates(spec.path, facts.key_id, spec.passphrase)
     elif spec.certificate:
         certificates.append(spec.certificate)
 

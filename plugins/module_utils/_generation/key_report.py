@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
 )
 
 #: By planned action, its name in the result.
-_WORDS = {
+_REPORTED_ACTIONS = {
     "create": "created",
     "keep": "kept",
     "adjust": "adjusted",
@@ -37,10 +37,10 @@ _WORDS = {
     "none": "absent",
     "lose": "lost",
 }
-_NOTHING = KeyDescription(
+_NO_KEY = KeyDescription(
     key_id=None, algorithm=None, usage=None, public_key=None, encrypted=None, mode=None, owner=None, group=None
 )
-_DIFF = ("key_id", "algorithm", "usage", "encrypted", "mode", "owner", "group", "object_id")
+_DIFF_MEMBERS = ("key_id", "algorithm", "usage", "encrypted", "mode", "owner", "group", "object_id")
 
 
 class _Protection(TypedDict):
@@ -60,10 +60,10 @@ class Outcome:
     after: dict[str, object]
 
 
-def report_done(decision: Decision, current_key: ExistingKey | None) -> Outcome:
+def report_applied(decision: Decision, current_key: ExistingKey | None) -> Outcome:
     """Return the result row and diff of an applied decision. A removed key is described as it was."""
     described_key = decision.existing if decision.action == "remove" else current_key
-    return _make_outcome(decision, _describe_key(described_key))
+    return _build_outcome(decision, _describe_key(described_key))
 
 
 def report_predicted(decision: Decision) -> Outcome:
@@ -71,12 +71,12 @@ def report_predicted(decision: Decision) -> Outcome:
     facts = _describe_key(decision.existing)
     if decision.action in ("create", "replace", "adjust"):
         facts = _predict_facts(decision, facts)
-    return _make_outcome(decision, facts)
+    return _build_outcome(decision, facts)
 
 
 def _predict_facts(decision: Decision, before: KeyDescription) -> KeyDescription:
     """Return the public facts that the key will have after the decision is applied."""
-    spec = decision.wish
+    spec = decision.spec
     is_new = decision.action != "adjust"
     after = before.copy()
     if is_new:
@@ -92,20 +92,20 @@ def _predict_facts(decision: Decision, before: KeyDescription) -> KeyDescription
 
     if is_new:
         after["encrypted"] = spec.passphrase is not None
-    protection = _predict_protection(decision)
+    protection = _predict_mode_and_owner(decision)
     after["mode"] = protection["mode"]
     after["owner"] = protection["owner"]
     after["group"] = protection["group"]
     return after
 
 
-def _predict_protection(decision: Decision) -> _Protection:
-    spec = decision.wish
+def _predict_mode_and_owner(decision: Decision) -> _Protection:
+    spec = decision.spec
     file = decision.existing.file if decision.existing else None
     if file is None:
         mode = spec.mode or NEW_MODE
-        owner = _name_user()
-        group = identify_group()
+        owner = _get_effective_user_name()
+        group = _get_effective_group_name()
     elif decision.action == "adjust":
         mode = spec.mode or file.mode
         owner = file.owner
@@ -113,18 +113,18 @@ def _predict_protection(decision: Decision) -> _Protection:
     else:
         protection = choose_next_protection(file, spec.mode, spec.owner, spec.group)
         mode = protection["mode"]
-        owner = file.owner if protection["owner"] else _name_user()
-        group = file.group if protection["group"] else identify_group()
+        owner = file.owner if protection["owner"] else _get_effective_user_name()
+        group = file.group if protection["group"] else _get_effective_group_name()
     return {"mode": f"{mode:04o}", "owner": spec.owner or owner, "group": spec.group or group}
 
 
 def report_unchanged(decision: Decision) -> Row:
     """Return the result row of a key whose decision has not been applied."""
     action = "none" if decision.existing is None else "keep"
-    return _make_row(decision, _describe_key(decision.existing), action)
+    return _build_result_row(decision, _describe_key(decision.existing), action)
 
 
-def make_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult[ProvisionReply | None, Row]:
+def build_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult[ProvisionReply | None, Row]:
     """Combine the rows and diffs of all keys into the module's result."""
     rows = []
     diff = []
@@ -136,25 +136,25 @@ def make_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult[
     return FlowResult(bool(diff), rows, diff=diff, warnings=warnings)
 
 
-def _make_outcome(decision: Decision, facts: KeyDescription) -> Outcome:
+def _build_outcome(decision: Decision, facts: KeyDescription) -> Outcome:
     """Return a key's result row and both sides of its diff."""
     before = {}
     if decision.existing is not None:
-        before = _show(_describe_key(decision.existing))
+        before = _select_facts_for_diff(_describe_key(decision.existing))
     after = {}
     if decision.action not in ("remove", "none", "lose"):
-        after = _show(facts)
-    return Outcome(_make_row(decision, facts, decision.action), before, after)
+        after = _select_facts_for_diff(facts)
+    return Outcome(_build_result_row(decision, facts, decision.action), before, after)
 
 
-def _make_row(decision: Decision, facts: KeyDescription, action: str) -> Row:
+def _build_result_row(decision: Decision, facts: KeyDescription, action: str) -> Row:
     changed = action not in ("keep", "none", "lose")
-    state = decision.wish.state
-    return {"key": decision.wish.key, "state": state, "changed": changed, "action": _WORDS[action], **facts}
+    state = decision.spec.state
+    return {"key": decision.spec.key, "state": state, "changed": changed, "action": _REPORTED_ACTIONS[action], **facts}
 
 
 def _describe_key(existing: ExistingKey | None) -> KeyDescription:
-    facts = _NOTHING.copy()
+    facts = _NO_KEY.copy()
     if existing is None:
         return facts
     facts["key_id"] = existing.facts.key_id
@@ -171,18 +171,18 @@ def _describe_key(existing: ExistingKey | None) -> KeyDescription:
     return facts
 
 
-def _show(facts: Mapping[str, object]) -> dict[str, object]:
-    return {name: facts[name] for name in _DIFF if name in facts}
+def _select_facts_for_diff(facts: Mapping[str, object]) -> dict[str, object]:
+    return {name: facts[name] for name in _DIFF_MEMBERS if name in facts}
 
 
-def _name_user() -> str:
+def _get_effective_user_name() -> str:
     try:
         return pwd.getpwuid(os.geteuid()).pw_name
     except KeyError:
         return str(os.geteuid())
 
 
-def identify_group() -> str:
+def _get_effective_group_name() -> str:
     try:
         return grp.getgrgid(os.getegid()).gr_name
     except KeyError:

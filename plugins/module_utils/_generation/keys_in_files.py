@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_p
     AppliedDecision,
     Decision,
     ExistingKey,
-    Wish,
+    KeySpec,
     list_differences,
     relies_on_archive,
 )
@@ -47,34 +47,34 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Pri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 
 #: No private key file is larger: RSA-16384 in PEM has 13 kB.
-_LIMIT = 256 * 1024
+_MAX_KEY_FILE_SIZE = 256 * 1024
 
 _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
 
 
-class Files:
+class FileStorage:
     """The ``KeyStorage`` for keys in files."""
 
     def __init__(self, state_dir: str, read_only: bool) -> None:
         self._state_dir = state_dir
-        self._only_looks = read_only
+        self._read_only = read_only
 
-    def survey(self, specs: Sequence[Wish]) -> list[ExistingKey | None]:
+    def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
         """Remove the temporary files of killed runs, and return the existing key for each spec.
 
         Raises:
             KeyUnreadable, WrongPassphrase: A file is not a key, or cannot be decrypted; the message names the path.
             FileError, StateError: A file or receipt cannot be read.
         """
-        if not self._only_looks:
+        if not self._read_only:
             for directory in {os.path.dirname(spec.path) for spec in specs}:
-                safe_files.sweep_leftovers(directory)
+                safe_files.remove_abandoned_files(directory)
         has_passphrases = any(spec.passphrase for spec in specs)
-        return _map_all(self._find, specs, has_passphrases)
+        return _map_all(self._read_existing_key, specs, has_passphrases)
 
-    def _find(self, spec: Wish) -> ExistingKey | None:
-        file = safe_files.read_key_file(spec.path, _LIMIT)
+    def _read_existing_key(self, spec: KeySpec) -> ExistingKey | None:
+        file = safe_files.read_key_file(spec.path, _MAX_KEY_FILE_SIZE)
         if file is None:
             return None
         try:
@@ -90,7 +90,7 @@ class Files:
         receipt_usage = receipt.usage if receipt else None
         return ExistingKey(file, facts, encrypted, facts.bound_usage or receipt_usage, receipt)
 
-    def unprotected(self, spec: Wish, existing: ExistingKey) -> list[str]:
+    def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
         """Describe how the key file's format, encryption and stored usage differ from the desired ones."""
         differences = []
         if existing.usage is None:
@@ -100,7 +100,7 @@ class Files:
 
         if differences and spec.regenerate != "full_idempotence":
             # Another program's key is accepted if its certificate confirms the declared usage.
-            objection = _compare_with_certificate(spec, existing)
+            objection = _find_certificate_objection(spec, existing)
             if objection:
                 differences.append(objection)
             else:
@@ -110,13 +110,13 @@ class Files:
             differences.append("its file is encrypted" if existing.encrypted else "its file is not encrypted")
         return differences
 
-    def adjusts(self, spec: Wish, existing: ExistingKey) -> bool:
+    def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool:
         """Return whether the key file needs another mode, owner or group."""
-        return safe_files.needs_attributes(existing.present_file, spec.mode, spec.owner, spec.group)
+        return safe_files.needs_attribute_change(existing.required_file, spec.mode, spec.owner, spec.group)
 
-    def kept_open(self, spec: Wish, existing: ExistingKey) -> list[str]:
+    def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
         """Return a warning if other users can access the key file, and the task sets no mode to change that."""
-        mode = existing.present_file.mode
+        mode = existing.required_file.mode
         excess_permissions = mode & ~WIDEST_MODE & 0o077
         if spec.mode is not None or not excess_permissions:
             return []
@@ -125,7 +125,7 @@ class Files:
             "to restrict it"
         ]
 
-    def check(self, decision: Decision) -> None:
+    def check_decision(self, decision: Decision) -> None:
         """Refuse a decision that cannot be applied, or that would lose a key.
 
         Raises:
@@ -133,13 +133,13 @@ class Files:
             OptionError: Only this collection could decrypt the new key.
             HalvesDiffer: A key that is to be destroyed because it is archived is not the archived key.
         """
-        spec = decision.wish
+        spec = decision.spec
         _check_keystore(decision)
         if decision.action == "keep":
             return
         if decision.action in ("create", "replace"):
-            _mistaken_secrets.refuse_new(f"{spec.key}: passphrase", spec.passphrase)
-        _require_archived_itself(decision)
+            _mistaken_secrets.check_new_secret(f"{spec.key}: passphrase", spec.passphrase)
+        _require_matching_private_key(decision)
 
         try:
             _check_file_change(decision)
@@ -154,12 +154,12 @@ class Files:
                 remedy = ". To remove the whole file, give its path as certificate too"
             raise KeyExists(f"{spec.key}: {error}; it is neither replaced nor removed{remedy}") from error
 
-    def prove(self, spec: Wish, existing: ExistingKey) -> bytes | None:
+    def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
         """Return the key's signed statement that it is a signing key (_statements/signing_proof.py)."""
-        private_key = key_file.check_fully(key_bundles.load(existing.present_file.content, spec.passphrase))
+        private_key = key_file.validate_and_load(key_bundles.load(existing.required_file.content, spec.passphrase))
         return signing_proof.prove(private_key, existing.facts.key_id)
 
-    def carry_out(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
+    def apply_decisions(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
         """Generate, replace, remove and adjust key files as decided.
 
         Returns:
@@ -169,18 +169,18 @@ class Files:
             FileError: The disk is full or fails; every file is complete or unchanged.
             KeyExists: Another process has generated a different key meanwhile.
         """
-        new_keys = _make([decision for decision in decisions if decision.action in ("create", "replace")])
+        new_keys = _generate_keys([decision for decision in decisions if decision.action in ("create", "replace")])
         preempted = _create_files([new for new in new_keys if new.decision.action == "create"])
-        replacements = [_describe_replacement(new) for new in new_keys if new.decision.action == "replace"]
+        replacements = [_build_file_replacement(new) for new in new_keys if new.decision.action == "replace"]
         key_removal.replace_files(replacements)
 
         for decision in decisions:
-            spec = decision.wish
+            spec = decision.spec
             if decision.action == "remove":
-                old = decision.present_key
-                key_removal.remove_file(decision.present_permit, old.facts, spec.path, old.file)
+                old = decision.required_key
+                key_removal.remove_file(decision.required_permit, old.facts, spec.path, old.file)
             elif decision.action == "adjust":
-                safe_files.set_attributes(decision.present_key.present_file, spec.mode, spec.owner, spec.group)
+                safe_files.set_attributes(decision.required_key.required_file, spec.mode, spec.owner, spec.group)
 
         generated = {}
         proofs = {}
@@ -189,36 +189,36 @@ class Files:
                 continue
             generated[new.decision] = _read_back(new)
             if new.key.signing_proof is not None:
-                proofs[new.key.facts.key_id] = canonical.encode(new.key.signing_proof)
+                proofs[new.key.facts.key_id] = canonical.encode_base64(new.key.signing_proof)
         for new in preempted:
-            generated[new.decision] = self._take_other_runs_key(new.decision.wish)
+            generated[new.decision] = self._accept_concurrent_key(new.decision.spec)
 
         applied = []
         for decision in decisions:
             if decision in generated:
                 applied.append(generated[decision])
             else:
-                applied.append((decision, self._look_again(decision)))
+                applied.append((decision, self._find_remaining_key(decision)))
         return applied, proofs
 
-    def _take_other_runs_key(self, spec: Wish) -> AppliedDecision:
+    def _accept_concurrent_key(self, spec: KeySpec) -> AppliedDecision:
         """Keep the key that a concurrent run has created first; raise KeyExists unless it is as desired."""
-        existing = self._find(spec)
-        if existing is None or list_differences(spec, existing) or self.unprotected(spec, existing):
+        existing = self._read_existing_key(spec)
+        if existing is None or list_differences(spec, existing) or self.list_protection_differences(spec, existing):
             raise KeyExists(f"{spec.key}: another process has put another key there meanwhile; run again")
         return Decision(spec, existing, "keep"), existing
 
-    def _look_again(self, decision: Decision) -> ExistingKey | None:
+    def _find_remaining_key(self, decision: Decision) -> ExistingKey | None:
         """Return the key that exists after an action that generates none."""
         if decision.action == "adjust":
-            return self._find(decision.wish)
+            return self._read_existing_key(decision.spec)
         if decision.action == "remove":
             return None
         return decision.existing
 
 
 @dataclass(frozen=True)
-class _New:
+class _GeneratedKey:
     """A generated key, and the file to write it to."""
 
     decision: Decision
@@ -226,18 +226,18 @@ class _New:
     file: safe_files.NewFile
 
 
-def _create_files(new_keys: Sequence[_New]) -> list[_New]:
+def _create_files(new_keys: Sequence[_GeneratedKey]) -> list[_GeneratedKey]:
     """Create the key files, and return the keys whose path another process has taken first."""
     were_created = safe_files.write_new([new.file for new in new_keys])
     return [new for new, was_created in zip(new_keys, were_created) if not was_created]
 
 
-def _describe_replacement(new: _New) -> key_removal.Replacement:
-    old = new.decision.present_key
-    return key_removal.Replacement(new.decision.present_permit, old.facts, old.present_file, new.file)
+def _build_file_replacement(new: _GeneratedKey) -> key_removal.Replacement:
+    old = new.decision.required_key
+    return key_removal.Replacement(new.decision.required_permit, old.facts, old.required_file, new.file)
 
 
-def _compare_with_certificate(spec: Wish, existing: ExistingKey) -> str | None:
+def _find_certificate_objection(spec: KeySpec, existing: ExistingKey) -> str | None:
     """Return why the certificate does not confirm the declared usage of another program's key, or None."""
     if not spec.certificate:
         return "if it has a certificate, give its path as certificate"
@@ -247,33 +247,35 @@ def _compare_with_certificate(spec: Wish, existing: ExistingKey) -> str | None:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 
-    certificates = certificate_files.read_own(spec.certificate, existing.facts.key_id, spec.passphrase)
+    certificates = certificate_files.read_key_certificates(spec.certificate, existing.facts.key_id, spec.passphrase)
     if not certificates:
         return f"{spec.certificate} has no certificate of this key"
     for facts in certificates:
-        if not usages.agrees(spec.usage, facts.key_usage, facts.extended_key_usage, facts.is_authority):
+        if not usages.certificate_matches_usage(
+            spec.usage, facts.key_usage, facts.extended_key_usage, facts.is_authority
+        ):
             allowed = list(facts.key_usage or ["any key usage"])
             for oid in facts.extended_key_usage or ():
-                allowed.append(usages.name_extended_key_usage(oid))
+                allowed.append(usages.format_extended_key_usage(oid))
             return (
                 f"its certificate {spec.certificate} allows {', '.join(allowed)}, which is not the usage {spec.usage}"
             )
     return None
 
 
-def _is_new_keystore(spec: Wish) -> bool:
+def _is_new_keystore(spec: KeySpec) -> bool:
     """Return whether a new key would be written to a PKCS#12 file."""
-    return spec.is_bundle and reference.is_stored(spec.path)
+    return spec.is_bundle and reference.is_pkcs12(spec.path)
 
 
 def _must_hold_only_key(decision: Decision) -> bool:
     """Return whether the action destroys the whole file, although the options name only the key in it."""
-    return decision.action == "replace" or (decision.action == "remove" and not decision.wish.is_bundle)
+    return decision.action == "replace" or (decision.action == "remove" and not decision.spec.is_bundle)
 
 
 def _check_file_change(decision: Decision) -> None:
     """Raise an error if the key file cannot be changed, or if more than the key would be lost."""
-    spec = decision.wish
+    spec = decision.spec
     if decision.action in ("adjust", "replace", "remove") and os.path.islink(spec.path):
         raise FileError(
             f"{spec.path}: it is a symbolic link, which is never written through; give the path of the file itself"
@@ -283,7 +285,7 @@ def _check_file_change(decision: Decision) -> None:
     else:
         safe_files.check_target(spec.path, spec.owner, spec.group)
     if _must_hold_only_key(decision):
-        key_file.check_only_key(decision.present_key.present_file.content)
+        key_file.check_only_key(decision.required_key.required_file.content)
 
 
 def _check_keystore(decision: Decision) -> None:
@@ -291,7 +293,7 @@ def _check_keystore(decision: Decision) -> None:
 
     It never holds a key that can be archived: a recovery writes PEM, and nothing detects a lost keystore.
     """
-    spec = decision.wish
+    spec = decision.spec
     existing = decision.existing
     is_keystore = existing.facts.container == "pkcs12" if existing else _is_new_keystore(spec)
     if not is_keystore:
@@ -308,7 +310,7 @@ def _check_keystore(decision: Decision) -> None:
         key_bundles.import_keystores().check_password(spec.passphrase)
 
 
-def _serialize(key: PrivateKey, spec: Wish) -> bytes:
+def _serialize_key_file(key: PrivateKey, spec: KeySpec) -> bytes:
     if not _is_new_keystore(spec):
         return key_file.serialize(key, spec.passphrase)
     keystores = key_bundles.import_keystores()
@@ -316,13 +318,13 @@ def _serialize(key: PrivateKey, spec: Wish) -> bytes:
     return keystores.write(keystores.Keystore(key, alias), [], spec.passphrase)
 
 
-def _require_archived_itself(decision: Decision) -> None:
+def _require_matching_private_key(decision: Decision) -> None:
     """Raise HalvesDiffer if a private key to destroy does not match the public key that identifies its archive."""
     if not relies_on_archive(decision):
         return
-    spec = decision.wish
+    spec = decision.spec
     try:
-        key_file.check_fully(key_bundles.load(decision.present_key.present_file.content, spec.passphrase))
+        key_file.validate_and_load(key_bundles.load(decision.required_key.required_file.content, spec.passphrase))
     except KeyUnreadable as error:
         raise HalvesDiffer(
             f"{spec.key}: {error}. This private key is therefore not known to be recoverable, and is neither removed "
@@ -330,33 +332,33 @@ def _require_archived_itself(decision: Decision) -> None:
         ) from error
 
 
-def _make(decisions: Sequence[Decision]) -> list[_New]:
+def _generate_keys(decisions: Sequence[Decision]) -> list[_GeneratedKey]:
     """Generate and serialize a key for each decision, without writing any file."""
-    specs = [decision.wish for decision in decisions]
+    specs = [decision.spec for decision in decisions]
     keys = generate([(spec.new_algorithm, spec.usage) for spec in specs])
     has_passphrases = any(spec.passphrase for spec in specs)
-    contents = _map_all(lambda pair: _serialize(*pair), list(zip(keys, specs)), has_passphrases)
+    contents = _map_all(lambda pair: _serialize_key_file(*pair), list(zip(keys, specs)), has_passphrases)
 
     new_keys = []
     for decision, key, content in zip(decisions, keys, contents):
-        new_keys.append(_New(decision, key, _make_file(decision, content)))
+        new_keys.append(_GeneratedKey(decision, key, _build_new_key_file(decision, content)))
     return new_keys
 
 
-def _read_back(new: _New) -> AppliedDecision:
+def _read_back(new: _GeneratedKey) -> AppliedDecision:
     """Read a new key file again; raise KeyExists unless it holds the generated key."""
-    spec = new.decision.wish
+    spec = new.decision.spec
     file = safe_files.read_existing(spec.path)
     if file is None or file.content != new.file.content:
         raise KeyExists(f"{spec.key}: another process has changed the new key already; run again")
     return new.decision, ExistingKey(file, new.key.facts, spec.passphrase is not None, spec.usage, None)
 
 
-def _make_file(decision: Decision, content: bytes) -> safe_files.NewFile:
-    spec = decision.wish
-    old = decision.existing.present_file if decision.existing else None
+def _build_new_key_file(decision: Decision, content: bytes) -> safe_files.NewFile:
+    spec = decision.spec
+    old = decision.existing.required_file if decision.existing else None
     protection = choose_next_protection(old, spec.mode, spec.owner, spec.group)
-    return safe_files.NewFile(spec.path, content, **protection, inherits=True)
+    return safe_files.NewFile(spec.path, content, **protection, inherit_attributes=True)
 
 
 def _map_all(function: Callable[[_Item], _Result], items: Sequence[_Item], has_passphrases: bool) -> list[_Result]:

@@ -11,7 +11,7 @@
    keep the test objects; each new key is tested instead.
 4. Generate all new keys as drafts: in the session, or under a temporary label. If the token cannot generate, wrap or
    sign, the task fails here, before any key is changed.
-5. Store the CSR of a nonsigning key in the state directory, since the key never signs again (kept_requests.py). On a
+5. Store the CSR of a nonsigning key in the state directory, since the key never signs again (stored_csrs.py). On a
    card it never signs at all, and csr writes an unsigned CSR.
 6. Read each key pair back and give it its label; only then destroy the old key.
 7. Check the labels again, since another host that shares the token holds a different lock.
@@ -26,7 +26,7 @@ from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.kept_requests import KeptRequests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.stored_csrs import StoredCsrs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyExists,
     OptionError,
@@ -35,22 +35,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import token_refusals
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import token_key_checks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
     AppliedDecision,
     Decision,
     ExistingKey,
-    Wish,
+    KeySpec,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    Asked,
     OpenToken,
     OpenTokens,
-    named,
+    RequestedKey,
+    key_in_errors,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_halves
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
@@ -58,28 +58,28 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_dra
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, Draft, NewKey, Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probed import read_findings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe_cache import read_findings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapper
 
 with contextlib.suppress(ImportError):  # opening a token reports a missing library first
     from pkcs11 import PKCS11Error
 
 
-class Tokens:
+class TokenStorage:
     """The ``KeyStorage`` for keys on tokens; a context manager that keeps the tokens open."""
 
-    def __init__(self, specs: Sequence[Wish], state_dir: str, read_only: bool) -> None:
+    def __init__(self, specs: Sequence[KeySpec], state_dir: str, read_only: bool) -> None:
         """Prepare the tokens of these keys; with ``read_only``, no lock is taken and nothing is removed."""
         self._state_dir = state_dir
-        self._only_looks = read_only
-        self._requests = KeptRequests(state_dir)
-        requested = [Asked(spec.key, spec.token_spec.uri, spec.token_spec.pin) for spec in specs]
-        self._tokens = OpenTokens(requested, lock_folder(state_dir, read_only), missing_ok=read_only)
+        self._read_only = read_only
+        self._stored_csrs = StoredCsrs(state_dir)
+        requested = [RequestedKey(spec.key, spec.token_spec.uri, spec.token_spec.pin) for spec in specs]
+        self._tokens = OpenTokens(requested, choose_lock_directory(state_dir, read_only), missing_ok=read_only)
         self._wrappers: dict[TokenFacts, Wrapper] = {}
-        self._promises: dict[TokenFacts, list[probe.Finding]] = {}
+        self._probe_findings: dict[TokenFacts, list[probe.Finding]] = {}
         self.warnings: list[str] = []
 
-    def __enter__(self) -> Tokens:
+    def __enter__(self) -> TokenStorage:
         """Lock the tokens and log in.
 
         Raises:
@@ -88,7 +88,7 @@ class Tokens:
         with contextlib.ExitStack() as stack:
             stack.enter_context(self._tokens)
             for token in self._tokens.all:
-                labels = [key.uri.label or key.uri.object_id for key in token.asked]
+                labels = [key.uri.label or key.uri.object_id for key in token.requested_keys]
                 for label in labels:
                     if labels.count(label) > 1:
                         raise OptionError(f"keys: two items name the key {label!r} on the same token; name it once")
@@ -99,7 +99,7 @@ class Tokens:
         """Log out and unlock the tokens."""
         self._tokens.__exit__(*raised)
 
-    def survey(self, specs: Sequence[Wish]) -> list[ExistingKey | None]:
+    def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
         """Remove the objects that killed runs have left, and return the existing key for each spec.
 
         Raises:
@@ -107,19 +107,19 @@ class Tokens:
             KeyUnreadable: The token reports no public key for a key, or a wrong one (HalvesDiffer).
         """
         for token in self._tokens.all:
-            token.survey()
-            partial_keys = self._set_aside_parts(token)
-            if not self._only_looks:
-                leftovers.remove_unwritten(token.session)
+            token.read_objects()
+            partial_keys = self._exclude_partial_keys(token)
+            if not self._read_only:
+                leftovers.remove_empty_keys(token.session)
                 for key in partial_keys:
                     key_pairs.destroy_object(key)
-                self._heal(token)
-        return [self._find(spec) for spec in specs]
+                self._clean_up_killed_runs(token)
+        return [self._find_existing_key(spec) for spec in specs]
 
-    def _set_aside_parts(self, token: OpenToken) -> list[TokenObject]:
+    def _exclude_partial_keys(self, token: OpenToken) -> list[TokenObject]:
         """Drop partly written private keys with this task's labels from ``token.objects``, and return them."""
-        labels = {key.uri.label for key in token.asked}
-        partial_keys = [item for item in token.objects if leftovers.is_part(item) and item.label in labels]
+        labels = {key.uri.label for key in token.requested_keys}
+        partial_keys = [item for item in token.objects if leftovers.is_partial_key(item) and item.label in labels]
         token.objects = [item for item in token.objects if item not in partial_keys]
         for key in partial_keys:
             self.warnings.append(
@@ -130,18 +130,20 @@ class Tokens:
             )
         return partial_keys
 
-    def _heal(self, token: OpenToken) -> None:
+    def _clean_up_killed_runs(self, token: OpenToken) -> None:
         """Destroy the unfinished objects, orphaned public keys and replaced keys that killed runs have left."""
         self.warnings += token.remove_leftovers()
         private_ids = {item.object_id for item in token.objects if item.kind == "private_key"}
         ids_by_label = {}
-        for key in token.asked:
+        for key in token.requested_keys:
             if key.uri.label:
                 ids_by_label[key.uri.label] = (key.uri.object_id or b"").hex()
 
         obsolete = []
         for item in token.objects:
-            if item.label in ids_by_label and leftovers.is_orphan(item, private_ids, ids_by_label[item.label]):
+            if item.label in ids_by_label and leftovers.is_orphaned_public_key(
+                item, private_ids, ids_by_label[item.label]
+            ):
                 obsolete.append(item)
         for label in ids_by_label:
             obsolete += self._find_replaced(token, label)
@@ -152,44 +154,44 @@ class Tokens:
 
     def _find_replaced(self, token: OpenToken, label: str) -> list[TokenObject]:
         """Return the objects of old keys whose replacement exists; without one, remove their marker files."""
-        keys = token.private(label)
-        marked = [key for key in keys if key.key_id and os.path.lexists(self._mark(key.key_id))]
+        keys = token.list_private_keys(label)
+        marked = [key for key in keys if key.key_id and os.path.lexists(self._get_marker_path(key.key_id))]
         if len(keys) == len(marked):
             for key in marked:
-                safe_files.remove(self._mark(str(key.key_id)))
+                safe_files.remove(self._get_marker_path(str(key.key_id)))
             return []
 
         replaced = []
         for key in marked:
-            token_halves.require_own(key)
-            pair = token.pair(key)
+            token_key_match.require_match(key)
+            pair = token.get_pair(key)
             replaced.append(pair.private)
             if pair.public is not None:
                 replaced.append(pair.public)
         return replaced
 
-    def _mark(self, key_id: str) -> str:
+    def _get_marker_path(self, key_id: str) -> str:
         """Return the path of the marker file that allows destroying a key once another key has its label."""
         return os.path.join(self._state_dir, "replaced", key_id)
 
-    def _find(self, spec: Wish) -> ExistingKey | None:
-        token = self._tokens.of(spec.key)
+    def _find_existing_key(self, spec: KeySpec) -> ExistingKey | None:
+        token = self._tokens.get_token(spec.key)
         if token is None:
             return None
-        with named(spec.key):
+        with key_in_errors(spec.key):
             try:
-                pair = token.key(spec.token_spec.uri)
+                pair = token.find_key(spec.token_spec.uri)
             except KeyExists:
                 if spec.state == "absent":
                     return None  # the key with this label has another ID than the key to remove
                 raise
             if pair is None:
                 return None
-            token_halves.require_own(pair.private)
-            return self._describe(spec, pair)
+            token_key_match.require_match(pair.private)
+            return self._describe_key_pair(spec, pair)
 
-    def _describe(self, spec: Wish, pair: Pair) -> ExistingKey:
-        facts = token_facts.facts_of(pair.private)
+    def _describe_key_pair(self, spec: KeySpec, pair: Pair) -> ExistingKey:
+        facts = token_facts.read_facts(pair.private)
         receipt = _receipts.read_receipt(self._state_dir, facts.key_id)
         receipt_usage = receipt.usage if receipt else None
         usage = facts.bound_usage or receipt_usage
@@ -197,19 +199,19 @@ class Tokens:
             usage = spec.usage  # the attributes do not distinguish the three signing usages
         return ExistingKey(None, facts, None, usage, receipt, pair)
 
-    def unprotected(self, spec: Wish, existing: ExistingKey) -> list[str]:
+    def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
         """Describe how the key's PKCS#11 attributes differ from the required ones."""
-        return token_refusals.list_unprotected(spec, existing, self._open(spec))
+        return token_key_checks.list_attribute_faults(spec, existing, self._get_open_token(spec))
 
-    def adjusts(self, spec: Wish, existing: ExistingKey) -> bool:
+    def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool:
         """Return False, since a key on a token cannot be changed."""
         return False
 
-    def kept_open(self, spec: Wish, existing: ExistingKey) -> list[str]:
+    def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
         """Return no warnings, since a key on a token has no file mode."""
         return []
 
-    def check(self, decision: Decision) -> None:
+    def check_decision(self, decision: Decision) -> None:
         """Refuse a decision that the token cannot apply safely.
 
         Raises:
@@ -218,39 +220,39 @@ class Tokens:
             UnsafeTokenRefused: The token does not enforce the protections that signing keys rely on.
             HalvesDiffer, NotArchivedRefused: A key to destroy is not proven to be the archived key.
         """
-        token_refusals.require_archived_itself(decision)
-        spec = decision.wish
-        token = self._tokens.of(spec.key)
+        token_key_checks.require_matching_private_key(decision)
+        spec = decision.spec
+        token = self._tokens.get_token(spec.key)
         if token is None:
             return
 
-        if decision.action == "keep" and spec.token_spec.request is not None and token.copies:
-            self._warn_without_request(decision)
+        if decision.action == "keep" and spec.token_spec.request is not None and token.can_copy_objects:
+            self._warn_if_csr_missing(decision)
         if decision.action not in ("create", "replace"):
             return
-        with named(spec.key):
-            key_pairs.check_can_make(token.token, spec.new_algorithm)
-            token_refusals.check_id(token, spec.token_spec.uri)
-            token_refusals.check_can_archive(token, spec)
-            if token.copies and spec.usage not in NONSIGNING:
-                self._check_promises(token, spec)
+        with key_in_errors(spec.key):
+            key_pairs.check_token_can_generate(token.token, spec.new_algorithm)
+            token_key_checks.check_label_and_id(token, spec.token_spec.uri)
+            token_key_checks.check_can_archive(token, spec)
+            if token.can_copy_objects and spec.usage not in NONSIGNING:
+                self._check_probe_findings(token, spec)
 
-    def _warn_without_request(self, decision: Decision) -> None:
-        if self._requests.read(decision.present_key.facts.key_id) is None:
+    def _warn_if_csr_missing(self, decision: Decision) -> None:
+        if self._stored_csrs.read(decision.required_key.facts.key_id) is None:
             self.warnings.append(
-                f"{decision.wish.key}: request: no CSR was created with the existing key, and it cannot sign one now. "
+                f"{decision.spec.key}: request: no CSR was created with the existing key, and it cannot sign one now. "
                 "Have its certificate issued from its public key, or replace the key"
             )
 
-    def _check_promises(self, token: OpenToken, spec: Wish) -> None:
+    def _check_probe_findings(self, token: OpenToken, spec: KeySpec) -> None:
         """Raise UnsafeTokenRefused if the token fails a security check that ``accept_findings`` does not list."""
-        if token.facts not in self._promises:
-            store_findings = not self._only_looks
+        if token.facts not in self._probe_findings:
+            store_findings = not self._read_only
             findings = read_findings(token.session, token.library, token.facts, self._state_dir, store_findings)
-            self._promises[token.facts] = findings
+            self._probe_findings[token.facts] = findings
 
         failures = []
-        for finding in self._promises[token.facts]:
+        for finding in self._probe_findings[token.facts]:
             if finding.outcome == probe.FAILS and finding.name not in spec.token_spec.accept_findings:
                 failures.append(f"{finding.name} ({finding.detail})")
         if failures:
@@ -260,13 +262,13 @@ class Tokens:
                 "accept_findings"
             )
 
-    def prove(self, spec: Wish, existing: ExistingKey) -> bytes | None:
+    def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
         """Return the key's signed statement that it is a signing key (_statements/signing_proof.py)."""
-        with named(spec.key):
-            private_key = card.make_usable(existing.token_pair.private, self._open(spec).pin)
+        with key_in_errors(spec.key):
+            private_key = card.as_private_key(existing.token_pair.private, self._get_open_token(spec).pin)
             return signing_proof.prove(private_key, existing.facts.key_id)
 
-    def carry_out(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
+    def apply_decisions(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
         """Generate, replace and remove keys as decided.
 
         Returns:
@@ -281,105 +283,105 @@ class Tokens:
             drafts = []
             for decision in decisions:
                 if decision.action in ("create", "replace"):
-                    draft = self._make_draft(decision, cleanup)  # 4
+                    draft = self._generate_draft(decision, cleanup)  # 4
                     drafts.append((decision, draft))
-            self._keep_requests(drafts)  # 5
+            self._store_csrs(drafts)  # 5
             try:
                 for decision, draft in drafts:
-                    generated[decision] = self._put(decision, draft)  # 6
+                    generated[decision] = self._install_draft(decision, draft)  # 6
             finally:
                 self._check_labels(generated)  # 7
 
         applied: list[AppliedDecision] = []
         for decision in decisions:
             if decision.action == "remove":
-                self._remove(decision)
+                self._destroy_existing_key(decision)
                 applied.append((decision, None))
             else:
                 applied.append((decision, generated.get(decision, decision.existing)))
 
         proofs = {}
         for decision, key in generated.items():
-            if decision.wish.usage in NONSIGNING:
+            if decision.spec.usage in NONSIGNING:
                 continue
-            proof = self.prove(decision.wish, key)
+            proof = self.build_signing_proof(decision.spec, key)
             if proof is not None:
-                proofs[key.facts.key_id] = canonical.encode(proof)
+                proofs[key.facts.key_id] = canonical.encode_base64(proof)
         return applied, proofs
 
-    def _open(self, spec: Wish) -> OpenToken:
-        token = self._tokens.of(spec.key)
+    def _get_open_token(self, spec: KeySpec) -> OpenToken:
+        token = self._tokens.get_token(spec.key)
         if token is None:
             raise AssertionError("nothing is carried out on a missing token")
         return token
 
-    def _make_draft(self, decision: Decision, cleanup: contextlib.ExitStack) -> Draft:
+    def _generate_draft(self, decision: Decision, cleanup: contextlib.ExitStack) -> Draft:
         """Generate a provisional key pair, which ``cleanup`` destroys unless it has been made permanent."""
-        spec = decision.wish
+        spec = decision.spec
         options = spec.token_spec
-        token = self._open(spec)
+        token = self._get_open_token(spec)
         new_key = NewKey(
             algorithm=spec.new_algorithm,
             usage=spec.usage,
             label=cast(str, options.uri.label),  # check_id has refused a new key without a label
             object_id=options.uri.object_id,
-            extractable=spec.usage in NONSIGNING and options.archive != "never" and token.copies,
+            extractable=spec.usage in NONSIGNING and options.archive != "never" and token.can_copy_objects,
             unwraps=options.unwrap,
             accepted=options.accept_findings,
             sealed=options.sealed,
         )
 
-        with named(spec.key):
+        with key_in_errors(spec.key):
             if token.has_fixed_labels:
                 draft: Draft = FinalDraft(token.session, new_key)
-            elif not token.copies:
+            elif not token.can_copy_objects:
                 draft = CardDraft(token.session, new_key)
             else:
                 draft = Draft(token.session, new_key, signs=options.request is not None)
-            cleanup.callback(_take_away, draft)
+            cleanup.callback(_discard_draft, draft)
             if options.archive == "required":
                 # A trial, which fails if the key could not be archived.
-                self._choose_wrapper(token).wrap(draft.private, repr(options.uri.label))
+                self._get_wrapper(token).wrap(draft.private, repr(options.uri.label))
         return draft
 
-    def _choose_wrapper(self, token: OpenToken) -> Wrapper:
+    def _get_wrapper(self, token: OpenToken) -> Wrapper:
         """Return the helper that wraps this token's keys, creating it on first use."""
         if token.facts not in self._wrappers:
             self._wrappers[token.facts] = Wrapper(token.session, token.facts.label)
         return self._wrappers[token.facts]
 
-    def _keep_requests(self, drafts: Sequence[tuple[Decision, Draft]]) -> None:
+    def _store_csrs(self, drafts: Sequence[tuple[Decision, Draft]]) -> None:
         """Sign and store the CSRs of new nonsigning keys, while these keys can still sign."""
         csrs = {}
         for decision, draft in drafts:
             if draft.signs:
-                csr_options = cast(RequestOptions, decision.wish.token_spec.request)  # only then does a draft sign
-                with named(decision.wish.key):
-                    csrs[draft.key_id] = self._requests.sign(csr_options, draft)
-        self._requests.keep(csrs)
+                csr_options = cast(RequestOptions, decision.spec.token_spec.request)  # only then does a draft sign
+                with key_in_errors(decision.spec.key):
+                    csrs[draft.key_id] = self._stored_csrs.sign(csr_options, draft)
+        self._stored_csrs.store(csrs)
 
-    def _put(self, decision: Decision, draft: Draft) -> ExistingKey:
+    def _install_draft(self, decision: Decision, draft: Draft) -> ExistingKey:
         """Make a provisional key pair permanent, and then destroy the key that it replaces."""
         old = decision.existing
-        with named(decision.wish.key):
+        with key_in_errors(decision.spec.key):
             if old is not None:
-                marker_path = self._mark(old.facts.key_id)
-                safe_files.make_private_folder(self._state_dir)
-                safe_files.make_private_folder(os.path.dirname(marker_path))
+                marker_path = self._get_marker_path(old.facts.key_id)
+                safe_files.create_private_directory(self._state_dir)
+                safe_files.create_private_directory(os.path.dirname(marker_path))
                 safe_files.replace(safe_files.NewFile(marker_path, b""))
             pair = draft.keep()
             if old is not None:
-                self._remove(decision)
-                safe_files.remove(self._mark(old.facts.key_id))
-            return self._describe(decision.wish, pair)
+                self._destroy_existing_key(decision)
+                safe_files.remove(self._get_marker_path(old.facts.key_id))
+            return self._describe_key_pair(decision.spec, pair)
 
-    def _remove(self, decision: Decision) -> None:
+    def _destroy_existing_key(self, decision: Decision) -> None:
         """Destroy the existing key, and remove its stored CSR."""
-        with named(decision.wish.key):
-            permit = decision.present_permit
-            old = decision.present_key
+        with key_in_errors(decision.spec.key):
+            permit = decision.required_permit
+            old = decision.required_key
             key_removal.destroy_on_token(permit, old.facts, old.token_pair)
-        self._requests.forget(old.facts.key_id)
+        self._stored_csrs.remove(old.facts.key_id)
 
     def _check_labels(self, generated: dict[Decision, ExistingKey]) -> None:
         """Destroy every new key whose label another host has used meanwhile, and raise KeyExists."""
@@ -387,12 +389,12 @@ class Tokens:
         for token in self._tokens.all:
             new_pairs = {}
             for decision, key in generated.items():
-                spec = decision.wish
-                if self._tokens.of(spec.key) is token:
+                spec = decision.spec
+                if self._tokens.get_token(spec.key) is token:
                     new_pairs[cast(str, spec.token_spec.uri.label)] = (spec, key.token_pair)
 
             try:
-                other_keys = token_refusals.list_others(token, new_pairs)
+                other_keys = token_key_checks.list_label_conflicts(token, new_pairs)
             except TokenError:
                 # Another host may have used the same labels, so this host withdraws its keys.
                 for _spec, pair in new_pairs.values():
@@ -410,7 +412,7 @@ class Tokens:
             )
 
 
-def _take_away(draft: Draft) -> None:
+def _discard_draft(draft: Draft) -> None:
     """Destroy a provisional key pair unless it has been made permanent."""
     with contextlib.suppress(PKCS11Error):  # the next run removes what the token cannot destroy now
         draft.discard()

@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, USUAL
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.kept_requests import check_request
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import DEFAULT_BY_USAGE, NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.stored_csrs import check_csr_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri impor
 
 
 @dataclass(frozen=True)
-class TokenWish:
+class TokenSpec:
     """The token options of one item of ``keys``.
 
     Attributes:
@@ -39,7 +39,7 @@ class TokenWish:
     sealed: bool = True
 
 
-def read(item: KeyItem, uri: TokenUri) -> TokenWish:
+def read(item: KeyItem, uri: TokenUri) -> TokenSpec:
     """Validate and return the token options of one item.
 
     Raises:
@@ -65,7 +65,7 @@ def read(item: KeyItem, uri: TokenUri) -> TokenWish:
     csr_options = item.get("request")
     if csr_options is not None and item["state"] == "present":
         usage = cast(str, usage)  # key_plan.py has checked that a present key has one
-        check_request(csr_options, usage, item["algorithm"] or USUAL[usage])
+        check_csr_options(csr_options, usage, item["algorithm"] or DEFAULT_BY_USAGE[usage])
 
     sealed = item.get("sealed", True)
     if not sealed and usage in NONSIGNING:
@@ -74,4 +74,4 @@ def read(item: KeyItem, uri: TokenUri) -> TokenWish:
         )
 
     pin = session.choose_pin(item.get("pin"), uri)
-    return TokenWish(uri, pin, archive, unwrap, csr_options, accepted, sealed)
+    return TokenSpec(uri, pin, archive, unwrap, csr_options, accepted, sealed)

@@ -22,46 +22,50 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe, search
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import LARGEST_PUBLIC_KEY
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import MAX_PUBLIC_KEY_BYTES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import (
+    FileInfo,
     Inventory,
-    Place,
-    PlacedCertificate,
-    PlacedEntry,
+    LocatedCertificate,
+    LocatedEntry,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import folder_certificates, reading, ssh
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_walk import Bounds
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    directory_certificates,
+    ssh,
+    untrusted_files,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_walk import Limits
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 #: The size in bytes of the largest certificate or CSR whose content is returned.
-_LARGEST_CONTENT = 32 * 1024
+_MAX_CONTENT_BYTES = 32 * 1024
 #: The documented default password of Java keystores, which is not a secret.
 JAVA_PASSPHRASE = "changeit"  # noqa: S105
 
 
 @dataclass(frozen=True)
-class Searched:
+class SearchResult:
     """The result of a host search, with the options that control how it is returned.
 
     Attributes:
         inventory: Everything that was found.
         findings: The certificates and CSRs, as usage evidence.
-        most: The maximum number of returned rows of each kind.
-        contents: Whether the DER of certificates and CSRs is returned.
+        max_results: The maximum number of returned rows of each kind.
+        with_contents: Whether the DER of certificates and CSRs is returned.
         seconds: The duration of the search.
     """
 
     inventory: Inventory
-    findings: folder_certificates.Findings
-    most: int
-    contents: bool
+    findings: directory_certificates.Findings
+    max_results: int
+    with_contents: bool
     seconds: float
 
 
-def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPlaces) -> Searched | None:
+def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPaths) -> SearchResult | None:
     """Search the host for keys and certificates as the option ``search`` specifies; return None without the option.
 
     Raises:
@@ -74,17 +78,17 @@ def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPlaces) -> Sea
         if options[limit] < 1:
             raise OptionError(f"search.{limit}: must be at least 1")
 
-    directories, missing_messages = _sort_folders(options)
+    directories, missing_messages = _select_directories(options)
     passphrases = [entry["passphrase"] for entry in options["passphrases"]]
     if options.get("propose"):
         passphrases.append(JAVA_PASSPHRASE)
 
     start = time.monotonic()
     deadline = start + options["max_seconds"]
-    spec = search.Wanted(
+    spec = search.SearchSpec(
         paths=tuple(directories),
-        bounds=Bounds(options["one_file_system"], options["max_files"], deadline),
-        most=options["max_results"],
+        limits=Limits(options["one_file_system"], options["max_files"], deadline),
+        max_results=options["max_results"],
         passphrases=tuple(passphrases),
         ssh=ssh_paths,
         recursive=options["recursive"],
@@ -92,22 +96,22 @@ def run(options: protocol.SearchOptions | None, ssh_paths: ssh.SshPlaces) -> Sea
     )
     inventory = search.run(spec)
 
-    certificates_and_csrs = inventory.certificates + inventory.requests
-    findings = folder_certificates.Findings(
+    certificates_and_csrs = inventory.certificates + inventory.csrs
+    findings = directory_certificates.Findings(
         tuple(found.facts for found in certificates_and_csrs),
         not_looked_at=(*missing_messages, *inventory.not_looked_at),
-        read_folders=inventory.read_folders,
+        searched_directories=inventory.searched_directories,
     )
-    return Searched(inventory, findings, options["max_results"], options["contents"], time.monotonic() - start)
+    return SearchResult(inventory, findings, options["max_results"], options["contents"], time.monotonic() - start)
 
 
-def _sort_folders(options: protocol.SearchOptions) -> tuple[list[str], list[str]]:
+def _select_directories(options: protocol.SearchOptions) -> tuple[list[str], list[str]]:
     """Validate ``search.paths``; return the directories to search, and messages about paths that are skipped."""
     paths = options["paths"]
     missing_paths = options["missing_paths"]
     directories = [path for path in paths if missing_paths == "fail" or os.path.isdir(path)]
     relative_paths = [path for path in paths if not os.path.isabs(path)]
-    folder_certificates.check_folders(directories + relative_paths, "search.paths")
+    directory_certificates.check_directories(directories + relative_paths, "search.paths")
 
     messages = []
     for path in paths:
@@ -115,7 +119,7 @@ def _sort_folders(options: protocol.SearchOptions) -> tuple[list[str], list[str]
             continue
         # A path that exists but is not a directory, such as a dangling link, is always reported.
         if missing_paths == "tell" or os.path.lexists(path):
-            messages.append(f"{reading.show(path)}: {folder_certificates.NO_FOLDER}")
+            messages.append(f"{untrusted_files.format_path(path)}: {directory_certificates.NOT_A_DIRECTORY}")
     return directories, messages
 
 
@@ -124,22 +128,24 @@ def build_found_item(key: str) -> protocol.KeyItem:
     return protocol.KeyItem(key=key, passphrase=None, pin=None, usage=None, certificate=None, certificates=[])
 
 
-def make_return_values(searched: Searched | None) -> protocol.ReturnValues:
+def build_return_values(searched: SearchResult | None) -> protocol.ReturnValues:
     """Return the certificates, CSRs, authorized_keys entries, public keys and statistics of a search, if one ran."""
     if searched is None:
         return {}
 
     inventory = searched.inventory
     found_key_ids = {found.key.facts.key_id for found in inventory.keys if found.key.facts}
-    certificates, omitted_certificates = _choose_first(inventory.certificates, found_key_ids, searched.most)
-    csrs, omitted_csrs = _choose_first(inventory.requests, found_key_ids, searched.most)
+    certificates, omitted_certificates = _limit_certificates(
+        inventory.certificates, found_key_ids, searched.max_results
+    )
+    csrs, omitted_csrs = _limit_certificates(inventory.csrs, found_key_ids, searched.max_results)
 
     public_keys: dict[str, str] = {}  # filled while the rows are built
     certificate_rows = [
-        _make_certificate_row(found, public_keys, found_key_ids, searched.contents) for found in certificates
+        _build_certificate_row(found, public_keys, found_key_ids, searched.with_contents) for found in certificates
     ]
-    csr_rows = [_build_request_row(found, public_keys, found_key_ids, searched.contents) for found in csrs]
-    entry_rows = [_make_entry_row(found, public_keys, found_key_ids) for found in inventory.entries]
+    csr_rows = [_build_csr_row(found, public_keys, found_key_ids, searched.with_contents) for found in csrs]
+    entry_rows = [_build_authorized_key_row(found, public_keys, found_key_ids) for found in inventory.entries]
     return {
         "certificates": certificate_rows,
         "certificate_requests": csr_rows,
@@ -147,26 +153,26 @@ def make_return_values(searched: Searched | None) -> protocol.ReturnValues:
         "public_keys": public_keys,
         "searched": {
             "files": inventory.files,
-            "folders": inventory.folders,
+            "folders": inventory.directories,
             "seconds": round(searched.seconds, 2),
             "complete": inventory.complete and not omitted_certificates and not omitted_csrs,
         },
     }
 
 
-def explain_not_returned(searched: Searched) -> list[str]:
+def explain_omitted_rows(searched: SearchResult) -> list[str]:
     """Return a message if ``search.max_results`` omits certificates or CSRs from the result."""
-    omitted_certificates = max(len(searched.inventory.certificates) - searched.most, 0)
-    omitted_csrs = max(len(searched.inventory.requests) - searched.most, 0)
+    omitted_certificates = max(len(searched.inventory.certificates) - searched.max_results, 0)
+    omitted_csrs = max(len(searched.inventory.csrs) - searched.max_results, 0)
     omitted = omitted_certificates + omitted_csrs
     if not omitted:
         return []
     return [f"{omitted} more certificates and CSRs: not returned, because of search.max_results"]
 
 
-def _choose_first(
-    certificates: Sequence[PlacedCertificate], found_key_ids: set[str], limit: int
-) -> tuple[Sequence[PlacedCertificate], int]:
+def _limit_certificates(
+    certificates: Sequence[LocatedCertificate], found_key_ids: set[str], limit: int
+) -> tuple[Sequence[LocatedCertificate], int]:
     """Return at most ``limit`` certificates, preferring those whose private key was found, and the number omitted."""
     omitted = max(len(certificates) - limit, 0)
     if omitted:
@@ -174,16 +180,16 @@ def _choose_first(
     return certificates[:limit], omitted
 
 
-def _make_certificate_row(
-    found: PlacedCertificate, public_keys: dict[str, str], found_key_ids: set[str], with_content: bool
+def _build_certificate_row(
+    found: LocatedCertificate, public_keys: dict[str, str], found_key_ids: set[str], with_content: bool
 ) -> protocol.CertificateRow:
     """Return the result row of a certificate, and add its public key to ``public_keys`` if needed."""
     facts = found.facts
     description = describe.describe_certificate(facts)
     public_key = certificate_parts.read(facts.der, tolerant=True).public_key
-    _keep_public_key(public_key, facts.key_id, public_keys, found_key_ids)
+    _collect_public_key(public_key, facts.key_id, public_keys, found_key_ids)
 
-    paths = [reading.show(path) for path in found.paths]
+    paths = [untrusted_files.format_path(path) for path in found.paths]
     # Most certificates on a host are roots. Their content is not needed: a chain ends at a root on the controller.
     is_root = description["ca"] and description["self_signed"]
     content = None
@@ -192,61 +198,61 @@ def _make_certificate_row(
     return {"paths": paths, "more_paths": found.more_paths, **description, "content": content}
 
 
-def _build_request_row(
-    found: PlacedCertificate, public_keys: dict[str, str], found_key_ids: set[str], with_content: bool
+def _build_csr_row(
+    found: LocatedCertificate, public_keys: dict[str, str], found_key_ids: set[str], with_content: bool
 ) -> protocol.RequestRow:
     """Return the result row of a CSR, and add its public key to ``public_keys`` if needed."""
     facts = found.facts
-    description = describe.request(facts)
+    description = describe.describe_csr(facts)
     public_key = certificate_parts.read(facts.der, tolerant=True).public_key
-    _keep_public_key(public_key, facts.key_id, public_keys, found_key_ids)
+    _collect_public_key(public_key, facts.key_id, public_keys, found_key_ids)
 
-    paths = [reading.show(path) for path in found.paths]
+    paths = [untrusted_files.format_path(path) for path in found.paths]
     content = _encode_content(facts) if with_content else None
     return {"paths": paths, "more_paths": found.more_paths, **description, "content": content}
 
 
 def _encode_content(facts: CertificateFacts) -> str | None:
     """Return the DER of a certificate or CSR in Base64, or None if it contains a secret or is too large."""
-    if facts.has_secret or len(facts.der) > _LARGEST_CONTENT:
+    if facts.has_challenge_password or len(facts.der) > _MAX_CONTENT_BYTES:
         return None
     return base64.b64encode(facts.der).decode("ascii")
 
 
-def _keep_public_key(public_key: bytes, key_id: str, public_keys: dict[str, str], found_key_ids: set[str]) -> None:
+def _collect_public_key(public_key: bytes, key_id: str, public_keys: dict[str, str], found_key_ids: set[str]) -> None:
     """Add a public key to ``public_keys``, unless it is too large or the row of its private key already has it."""
-    if key_id not in found_key_ids and key_id not in public_keys and len(public_key) <= LARGEST_PUBLIC_KEY:
+    if key_id not in found_key_ids and key_id not in public_keys and len(public_key) <= MAX_PUBLIC_KEY_BYTES:
         public_keys[key_id] = base64.b64encode(public_key).decode("ascii")
 
 
-def _make_entry_row(
-    found: PlacedEntry, public_keys: dict[str, str], found_key_ids: set[str]
+def _build_authorized_key_row(
+    found: LocatedEntry, public_keys: dict[str, str], found_key_ids: set[str]
 ) -> protocol.AuthorizedKeyRow:
     """Return the result row of an authorized_keys entry, and add its public key to ``public_keys`` if needed."""
     entry = found.entry
     key_id = None
     algorithm = None
     if entry.public_key is not None:
-        key_id, algorithm = _identify(entry.public_key)
+        key_id, algorithm = _identify_public_key(entry.public_key)
         if key_id is not None:
-            _keep_public_key(entry.public_key, key_id, public_keys, found_key_ids)
+            _collect_public_key(entry.public_key, key_id, public_keys, found_key_ids)
 
     return {
-        "path": reading.show(found.place.path),
+        "path": untrusted_files.format_path(found.file_info.path),
         "line": entry.line,
-        "type": entry.kind,
+        "type": entry.key_type,
         "key_id": key_id,
         "algorithm": algorithm,
         "options": list(entry.options),
-        "mode": mode_of(found.place),
-        "owner": owner_of(found.place),
+        "mode": format_mode(found.file_info),
+        "owner": get_owner(found.file_info),
     }
 
 
-def _identify(public_key: bytes) -> tuple[str | None, str | None]:
+def _identify_public_key(public_key: bytes) -> tuple[str | None, str | None]:
     """Return the key ID and algorithm of a public key; both are None if the key is malformed."""
     try:
-        return identity.key_id(public_key), identity.algorithm_of(public_key)
+        return identity.key_id(public_key), identity.read_algorithm_name(public_key)
     except FormatError:
         return None, None
 
@@ -254,22 +260,22 @@ def _identify(public_key: bytes) -> tuple[str | None, str | None]:
 # --- file metadata ------------------------------------------------------------------------------------------------
 
 
-def mode_of(file: Place) -> str:
+def format_mode(file: FileInfo) -> str:
     """Return a file's mode as four octal digits."""
     return f"{file.mode:04o}"
 
 
-def owner_of(file: Place) -> str:
+def get_owner(file: FileInfo) -> str:
     """Return the name of a file's owner, or the UID if it has no name."""
-    return _name_user(file.uid)
+    return _get_user_name(file.uid)
 
 
-def group_of(file: Place) -> str:
+def get_group(file: FileInfo) -> str:
     """Return the name of a file's group, or the GID if it has no name."""
-    return identify_group(file.gid)
+    return get_group_name(file.gid)
 
 
-def modified_of(file: Place) -> str | None:
+def format_modification_time(file: FileInfo) -> str | None:
     """Return a file's modification time in ISO 8601, or None if it is out of range."""
     try:
         modified = datetime.datetime.fromtimestamp(int(file.modified), datetime.timezone.utc)
@@ -280,7 +286,7 @@ def modified_of(file: Place) -> str | None:
 
 # Names are cached, because on hosts with a directory service each look-up goes over the network.
 @functools.lru_cache(maxsize=1024)
-def _name_user(uid: int) -> str:
+def _get_user_name(uid: int) -> str:
     try:
         return pwd.getpwuid(uid).pw_name
     except KeyError:
@@ -288,7 +294,7 @@ def _name_user(uid: int) -> str:
 
 
 @functools.lru_cache(maxsize=1024)
-def identify_group(gid: int) -> str:
+def get_group_name(gid: int) -> str:
     """Return the name of a group, or the GID as text if it has no name."""
     try:
         return grp.getgrgid(gid).gr_name

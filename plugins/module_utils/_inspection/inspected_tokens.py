@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import token_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import read_token
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_halves
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
     KeyItem,
@@ -38,11 +38,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import ob
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering, reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering, untrusted_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 #: The attributes of a PKCS#11 URI that select a token.
-_TOKEN_PARTS = ("token", "manufacturer", "model", "serial")
+_TOKEN_SELECTORS = ("token", "manufacturer", "model", "serial")
 
 
 @dataclass(frozen=True)
@@ -51,28 +51,28 @@ class KeyOnToken:
 
     Attributes:
         item: The key's options. A key that the search found has only ``key``.
-        by_search: Whether the key was found on a searched token, and the option ``keys`` does not name it.
+        found_by_search: Whether the key was found on a searched token, and the option ``keys`` does not name it.
         token: The token, or None if it is unavailable.
-        private: The private key object, or None if there is none.
+        private_key: The private key object, or None if there is none.
         facts: The key's public facts, or None if they cannot be read.
-        named: The certificates and CSRs in the item's ``certificates``; empty if they cannot be read.
+        named_certificates: The certificates and CSRs in the item's ``certificates``; empty if they cannot be read.
         error: The reason why something cannot be read, or None.
     """
 
     item: KeyItem = field(repr=False)
-    by_search: bool = False
+    found_by_search: bool = False
     token: TokenFacts | None = None
-    private: TokenObject | None = field(default=None, repr=False)
+    private_key: TokenObject | None = field(default=None, repr=False)
     facts: KeyFacts | None = None
-    named: tuple[CertificateFacts, ...] = ()
+    named_certificates: tuple[CertificateFacts, ...] = ()
     error: KeyopsError | None = None
 
     @property
     def exists(self) -> bool:
         """Whether the private key is on the token."""
-        return self.private is not None
+        return self.private_key is not None
 
-    def row(self) -> TokenRow | None:
+    def build_token_row(self) -> TokenRow | None:
         """Return the token and the key's attributes as the module reports them, or None without a token."""
         if self.token is None:
             return None
@@ -87,48 +87,48 @@ class KeyOnToken:
             "key_type": None,
             "attributes": {},
         }
-        if self.private:
-            token_row["object"] = reading.show(self.private.label)
-            token_row["id"] = self.private.object_id
-            token_row["key_type"] = self.private.key_type
-            token_row["attributes"] = dict(self.private.attributes)
+        if self.private_key:
+            token_row["object"] = untrusted_files.format_path(self.private_key.label)
+            token_row["id"] = self.private_key.object_id
+            token_row["key_type"] = self.private_key.key_type
+            token_row["attributes"] = dict(self.private_key.attributes)
         return token_row
 
 
 @dataclass(frozen=True)
-class _Surveyed:
+class _TokenContents:
     """The objects and certificates that were read from one token."""
 
-    library: str
+    library_path: str
     facts: TokenFacts
     logged_in: bool
     objects: list[TokenObject] = field(repr=False)
     certificates: tuple[CertificateFacts, ...] = ()
-    not_looked_at: tuple[str, ...] = ()
+    problems: tuple[str, ...] = ()
 
 
 #: The tokens that were read so far, by library path and slot ID.
-_SurveyedTokens = dict[tuple[str, int], _Surveyed]
+_TokenCache = dict[tuple[str, int], _TokenContents]
 
 
 @dataclass(frozen=True)
-class Looked:
+class TokenInspection:
     """The keys and certificates on all tokens of a task.
 
     Attributes:
-        named: One key for each item of ``keys`` that is on a token, in the same order.
-        others: The other private keys on the searched tokens.
+        named_keys: One key for each item of ``keys`` that is on a token, in the same order.
+        other_keys: The other private keys on the searched tokens.
         certificates: The certificates on all tokens that were read.
         not_looked_at: A message for everything that could not be read.
     """
 
-    named: tuple[KeyOnToken, ...]
-    others: tuple[KeyOnToken, ...]
+    named_keys: tuple[KeyOnToken, ...]
+    other_keys: tuple[KeyOnToken, ...]
     certificates: tuple[CertificateFacts, ...]
     not_looked_at: tuple[str, ...]
 
 
-def look(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> Looked:
+def inspect_tokens(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> TokenInspection:
     """Inspect the named keys on tokens, and all private keys on the tokens that are searched.
 
     Args:
@@ -139,56 +139,58 @@ def look(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> Looked:
         OptionError: An item is invalid.
         WrongPin: A token rejected its PIN.
     """
-    cache: _SurveyedTokens = {}
+    cache: _TokenCache = {}
     problems: list[str] = []
 
     # The searched tokens come first, because they have the PIN that the items may omit.
-    searched_tokens: list[_Surveyed] = []
+    searched_tokens: list[_TokenContents] = []
     for index, token_item in enumerate(tokens):
-        searched_tokens += _search(index, token_item, cache, problems)
+        searched_tokens += _read_searched_tokens(index, token_item, cache, problems)
 
-    named_keys = tuple(_look_at_named(item, cache) for item in items)
+    named_keys = tuple(_inspect_named_key(item, cache) for item in items)
     other_keys = _list_other_keys(searched_tokens, named_keys)
 
     all_objects: list[TokenObject] = []
     certificates: list[CertificateFacts] = []
     for token in cache.values():
-        problems += token.not_looked_at
+        problems += token.problems
         all_objects += token.objects
         certificates += token.certificates
 
-    pool = token_facts.Pool(all_objects)
-    return Looked(
-        named=_pool_all_usages(named_keys, pool),
-        others=_pool_all_usages(other_keys, pool),
+    pool = token_facts.UsageIndex(all_objects)
+    return TokenInspection(
+        named_keys=_merge_usages(named_keys, pool),
+        other_keys=_merge_usages(other_keys, pool),
         certificates=tuple(certificates),
         not_looked_at=tuple(problems),
     )
 
 
-def _list_other_keys(tokens: Sequence[_Surveyed], named_keys: Sequence[KeyOnToken]) -> tuple[KeyOnToken, ...]:
+def _list_other_keys(tokens: Sequence[_TokenContents], named_keys: Sequence[KeyOnToken]) -> tuple[KeyOnToken, ...]:
     """Return the private keys on these tokens that are not among ``named_keys``."""
-    named_identifiers = {_read_name(key.token, key.private) for key in named_keys if key.token and key.private}
+    named_identifiers = {
+        _identify_key_object(key.token, key.private_key) for key in named_keys if key.token and key.private_key
+    }
     other_keys = []
     for token in tokens:
-        for private_key in _list_private(token.objects):
-            if _read_name(token.facts, private_key) not in named_identifiers:
-                other_keys.append(_describe_key(token, private_key))
+        for private_key in _list_private_keys(token.objects):
+            if _identify_key_object(token.facts, private_key) not in named_identifiers:
+                other_keys.append(_inspect_found_key(token, private_key))
     return tuple(other_keys)
 
 
-def _pool_all_usages(keys: tuple[KeyOnToken, ...], pool: token_facts.Pool) -> tuple[KeyOnToken, ...]:
+def _merge_usages(keys: tuple[KeyOnToken, ...], pool: token_facts.UsageIndex) -> tuple[KeyOnToken, ...]:
     """Return the keys, each with the combined usage of all token objects that contain the same private key."""
     merged = []
     for key in keys:
         if key.facts:
-            merged.append(replace(key, facts=pool.facts(key.facts)))
+            merged.append(replace(key, facts=pool.merge_usages(key.facts)))
         else:
             merged.append(key)
     return tuple(merged)
 
 
-def _search(index: int, item: TokenItem, cache: _SurveyedTokens, problems: list[str]) -> list[_Surveyed]:
+def _read_searched_tokens(index: int, item: TokenItem, cache: _TokenCache, problems: list[str]) -> list[_TokenContents]:
     """Read the tokens that one item of the option ``tokens`` selects.
 
     Token errors other than a wrong PIN are added to ``problems``. Errors that are raised name the item's index.
@@ -196,7 +198,7 @@ def _search(index: int, item: TokenItem, cache: _SurveyedTokens, problems: list[
     try:
         token_uri, pin = read_token(item)
         try:
-            return _survey(token_uri, pin, cache)
+            return _read_matching_tokens(token_uri, pin, cache)
         except WrongPin:
             raise
         except TokenError as error:
@@ -206,14 +208,14 @@ def _search(index: int, item: TokenItem, cache: _SurveyedTokens, problems: list[
         raise type(error)(f"tokens[{index}]: {error}") from error
 
 
-def _survey(token_uri: TokenUri, pin: str | None, cache: _SurveyedTokens) -> list[_Surveyed]:
+def _read_matching_tokens(token_uri: TokenUri, pin: str | None, cache: _TokenCache) -> list[_TokenContents]:
     """Return the contents of the initialized tokens that a PKCS#11 URI selects.
 
     Each token is read once per task, and a second time if there was no PIN the first time and there is one now.
     """
     library_path = str(token_uri.module_path)
     library = libraries.load(library_path)
-    selectors = {name: getattr(token_uri, name) for name in _TOKEN_PARTS}
+    selectors = {name: getattr(token_uri, name) for name in _TOKEN_SELECTORS}
     if any(selectors.values()):
         tokens = [libraries.find(library, selectors)]
     else:
@@ -226,22 +228,22 @@ def _survey(token_uri: TokenUri, pin: str | None, cache: _SurveyedTokens) -> lis
         cache_key = (library_path, facts.slot_id)
         cached = cache.get(cache_key)
         if cached is None or (pin is not None and not cached.logged_in):
-            cache[cache_key] = _read(library_path, facts, token, pin)
+            cache[cache_key] = _read_token_contents(library_path, facts, token, pin)
         cache_keys.append(cache_key)
     return [cache[cache_key] for cache_key in cache_keys]
 
 
-def _read(library_path: str, facts: TokenFacts, token: Any, pin: str | None) -> _Surveyed:
+def _read_token_contents(library_path: str, facts: TokenFacts, token: Any, pin: str | None) -> _TokenContents:
     """Open a session, log in if there is a PIN, and read all objects and certificates of one token."""
     has_pin = pin is not None
     # A writable session shows which of the attributes that a smart card reports are true (claims.py).
     with session.opened(token, pin, writable=has_pin) as token_session:
-        token_objects = [token_halves.judge_as_seen(token_object) for token_object in objects.survey(token_session)]
+        token_objects = [token_key_match.flag_mismatch(token_object) for token_object in objects.survey(token_session)]
         certificates, problems = token_certificates.read(token_objects, facts)
-        return _Surveyed(library_path, facts, has_pin, token_objects, certificates, problems)
+        return _TokenContents(library_path, facts, has_pin, token_objects, certificates, problems)
 
 
-def _look_at_named(item: KeyItem, cache: _SurveyedTokens) -> KeyOnToken:
+def _inspect_named_key(item: KeyItem, cache: _TokenCache) -> KeyOnToken:
     """Inspect the key that an item of ``keys`` names. A token error other than a wrong PIN is stored in the result."""
     if item.get("passphrase") is not None:
         raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
@@ -249,12 +251,12 @@ def _look_at_named(item: KeyItem, cache: _SurveyedTokens) -> KeyOnToken:
     key_uri = reference.parse(item["key"]).uri
     pin = _read_pin(item, key_uri)
     try:
-        tokens = _survey(key_uri, pin, cache)
+        tokens = _read_matching_tokens(key_uri, pin, cache)
     except WrongPin:
         raise
     except TokenError as error:
         return KeyOnToken(item, error=error)
-    return _select(item, key_uri, tokens[0])
+    return _find_key_by_uri(item, key_uri, tokens[0])
 
 
 def _read_pin(item: KeyItem, key_uri: TokenUri) -> str | None:
@@ -266,10 +268,10 @@ def _read_pin(item: KeyItem, key_uri: TokenUri) -> str | None:
     return item.get("pin")
 
 
-def _select(item: KeyItem, key_uri: TokenUri, token: _Surveyed) -> KeyOnToken:
+def _find_key_by_uri(item: KeyItem, key_uri: TokenUri, token: _TokenContents) -> KeyOnToken:
     """Find the token's private key that matches the URI's label and ID; the result may be a missing key or an error."""
     object_id = None if key_uri.object_id is None else key_uri.object_id.hex()
-    with_label = [key for key in _list_private(token.objects) if key_uri.label in (None, key.label)]
+    with_label = [key for key in _list_private_keys(token.objects) if key_uri.label in (None, key.label)]
     matches = [key for key in with_label if object_id in (None, key.object_id)]
 
     if not matches and not token.logged_in:
@@ -280,7 +282,7 @@ def _select(item: KeyItem, key_uri: TokenUri, token: _Surveyed) -> KeyOnToken:
     if len(matches) > 1:
         ambiguous = TokenAmbiguous(f"{len(matches)} private keys on the token have this label; name one by id=")
         return KeyOnToken(item, token=token.facts, error=ambiguous)
-    return _add_facts(KeyOnToken(item, token=token.facts, private=matches[0]))
+    return _add_facts(KeyOnToken(item, token=token.facts, private_key=matches[0]))
 
 
 def _add_facts(key: KeyOnToken) -> KeyOnToken:
@@ -289,27 +291,27 @@ def _add_facts(key: KeyOnToken) -> KeyOnToken:
     named_certificates: tuple[CertificateFacts, ...] = ()
     problem: KeyopsError | None = None
     try:
-        if key.private is not None:
-            facts = token_facts.facts_of(key.private)
-            named_certificates = evidence_gathering.read_named(key.item.get("certificates", ()))
+        if key.private_key is not None:
+            facts = token_facts.read_facts(key.private_key)
+            named_certificates = evidence_gathering.read_named_certificates(key.item.get("certificates", ()))
     except KeyopsError as error:
         problem = error
-    return replace(key, facts=facts, named=named_certificates, error=problem)
+    return replace(key, facts=facts, named_certificates=named_certificates, error=problem)
 
 
-def _describe_key(token: _Surveyed, private_key: TokenObject) -> KeyOnToken:
+def _inspect_found_key(token: _TokenContents, private_key: TokenObject) -> KeyOnToken:
     """Inspect a private key that was found on a searched token, and build a PKCS#11 URI for it."""
-    key_uri = uri.text_of(
-        token.library, token.facts.serial, token.facts.label, private_key.label, private_key.object_id
+    key_uri = uri.build_key_uri(
+        token.library_path, token.facts.serial, token.facts.label, private_key.label, private_key.object_id
     )
     item = host_search.build_found_item(key_uri)
-    return _add_facts(KeyOnToken(item, by_search=True, token=token.facts, private=private_key))
+    return _add_facts(KeyOnToken(item, found_by_search=True, token=token.facts, private_key=private_key))
 
 
-def _read_name(token: TokenFacts, key: TokenObject) -> tuple[str, str, str, str]:
+def _identify_key_object(token: TokenFacts, key: TokenObject) -> tuple[str, str, str, str]:
     """Return the values that identify a key object among all tokens."""
     return token.serial, token.label, key.label, key.object_id
 
 
-def _list_private(token_objects: list[TokenObject]) -> list[TokenObject]:
+def _list_private_keys(token_objects: list[TokenObject]) -> list[TokenObject]:
     return [token_object for token_object in token_objects if token_object.kind == "private_key"]

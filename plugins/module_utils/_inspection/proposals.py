@@ -22,8 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.certificate_choice import CertificateFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import (
     Inventory,
-    PlacedCertificate,
-    PlacedKey,
+    LocatedCertificate,
+    LocatedKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError, WrongPassphrase
 from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search, proposed_usage
@@ -33,40 +33,40 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
     ProposalRow,
     ProposedItem,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
-_CONVERT = "convert it with keytool -importkeystore -deststoretype PKCS12"
+_CONVERSION_REMEDY = "convert it with keytool -importkeystore -deststoretype PKCS12"
 _UNSUPPORTED = {
-    "jks": f"JKS keystores are unsupported; {_CONVERT}",
-    "jceks": f"JCEKS keystores are unsupported; {_CONVERT}",
+    "jks": f"JKS keystores are unsupported; {_CONVERSION_REMEDY}",
+    "jceks": f"JCEKS keystores are unsupported; {_CONVERSION_REMEDY}",
     "openpgp": "OpenPGP keys are unsupported; leave it to GnuPG",
 }
-_SSH = ("openssh", "putty", "ssh1")
+_SSH_CONTAINERS = ("openssh", "putty", "ssh1")
 #: The suffix that key rotation gives to the next key and to previous keys.
-_ROTATED = re.compile(r"\.(?:next|[0-9a-f]{16})$")
+_ROTATION_SUFFIX = re.compile(r"\.(?:next|[0-9a-f]{16})$")
 #: haproxy loads site.pem.key together with site.pem.
-_HAPROXY_KEY = (".pem.key", ".crt.key")
+_HAPROXY_KEY_SUFFIXES = (".pem.key", ".crt.key")
 #: The maximum number of paths in one message.
-_NAMED = 5
+_MAX_LISTED_PATHS = 5
 
 
 @dataclass(frozen=True)
-class _Host:
+class _HostContext:
     """The facts about the whole host that each proposal needs.
 
     Attributes:
-        paths: By key ID, the files that contain the private key.
+        key_paths: By key ID, the files that contain the private key.
         certificates: By key ID, the key's certificates.
-        partly_closed: The paths of PKCS#12 files in which a key was decrypted, but another part was not.
-        tracked: The paths of the keys that certmonger tracks.
+        partly_decrypted: The paths of PKCS#12 files in which a key was decrypted, but another part was not.
+        certmonger_keys: The paths of the keys that certmonger tracks.
         problems: Receives a message for each file that cannot be read.
     """
 
-    paths: Mapping[str, Sequence[str]]
-    certificates: Mapping[str, Sequence[PlacedCertificate]]
-    partly_closed: frozenset[str]
-    tracked: frozenset[str]
+    key_paths: Mapping[str, Sequence[str]]
+    certificates: Mapping[str, Sequence[LocatedCertificate]]
+    partly_decrypted: frozenset[str]
+    certmonger_keys: frozenset[str]
     state_dir: str
     problems: list[str]
 
@@ -95,35 +95,35 @@ def propose(
     proposals = []
     for found in inventory.keys:
         if found.key.facts:
-            proposals.append(_propose(found, evidence.get(found.key.facts.key_id), host))
-        elif found.place.path not in host.partly_closed:
-            proposals.append(_propose(found, None, host))
+            proposals.append(_build_proposal(found, evidence.get(found.key.facts.key_id), host))
+        elif found.file_info.path not in host.partly_decrypted:
+            proposals.append(_build_proposal(found, None, host))
 
-    _separate(proposals)
+    _remove_shared_chains(proposals)
     return [_build_row(proposal) for proposal in proposals]
 
 
-def _build_host_context(inventory: Inventory, state_dir: str, problems: list[str]) -> _Host:
+def _build_host_context(inventory: Inventory, state_dir: str, problems: list[str]) -> _HostContext:
     """Index the key files and certificates that the search found, and read which keys certmonger tracks."""
     paths_by_key_id: dict[str, list[str]] = {}
     paths_with_readable_key = set()
     undecrypted_paths = set()
     for found in inventory.keys:
         if found.key.facts:
-            paths_by_key_id.setdefault(found.key.facts.key_id, []).append(found.place.path)
-            paths_with_readable_key.add(found.place.path)
-        if _is_closed_rest(found):
-            undecrypted_paths.add(found.place.path)
+            paths_by_key_id.setdefault(found.key.facts.key_id, []).append(found.file_info.path)
+            paths_with_readable_key.add(found.file_info.path)
+        if _is_undecrypted_pkcs12_part(found):
+            undecrypted_paths.add(found.file_info.path)
 
-    certificates_by_key_id: dict[str, list[PlacedCertificate]] = {}
+    certificates_by_key_id: dict[str, list[LocatedCertificate]] = {}
     for certificate in inventory.certificates:
         certificates_by_key_id.setdefault(certificate.facts.key_id, []).append(certificate)
 
-    return _Host(
-        paths=paths_by_key_id,
+    return _HostContext(
+        key_paths=paths_by_key_id,
         certificates=certificates_by_key_id,
-        partly_closed=frozenset(undecrypted_paths & paths_with_readable_key),
-        tracked=key_managers.read_tracked(problems),
+        partly_decrypted=frozenset(undecrypted_paths & paths_with_readable_key),
+        certmonger_keys=key_managers.read_certmonger_keys(problems),
         state_dir=state_dir,
         problems=problems,
     )
@@ -135,19 +135,19 @@ def _build_row(proposal: _Proposal) -> ProposalRow:
     )
 
 
-def _is_closed_rest(found: PlacedKey) -> bool:
+def _is_undecrypted_pkcs12_part(found: LocatedKey) -> bool:
     """Return whether a search result represents a part of a PKCS#12 file that could not be decrypted or parsed."""
     return found.key.container == "pkcs12" and found.key.facts is None
 
 
-def _propose(found: PlacedKey, evidence: Evidence | None, host: _Host) -> _Proposal:
+def _build_proposal(found: LocatedKey, evidence: Evidence | None, host: _HostContext) -> _Proposal:
     """Propose an item of ``keyops_keys`` for one key file, with the reasons, if any, why it cannot be used as it is."""
-    proposal = _Proposal({"key": reading.show(found.place.path)})
-    obstacle = _explain_foreign(found, evidence, host)
+    proposal = _Proposal({"key": untrusted_files.format_path(found.file_info.path)})
+    obstacle = _explain_managed_elsewhere(found, evidence, host)
     if not obstacle:
         obstacle = _explain_unsupported(found, host)
     if not obstacle:
-        obstacle = _open(found, proposal)
+        obstacle = _try_reading_key(found, proposal)
     if obstacle:
         proposal.obstacles.append(obstacle)
         return proposal
@@ -155,11 +155,13 @@ def _propose(found: PlacedKey, evidence: Evidence | None, host: _Host) -> _Propo
         return proposal
 
     key_id = evidence.facts.key_id
-    copies = [path for path in host.paths[key_id] if path != found.place.path]
+    copies = [path for path in host.key_paths[key_id] if path != found.file_info.path]
     if copies:
-        proposal.obstacles.append(f"the same key is also in {_list_some(copies)}; keep one file and remove the others")
+        proposal.obstacles.append(
+            f"the same key is also in {_join_truncated(copies)}; keep one file and remove the others"
+        )
 
-    _add_file(proposal, found, evidence.facts.algorithm)
+    _add_file_options(proposal, found, evidence.facts.algorithm)
     chosen = _add_certificate(proposal, found, host.certificates.get(key_id, ()), host.problems)
     try:
         _add_usage(proposal, evidence, chosen)
@@ -168,18 +170,18 @@ def _propose(found: PlacedKey, evidence: Evidence | None, host: _Host) -> _Propo
     return proposal
 
 
-def _explain_foreign(found: PlacedKey, evidence: Evidence | None, host: _Host) -> str | None:
+def _explain_managed_elsewhere(found: LocatedKey, evidence: Evidence | None, host: _HostContext) -> str | None:
     """Return a message if SSH, another tool, or this collection's rotation or recovery already manages the key."""
-    path = found.place.path
-    if found.key.container in _SSH or (evidence and evidence.ssh_uses):
+    path = found.file_info.path
+    if found.key.container in _SSH_CONTAINERS or (evidence and evidence.ssh_uses):
         program = "sshd" if os.path.basename(path).startswith("ssh_host_") else "SSH"
         return f"{program} uses this key; leave it out"
 
-    manager = key_managers.find(path, host.tracked)
+    manager = key_managers.find(path, host.certmonger_keys)
     if manager:
         return f"{manager} manages this key; leave it out, because two tools must not renew one key"
 
-    if _ROTATED.search(path) or _is_below(path, host.state_dir):
+    if _ROTATION_SUFFIX.search(path) or _is_below(path, host.state_dir):
         return "this collection keeps this key for a rotation or a recovery; leave it out"
     return None
 
@@ -190,31 +192,31 @@ def _is_below(path: str, directory: str) -> bool:
     return path.startswith(prefix)
 
 
-def _explain_unsupported(found: PlacedKey, host: _Host) -> str | None:
+def _explain_unsupported(found: LocatedKey, host: _HostContext) -> str | None:
     """Return a message if provisioning cannot handle the key file's format, layout or path."""
     if found.key.container in _UNSUPPORTED:
         return _UNSUPPORTED[found.key.container]
-    if found.place.path in host.partly_closed:
+    if found.file_info.path in host.partly_decrypted:
         return "a part of it uses another password or an unsupported cipher; rewrite it with openssl pkcs12"
     if found.part is not None:
         hint = " (keytool -importkeystore -srcalias)" if found.key.container == "pkcs12" else ""
         return f"this is key {found.part} in a file with several, which is unsupported; use one file per key{hint}"
-    if not certificate_choice.can_be_named(found.place.path):
+    if not certificate_choice.is_usable_as_option(found.file_info.path):
         return "its path contains $ or characters that are not printable; rename it"
     if found.key.facts is None and not found.key.encrypted:
         return f"it cannot be read ({found.key.error}); repair it. It may be the only copy of a key"
     return None
 
 
-def _open(found: PlacedKey, proposal: _Proposal) -> str | None:
+def _try_reading_key(found: LocatedKey, proposal: _Proposal) -> str | None:
     """Read the key file as provisioning will, and record in the proposal whether it needs a passphrase.
 
     Returns:
         The reason why the file is unusable, or None.
     """
     try:
-        content = key_files.read_content(found.place.path)
-        if found.key.container != "pkcs12" and not certificate_choice.is_plain(content):
+        content = key_files.read_content(found.file_info.path)
+        if found.key.container != "pkcs12" and not certificate_choice.is_only_pem_or_der(content):
             return "the key is embedded in other text, which a rotation would replace; move it to a file of its own"
 
         # A key that the search could not decrypt within its limits is never given to a reader without limits.
@@ -232,7 +234,7 @@ def _open(found: PlacedKey, proposal: _Proposal) -> str | None:
     return None
 
 
-def _ask_for_passphrase(found: PlacedKey, proposal: _Proposal) -> None:
+def _ask_for_passphrase(found: LocatedKey, proposal: _Proposal) -> None:
     """Record in the proposal that the user must supply the key's passphrase."""
     proposal.protection = "passphrase"
     if found.key.facts:
@@ -242,29 +244,29 @@ def _ask_for_passphrase(found: PlacedKey, proposal: _Proposal) -> None:
     proposal.obstacles.append(f"it is encrypted; {remedy}")
 
 
-def _add_file(proposal: _Proposal, found: PlacedKey, algorithm: str) -> None:
+def _add_file_options(proposal: _Proposal, found: LocatedKey, algorithm: str) -> None:
     """Add the key's algorithm and the mode, owner and group of its file to the proposed item."""
-    key_file = found.place
+    key_file = found.file_info
     item = proposal.item
     if algorithm in _algorithms.ALGORITHMS:
         item["algorithm"] = algorithm
     else:
         proposal.notes.append(f"algorithm is omitted, because new keys cannot be {algorithm}")
 
-    mode = host_search.mode_of(key_file)
+    mode = host_search.format_mode(key_file)
     try:
         item["mode"] = f"{key_files.read_mode(mode):04o}"
     except OptionError:
         proposal.notes.append(f'its mode {mode} is not allowed for a key; set mode: "0600"')
-    item["owner"] = host_search.owner_of(key_file)
-    item["group"] = host_search.group_of(key_file)
+    item["owner"] = host_search.get_owner(key_file)
+    item["group"] = host_search.get_group(key_file)
 
     if key_file.links > 1:
         proposal.obstacles.append("the file has other hard links, which would keep the old key; remove them")
 
 
 def _add_certificate(
-    proposal: _Proposal, found: PlacedKey, certificates: Sequence[PlacedCertificate], problems: list[str]
+    proposal: _Proposal, found: LocatedKey, certificates: Sequence[LocatedCertificate], problems: list[str]
 ) -> CertificateFile | None:
     """Choose the key's certificate file, add it and its copies to the proposed item, and return the chosen file.
 
@@ -272,7 +274,7 @@ def _add_certificate(
         certificates: All certificates for this key that the search found.
         problems: Receives a message for each file that cannot be read.
     """
-    key_file = found.place
+    key_file = found.file_info
     candidates = certificate_choice.list_candidates(key_file, certificates, problems)
     in_key_file = [certificate.facts for certificate in certificates if key_file.path in certificate.paths]
     if in_key_file and found.key.container == "pkcs12":
@@ -289,7 +291,7 @@ def _add_certificate(
         competing = [file.path for file in candidates if file.is_valid and file.leaf.der != chosen.leaf.der]
         if competing:
             proposal.obstacles.append(
-                f"it has another valid certificate in {_list_some(competing)}; name the one in use"
+                f"it has another valid certificate in {_join_truncated(competing)}; name the one in use"
             )
 
     proposal.item.update(paths)
@@ -298,7 +300,7 @@ def _add_certificate(
 
 
 def _note_unmanaged_certificate_files(
-    proposal: _Proposal, certificates: Sequence[PlacedCertificate], managed_paths: CertificatePaths
+    proposal: _Proposal, certificates: Sequence[LocatedCertificate], managed_paths: CertificatePaths
 ) -> None:
     """Add a note that lists the files with a certificate of this key that the proposed item would not update."""
     all_paths: set[str] = set()
@@ -309,7 +311,7 @@ def _note_unmanaged_certificate_files(
 
     unmanaged_paths = sorted(all_paths.difference(managed_paths.values()))
     if unmanaged_paths:
-        listed = _list_some(unmanaged_paths, unlisted_count)
+        listed = _join_truncated(unmanaged_paths, unlisted_count)
         proposal.notes.append(f"also has a certificate of this key, and is not kept current: {listed}")
 
 
@@ -328,10 +330,10 @@ def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile 
             proposal.notes.append("provision archives this key, which requires keyops_vault and keyops_recovery_groups")
 
     if chosen is not None:
-        _add_request(proposal, evidence, chosen)
+        _add_csr_options(proposal, evidence, chosen)
 
 
-def _add_request(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile) -> None:
+def _add_csr_options(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile) -> None:
     """Add the options for a CSR that renews the chosen certificate, unless no CSR can be written for the key."""
     item = proposal.item
     algorithm = evidence.facts.algorithm
@@ -346,14 +348,14 @@ def _add_request(proposal: _Proposal, evidence: Evidence, chosen: CertificateFil
 
     directory, name = os.path.split(item["key"])
     is_combined_pem = chosen.path == item["key"] and evidence.facts.container != "pkcs12"
-    if is_combined_pem or name.endswith(_HAPROXY_KEY):
+    if is_combined_pem or name.endswith(_HAPROXY_KEY_SUFFIXES):
         # haproxy's "crt DIRECTORY" loads every file in the directory, and skips subdirectories.
         directory = os.path.join(directory, "keyops")
         item["rotation_dir"] = directory
 
     # The suffix keeps provisioning from replacing an existing CSR.
     csr_path = os.path.join(directory, f"{name}.keyops.csr")
-    csr_options = proposed_usage.read_request(chosen.leaf, item["usage"], evidence.facts)
+    csr_options = proposed_usage.derive_csr_options(chosen.leaf, item["usage"], evidence.facts)
     item["request"] = {"path": csr_path, **csr_options}
 
 
@@ -361,7 +363,7 @@ def _is_rsa_below_2048_bits(algorithm: str) -> bool:
     return algorithm.startswith("rsa-") and int(algorithm.removeprefix("rsa-")) < 2048
 
 
-def _separate(proposals: Sequence[_Proposal]) -> None:
+def _remove_shared_chains(proposals: Sequence[_Proposal]) -> None:
     """Remove ``chain`` from proposed items that share one chain file, so that no key's renewal overwrites it."""
     counts = Counter(proposal.item.get("chain") for proposal in proposals)
     for proposal in proposals:
@@ -370,10 +372,10 @@ def _separate(proposals: Sequence[_Proposal]) -> None:
             proposal.notes.append(f"is shared with other keys, and is not kept current: {chain_path}")
 
 
-def _list_some(paths: Sequence[str], unlisted_count: int = 0) -> str:
+def _join_truncated(paths: Sequence[str], unlisted_count: int = 0) -> str:
     """Join the first few paths for a message, and state how many more there are, including ``unlisted_count``."""
-    text = ", ".join(reading.show(path) for path in paths[:_NAMED])
-    omitted = unlisted_count + len(paths[_NAMED:])
+    text = ", ".join(untrusted_files.format_path(path) for path in paths[:_MAX_LISTED_PATHS])
+    omitted = unlisted_count + len(paths[_MAX_LISTED_PATHS:])
     if omitted:
         text += f" and {omitted} more"
     return text

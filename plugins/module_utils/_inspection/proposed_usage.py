@@ -20,26 +20,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     UnknownUsageRefused,
     UsageConflictRefused,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import PartialContentOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import ProposedRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    eligibility,
-    request_profiles,
-    usages,
-)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, eligibility, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
 
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-_EMAIL_ADDRESS = "1.2.840.113549.1.9.1="
-_SECOND_KEY = "use one key per usage (docs/reference/usage.md)"
+_EMAIL_ADDRESS_ATTRIBUTE = "1.2.840.113549.1.9.1="
+_DUAL_USE_REMEDY = "use one key per usage (docs/reference/usage.md)"
 
 
 def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str, str | None]:
@@ -52,37 +48,40 @@ def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str,
         ArchiveRefusal: The usage is unknown or ambiguous, or the key is an encryption key that cannot be archived.
         AlgorithmError: A key of this type cannot have the usage.
     """
-    stated = _find_stated(evidence)
+    stated = _find_stated_usage(evidence)
     if stated:
         usage, source = stated
     else:
-        usage, source = _find_certified(evidence, chosen)
+        usage, source = _find_certified_usage(evidence, chosen)
 
     # Certificates do not reliably distinguish the signing usages.
     compatible = usages.SIGNING if usage in usages.SIGNING else {usage}
-    for certificate in evidence.own:
-        if not _read(certificate, evidence).issubset(compatible):
+    for certificate in evidence.own_certificates:
+        if not _derive_usages(certificate, evidence).issubset(compatible):
             raise UsageConflictRefused(
-                f"the key is dual-use: {certificate.source} has {_show(certificate)}; {_SECOND_KEY}"
+                f"the key is dual-use: {certificate.source} has {_format_usage_extensions(certificate)}; "
+                f"{_DUAL_USE_REMEDY}"
             )
 
     _algorithms.check_usage(usage, evidence.facts.algorithm)
     if usage in usages.NONSIGNING:
-        eligibility.judge(replace(evidence, declared_usage=usage))
+        eligibility.check_archivable(replace(evidence, declared_usage=usage))
 
     if chosen and not stated:
         leaf = chosen.leaf
-        if not usages.agrees(usage, leaf.key_usage, leaf.extended_key_usage, leaf.is_authority):
-            raise UsageConflictRefused(f"no single usage matches a certificate with {_show(leaf)}; {_SECOND_KEY}")
-        if not _read(leaf, evidence):
+        if not usages.certificate_matches_usage(usage, leaf.key_usage, leaf.extended_key_usage, leaf.is_authority):
+            raise UsageConflictRefused(
+                f"no single usage matches a certificate with {_format_usage_extensions(leaf)}; {_DUAL_USE_REMEDY}"
+            )
+        if not _derive_usages(leaf, evidence):
             return usage, source, "its usage is unknown; uncomment the item if the key is used for TLS"
     return usage, f"{usage}: {source}", None
 
 
-def _find_stated(evidence: Evidence) -> tuple[str, str] | None:
+def _find_stated_usage(evidence: Evidence) -> tuple[str, str] | None:
     """Return the usage that the key file or its archive receipt states, and a message naming the source; or None."""
     if evidence.facts.bound_usage == CONFLICT:
-        raise UsageConflictRefused(f"the key file states several usages; {_SECOND_KEY}")
+        raise UsageConflictRefused(f"the key file states several usages; {_DUAL_USE_REMEDY}")
     if evidence.facts.bound_usage:
         return evidence.facts.bound_usage, "the key file states it"
     # Provisioning accepts a key in any other format only by its certificate.
@@ -91,48 +90,48 @@ def _find_stated(evidence: Evidence) -> tuple[str, str] | None:
     return None
 
 
-def _find_certified(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str]:
+def _find_certified_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str]:
     """Return the usage that the chosen certificate indicates, and a message that quotes its usage extensions."""
     if chosen is None:
         raise UnknownUsageRefused(
             "no file owned by root or the key's owner begins with its certificate; set certificate and usage"
         )
-    usage = min(_read(chosen.leaf, evidence), default="authentication")
-    return usage, f"the certificate has {_show(chosen.leaf)}"
+    usage = min(_derive_usages(chosen.leaf, evidence), default="authentication")
+    return usage, f"the certificate has {_format_usage_extensions(chosen.leaf)}"
 
 
-def _read(certificate: CertificateFacts, evidence: Evidence) -> frozenset[str]:
+def _derive_usages(certificate: CertificateFacts, evidence: Evidence) -> frozenset[str]:
     """Return the usages that a certificate's extensions indicate for this key; none if they allow everything."""
-    return certified_usages.read(
+    return certified_usages.derive(
         certificate.key_usage, certificate.extended_key_usage, evidence.facts.algorithm, certificate.is_for_efs
     )
 
 
-def _show(certificate: CertificateFacts) -> str:
+def _format_usage_extensions(certificate: CertificateFacts) -> str:
     """Format a certificate's keyUsage and extendedKeyUsage for a message."""
     bits = ", ".join(certificate.key_usage or ())
-    purposes = ", ".join(_name_purposes(certificate))
+    purposes = ", ".join(_list_extended_key_usages(certificate))
     return f"keyUsage {bits or '(none)'} and extendedKeyUsage {purposes or '(none)'}"
 
 
-def _name_purposes(certificate: CertificateFacts) -> list[str]:
+def _list_extended_key_usages(certificate: CertificateFacts) -> list[str]:
     """Return the names of a certificate's extended key usages, without duplicates."""
     unique_oids = dict.fromkeys(certificate.extended_key_usage or ())
-    return [usages.name_extended_key_usage(oid) for oid in unique_oids]
+    return [usages.format_extended_key_usage(oid) for oid in unique_oids]
 
 
-def read_request(certificate: CertificateFacts, usage: str, key: KeyFacts) -> ProposedRequest:
+def derive_csr_options(certificate: CertificateFacts, usage: str, key: KeyFacts) -> ProposedRequest:
     """Return the CSR options that request a certificate's subject, alternative names and extended key usages again.
 
     Raises:
         OptionError: A CSR cannot reproduce these values exactly.
     """
     subject = describe.describe_certificate(certificate)["subject"] or ""
-    subject = subject.replace(_EMAIL_ADDRESS, "emailAddress=")
+    subject = subject.replace(_EMAIL_ADDRESS_ATTRIBUTE, "emailAddress=")
     options: PartialContentOptions = {
         "subject": subject,
         "subject_alt_name": [],
-        "extended_key_usage": _name_purposes(certificate),
+        "extended_key_usage": _list_extended_key_usages(certificate),
         "certificate_authority": usage == "certificate_signing",
     }
 
@@ -141,8 +140,8 @@ def read_request(certificate: CertificateFacts, usage: str, key: KeyFacts) -> Pr
             # cryptography warns about nonconforming certificates; the comparison below decides.
             warnings.simplefilter("ignore")
             parsed = x509.load_der_x509_certificate(certificate.der)
-            options["subject_alt_name"] = list(request_profiles.alternatives_of(parsed))
-            csr_spec = request_profiles.read_wanted(options, usage, key.key_id, key.algorithm)
+            options["subject_alt_name"] = list(csr_profiles.list_alt_names(parsed))
+            csr_spec = csr_profiles.build_desired_content(options, usage, key.key_id, key.algorithm)
             if csr_spec.subject != parsed.subject:
                 raise OptionError("subject: it cannot be written as text")
     except (

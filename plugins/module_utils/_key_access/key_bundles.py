@@ -39,7 +39,7 @@ class CertificateItem(TypedDict):
     certificate: str
 
 
-def is_wanted(item: KeyItem | CertificateItem) -> bool:
+def is_requested(item: KeyItem | CertificateItem) -> bool:
     """Return whether an item gives the same path for its key and its certificate."""
     key = item.get("key")
     certificate = item.get("certificate")
@@ -64,7 +64,7 @@ def read_facts(content: bytes, passphrase: str | None) -> KeyFacts:
     """Return the public facts of the key in a key file or keystore; raise KeyUnreadable or WrongPassphrase."""
     if is_keystore(content):
         return load(content, passphrase).facts
-    return key_file.facts_of(content, passphrase)
+    return key_file.read_facts(content, passphrase)
 
 
 def load(content: bytes, passphrase: str | None) -> PrivateKey:
@@ -74,7 +74,7 @@ def load(content: bytes, passphrase: str | None) -> PrivateKey:
     return key_file.load(content, passphrase)
 
 
-def compose(template: bytes, key: bytes, certificates: Sequence[bytes], passphrase: str | None) -> bytes:
+def replace_contents(template: bytes, key: bytes, certificates: Sequence[bytes], passphrase: str | None) -> bytes:
     """Return the PEM or PKCS#12 file ``template`` with the key from the file ``key`` and these DER certificates.
 
     Everything else is kept: DH parameters, trusted certificates, the alias, and the order of PEM blocks.

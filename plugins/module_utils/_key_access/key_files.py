@@ -28,7 +28,7 @@ WIDEST_MODE = 0o660
 #: The default mode of a new file.
 NEW_MODE = 0o600
 #: An RSA-16384 key in PEM has 13 kB. Firefox's key4.db, whose error names the export command, has 288 kB.
-KEY_FILE_LIMIT = 1024 * 1024
+MAX_KEY_FILE_SIZE = 1024 * 1024
 
 
 def read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
@@ -38,7 +38,7 @@ def read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
         KeyUnreadable, WrongPassphrase: The message starts with the path.
         FileError: The file cannot be read.
     """
-    existing = safe_files.read_key_file(path, KEY_FILE_LIMIT)
+    existing = safe_files.read_key_file(path, MAX_KEY_FILE_SIZE)
     if existing is None:
         return None
     with path_in_errors(path):
@@ -52,13 +52,13 @@ def read_content(path: str) -> bytes:
         FileMissing: The file does not exist.
         FileError: The file cannot be read, or another user could change the link.
     """
-    existing = safe_files.read_key_file(path, KEY_FILE_LIMIT)
+    existing = safe_files.read_key_file(path, MAX_KEY_FILE_SIZE)
     if existing is None:
         raise FileMissing(f"{path}: it does not exist")
     return existing.content
 
 
-def load_sound(path: str, passphrase: str | None) -> tuple[PrivateKey, object]:
+def load_validated(path: str, passphrase: str | None) -> tuple[PrivateKey, object]:
     """Load and fully validate a key file, and return the key and its cryptography object.
 
     Raises:
@@ -68,7 +68,7 @@ def load_sound(path: str, passphrase: str | None) -> tuple[PrivateKey, object]:
     content = read_content(path)
     with path_in_errors(path):
         key = key_bundles.load(content, passphrase)
-        return key, key_file.check_fully(key)
+        return key, key_file.validate_and_load(key)
 
 
 @contextmanager
@@ -116,7 +116,7 @@ def choose_next_protection(
             mode = new_mode
         return {"mode": mode, "owner": owner, "group": group}
 
-    protection = safe_files.choose_next_protection(old, mode, owner, group)
+    protection = safe_files.choose_replacement_protection(old, mode, owner, group)
     limited_mode = (protection["mode"] & widest) | 0o400
     return {**protection, "mode": limited_mode}
 
@@ -138,16 +138,16 @@ def read_private_key(text: str, passphrase: str | None, option: str) -> object:
         KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError: The key cannot be loaded.
     """
     try:
-        existing = safe_files.read_key_file(reference.parse_path(text).path, KEY_FILE_LIMIT)
+        existing = safe_files.read_key_file(reference.parse_path(text).path, MAX_KEY_FILE_SIZE)
         if existing is None:
             raise KeyNotFound(f"there is no key at {text}")
         key = key_file.load(existing.content, passphrase)
-        return key_file.check_fully(key)
+        return key_file.validate_and_load(key)
     except KeyopsError as error:
         raise type(error)(f"{option}: {error}") from error
 
 
-def lock_folder(state_dir: str, check_mode: bool) -> str | None:
+def choose_lock_directory(state_dir: str, check_mode: bool) -> str | None:
     """Return the state directory for token locks, or None in check mode if it has no lock directory yet."""
     if check_mode and not os.path.isdir(os.path.join(state_dir, "locks")):
         return None

@@ -16,24 +16,24 @@ from typing import TYPE_CHECKING, Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyUnreadable,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_bundles import is_keystore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    KEY_FILE_LIMIT,
+    MAX_KEY_FILE_SIZE,
     path_in_errors,
     read_content,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, pkcs8, reference, soundness
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import key_validation, pem, pkcs8, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 if TYPE_CHECKING:  # certificates are read only from PKCS#12 files, which are rare
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
@@ -42,34 +42,34 @@ if TYPE_CHECKING:  # certificates are read only from PKCS#12 files, which are ra
 def is_encrypted(content: bytes) -> bool:
     """Return whether the key in a file's content needs a passphrase; raise KeyUnreadable if there is no key."""
     if is_keystore(content):
-        return _load_pkcs12_code().is_encrypted(content)
+        return _import_pkcs12_keys().is_encrypted(content)
     return key_file.is_encrypted(content)
 
 
-def _load_pkcs12_code() -> Any:
+def _import_pkcs12_keys() -> Any:
     # Imported lazily: most keys are not in PKCS#12 files.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_keys
 
     return pkcs12_keys
 
 
-def _load_to_decrypt(content: bytes, passphrase: str | None) -> PrivateKey:
+def _load_for_decryption(content: bytes, passphrase: str | None) -> PrivateKey:
     """Load a key only for decrypting data, even if its legacy encryption hides whether it is RSASSA-PSS."""
     try:
         return key_file.load(content, passphrase)
     except KeyUnreadable as error:
         # Imported lazily: many keys have no passphrase.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import key_opening
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import key_decryption
 
-        if not isinstance(error.__cause__, key_opening.TypeHidden):
+        if not isinstance(error.__cause__, key_decryption.TypeHidden):
             raise
 
     loader_name = "load_pem_private_key" if pem.looks_like_pem(content) else "load_der_private_key"
-    info = key_opening.open_by_library(loader_name, content, passphrase)
-    return key_file.load(pkcs8.compose(info))
+    info = key_decryption.load_with_cryptography(loader_name, content, passphrase)
+    return key_file.load(pkcs8.encode(info))
 
 
-def load_proven(key: PrivateKey) -> Any:
+def load_with_quick_check(key: PrivateKey) -> Any:
     """Return a key's cryptography object for decryption, after checking that it matches its public key.
 
     The RSA primality test is skipped where possible: it takes as long as decrypting a hundred mails, and a key that
@@ -77,11 +77,11 @@ def load_proven(key: PrivateKey) -> Any:
     """
     try:
         info = pkcs8.parse(key.pkcs8)
-        without_attributes = pkcs8.compose(replace(info, attributes=()))
+        without_attributes = pkcs8.encode(replace(info, attributes=()))
         loaded = serialization.load_der_private_key(without_attributes, None, unsafe_skip_rsa_key_validation=True)
-        soundness.check(loaded, info, key.facts.public_key)
+        key_validation.check(loaded, info, key.facts.public_key)
     except (TypeError, ValueError, UnsupportedAlgorithm, FormatError):  # cryptography before 39; or a damaged key
-        return key_file.check_fully(key)
+        return key_file.validate_and_load(key)
     return loaded
 
 
@@ -90,7 +90,7 @@ class KeyReader:
 
     Attributes:
         certificates: The certificates in the PKCS#12 files that were decrypted.
-        opened: The SHA-256 digests of these files.
+        decrypted_digests: The SHA-256 digests of these files.
     """
 
     def __init__(self, only_decrypts: bool = False) -> None:
@@ -98,49 +98,49 @@ class KeyReader:
         self._only_decrypts = only_decrypts
         self._bundles: dict[tuple[bytes, str | None], Any] = {}
         self.certificates: list[CertificateFacts] = []
-        self.opened: set[str] = set()
+        self.decrypted_digests: set[str] = set()
 
-    def facts(self, key: str, passphrase: str | None) -> KeyFacts | None:
+    def read_facts(self, key: str, passphrase: str | None) -> KeyFacts | None:
         """Return the public facts of the key with this reference, or None if its file does not exist.
 
         Raises:
             KeyUnreadable, WrongPassphrase: The message starts with the path.
             FileError: The file cannot be read.
         """
-        path, _name = reference.parse_stored(key)
-        existing = safe_files.read_key_file(path, KEY_FILE_LIMIT)
+        path, _name = reference.parse_path_and_name(key)
+        existing = safe_files.read_key_file(path, MAX_KEY_FILE_SIZE)
         if existing is None:
             return None
         with path_in_errors(path):
-            return self.facts_in(existing.content, key, passphrase)
+            return self.parse_facts(existing.content, key, passphrase)
 
-    def facts_in(self, content: bytes, key: str, passphrase: str | None) -> KeyFacts:
+    def parse_facts(self, content: bytes, key: str, passphrase: str | None) -> KeyFacts:
         """Return the public facts of the key with this reference, given the content of its file."""
         if is_keystore(content):
-            return self._from_bundle(content, key, passphrase).facts
-        return key_file.facts_of(content, passphrase, compare=True)
+            return self._load_from_pkcs12(content, key, passphrase).facts
+        return key_file.read_facts(content, passphrase, check_match=True)
 
     def load(self, key: str, passphrase: str | None) -> PrivateKey:
         """Return the key with this reference, without full validation; raise FileMissing, or as ``facts`` does."""
-        path, _name = reference.parse_stored(key)
+        path, _name = reference.parse_path_and_name(key)
         content = read_content(path)
         with path_in_errors(path):
             if is_keystore(content):
-                return self._from_bundle(content, key, passphrase)
+                return self._load_from_pkcs12(content, key, passphrase)
             if self._only_decrypts:
-                return _load_to_decrypt(content, passphrase)
+                return _load_for_decryption(content, passphrase)
             return key_file.load(content, passphrase)
 
-    def load_sound(self, key: str, passphrase: str | None) -> tuple[PrivateKey, object]:
+    def load_validated(self, key: str, passphrase: str | None) -> tuple[PrivateKey, object]:
         """Load and fully validate a key, and return it with its cryptography object; raise as ``load`` does."""
         loaded = self.load(key, passphrase)
-        path, _name = reference.parse_stored(key)
+        path, _name = reference.parse_path_and_name(key)
         with path_in_errors(path):
-            return loaded, key_file.check_fully(loaded)
+            return loaded, key_file.validate_and_load(loaded)
 
-    def _from_bundle(self, content: bytes, key: str, passphrase: str | None) -> PrivateKey:
+    def _load_from_pkcs12(self, content: bytes, key: str, passphrase: str | None) -> PrivateKey:
         """Return the key with this reference from the content of a PKCS#12 file."""
-        path, name = reference.parse_stored(key)
+        path, name = reference.parse_path_and_name(key)
         if (content, passphrase) not in self._bundles:
             self._cache_pkcs12(content, path, passphrase)
 
@@ -153,13 +153,16 @@ class KeyReader:
     def _cache_pkcs12(self, content: bytes, path: str, passphrase: str | None) -> None:
         """Decrypt and cache a PKCS#12 file, and collect its certificates."""
         # Imported lazily: most keys are not in PKCS#12 files.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, reading
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+            certificate_reading,
+            untrusted_files,
+        )
 
-        bundle = _load_pkcs12_code().read(content, passphrase)
+        bundle = _import_pkcs12_keys().read(content, passphrase)
         self._bundles[content, passphrase] = bundle
-        source = reading.show(path)
+        source = untrusted_files.format_path(path)
         try:
             self.certificates += [certificate_reading.read_tolerantly(der, source) for der in bundle.certificates]
         except FormatError as error:
             raise KeyUnreadable(f"a certificate in the PKCS#12 file cannot be read: {error}") from error
-        self.opened.add(hashlib.sha256(content).hexdigest())
+        self.decrypted_digests.add(hashlib.sha256(content).hexdigest())

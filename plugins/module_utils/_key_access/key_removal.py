@@ -135,7 +135,7 @@ def _gather_evidence(
 
     evidence: dict[int, list[Evidence]] = {}
     unreadable: dict[int, str] = {}
-    subjects: list[tuple[int, evidence_gathering.Subject]] = []
+    subjects: list[tuple[int, evidence_gathering.KeyToExamine]] = []
     for index, candidate in enumerate(candidates):
         evidence[index] = []
         if not encryption_evidence.depends_on_certificates(candidate.facts, candidate.declared_usage):
@@ -144,13 +144,13 @@ def _gather_evidence(
 
         existing_paths = [path for path in candidate.certificates if os.path.lexists(path)]
         try:
-            certificates = evidence_gathering.read_named(existing_paths)
+            certificates = evidence_gathering.read_named_certificates(existing_paths)
         except (FileError, FormatError) as error:
             unreadable[index] = f"its certificate or CSR cannot be read, and may allow encryption: {error}"
             continue
         certificates += tuple(candidate.embedded)
         for path in candidate.paths or [""]:
-            subject = evidence_gathering.Subject(candidate.facts, path, candidate.declared_usage, certificates)
+            subject = evidence_gathering.KeyToExamine(candidate.facts, path, candidate.declared_usage, certificates)
             subjects.append((index, subject))
 
     gathered = evidence_gathering.gather([subject for _index, subject in subjects], state_dir)

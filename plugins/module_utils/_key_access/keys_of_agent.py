@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_k
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
 
-_NAME = "post-quantum.key"
+_POST_QUANTUM_FILE_NAME = "post-quantum.key"
 
 
 class _ExtraOptions(TypedDict, total=False):
@@ -32,7 +32,7 @@ class _ExtraOptions(TypedDict, total=False):
 
 
 @contextmanager
-def opened(params: AgentKeyOptions) -> Iterator[release.AgentKeys]:
+def open_keys(params: AgentKeyOptions) -> Iterator[release.AgentKeys]:
     """Yield a recovery agent's private keys. Keys on tokens are usable only within the block.
 
     Raises:
@@ -43,14 +43,14 @@ def opened(params: AgentKeyOptions) -> Iterator[release.AgentKeys]:
     if params["wrapping_key"] is not None:
         options.append("wrapping_key")
 
-    load = choose_post_quantum_key(params, "encryption_key")
+    load = get_post_quantum_loader(params, "encryption_key")
     with ExitStack() as stack:
-        keys = stack.enter_context(personal_keys.opened(params, options))
+        keys = stack.enter_context(personal_keys.open_keys(params, options))
         allow_file = cast(_ExtraOptions, params).get("allow_file", False)
-        yield release.read_agent_keys(params["agent"], *keys, allow_file=allow_file, load_post_quantum_key=load)
+        yield release.build_agent_keys(params["agent"], *keys, allow_file=allow_file, load_post_quantum_key=load)
 
 
-def choose_post_quantum_key(params: PostQuantumKeyOptions, other_option: str) -> Callable[[], Any] | None:
+def get_post_quantum_loader(params: PostQuantumKeyOptions, other_option: str) -> Callable[[], Any] | None:
     """Return a caching function that loads the agent's ML-KEM key, or None if the agent has no such key.
 
     Args:
@@ -62,7 +62,7 @@ def choose_post_quantum_key(params: PostQuantumKeyOptions, other_option: str) ->
     passphrase = params["post_quantum_key_passphrase"]
     if path is None and not reference.is_token(by_name[other_option]):
         other_path = reference.parse_path(by_name[other_option]).path
-        default_path = os.path.join(os.path.dirname(other_path), _NAME)
+        default_path = os.path.join(os.path.dirname(other_path), _POST_QUANTUM_FILE_NAME)
         if os.path.lexists(default_path):
             path = default_path
     if passphrase is None:

@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
     TokenMissing,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_halves
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, key_pairs, objects, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
@@ -36,12 +36,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
 #: The labels of objects whose creation or removal was interrupted.
-_LEFTOVERS = (objects.UNFINISHED, objects.REMOVED)
+_LEFTOVER_LABELS = (objects.UNFINISHED, objects.REMOVED)
 _TOKEN_PARTS = ("token", "manufacturer", "model", "serial")
 
 
 @dataclass(frozen=True)
-class Asked:
+class RequestedKey:
     """A key on a token that a task refers to.
 
     Attributes:
@@ -61,9 +61,9 @@ class OpenToken:
     Attributes:
         library: The path of its PKCS#11 library.
         facts: The token's description of itself.
-        asked: The task's keys on this token.
+        requested_keys: The task's keys on this token.
         session: A writable session.
-        objects: The objects that ``survey`` has read.
+        objects: The objects that ``read_objects`` has read.
         leftovers: The objects whose creation or removal was interrupted. They are never used as keys.
     """
 
@@ -71,22 +71,22 @@ class OpenToken:
     facts: TokenFacts
     token: Any = field(repr=False)
     pin: str = field(repr=False)
-    asked: list[Asked] = field(default_factory=list)
+    requested_keys: list[RequestedKey] = field(default_factory=list)
     session: Any = None
     objects: list[TokenObject] = field(default_factory=list, repr=False)
     leftovers: list[TokenObject] = field(default_factory=list, repr=False)
 
     @cached_property
-    def copies(self) -> bool:
+    def can_copy_objects(self) -> bool:
         """Whether the token can copy objects. Smart cards cannot, and they also keep session objects."""
-        return calls.copies_objects(self.library)
+        return calls.can_copy_objects(self.library)
 
     @cached_property
     def has_fixed_labels(self) -> bool:
         """Whether the token neither copies nor changes objects, like AWS CloudHSM."""
-        return not self.copies and not calls.sets_attributes(self.library)
+        return not self.can_copy_objects and not calls.can_set_attributes(self.library)
 
-    def survey(self, in_full: bool = False) -> None:
+    def read_objects(self, in_full: bool = False) -> None:
         """Read the token's objects in one pass; raise TokenError if the token fails.
 
         Args:
@@ -94,14 +94,14 @@ class OpenToken:
         """
         labels = None
         # A key that is identified only by its ID may have any label.
-        if not in_full and all(key.uri.label is not None for key in self.asked):
-            labels = {str(key.uri.label) for key in self.asked}
-            labels.update(_LEFTOVERS)
+        if not in_full and all(key.uri.label is not None for key in self.requested_keys):
+            labels = {str(key.uri.label) for key in self.requested_keys}
+            labels.update(_LEFTOVER_LABELS)
 
         with libraries.token_errors(f"reading the objects of the token {self.facts.label!r}"):
             present = objects.survey(self.session, labels)
-        self.leftovers = [item for item in present if item.label in _LEFTOVERS]
-        self.objects = [item for item in present if item.label not in _LEFTOVERS]
+        self.leftovers = [item for item in present if item.label in _LEFTOVER_LABELS]
+        self.objects = [item for item in present if item.label not in _LEFTOVER_LABELS]
 
     def remove_leftovers(self) -> list[str]:
         """Destroy the objects whose creation or removal was interrupted, and return a warning for each that remains."""
@@ -110,7 +110,7 @@ class OpenToken:
             others = [other for other in (*self.objects, *self.leftovers) if other is not leftover]
             key_pairs.mark_removed(leftover)
             try:
-                token_halves.require_whole(leftover, others)
+                token_key_match.require_safe_to_destroy(leftover, others)
                 key_pairs.destroy_object(leftover)
             except (TokenError, HalvesDiffer, KeyUnreadable) as error:
                 warnings.append(
@@ -120,28 +120,28 @@ class OpenToken:
                 )
         return warnings
 
-    def private(self, label: str | None) -> list[TokenObject]:
+    def list_private_keys(self, label: str | None) -> list[TokenObject]:
         """Return the private key objects with this label, or all of them for None."""
         private_keys = [item for item in self.objects if item.kind == "private_key"]
         if label is None:
             return private_keys
         return [item for item in private_keys if item.label == label]
 
-    def pair(self, private: TokenObject) -> Pair:
+    def get_pair(self, private: TokenObject) -> Pair:
         """Return a private key object paired with the public key object of the same ID, if there is one."""
         for item in self.objects:
             if item.kind == "public_key" and item.object_id == private.object_id:
                 return Pair(private, item)
         return Pair(private, None)
 
-    def key(self, uri: TokenUri) -> Pair | None:
+    def find_key(self, uri: TokenUri) -> Pair | None:
         """Return the key pair that a PKCS#11 URI identifies, or None.
 
         Raises:
             KeyExists: The label belongs to a key with another ID.
             TokenAmbiguous: Several keys match.
         """
-        matches = self.private(uri.label)
+        matches = self.list_private_keys(uri.label)
         if uri.object_id is not None:
             object_id = uri.object_id.hex()
             others = [private for private in matches if private.object_id != object_id]
@@ -156,32 +156,32 @@ class OpenToken:
             return None
         if len(matches) > 1:
             raise TokenAmbiguous(
-                f"the URI matches several keys; name one by its id=: {objects.tell_private_keys(matches)}"
+                f"the URI matches several keys; name one by its id=: {objects.describe_private_keys(matches)}"
             )
-        return self.pair(matches[0])
+        return self.get_pair(matches[0])
 
 
 class OpenTokens:
     """A context manager that keeps the tokens of one task open."""
 
-    def __init__(self, requested: Sequence[Asked], lock_directory: str | None, missing_ok: bool = False) -> None:
+    def __init__(self, requested: Sequence[RequestedKey], lock_directory: str | None, missing_ok: bool = False) -> None:
         """Prepare to open the tokens that hold the requested keys.
 
         Args:
             lock_directory: The state directory with the locks, or None to take none (check mode creates nothing).
             missing_ok: Ignore a missing token; in check mode, the same run might have created it.
         """
-        self._asked = requested
-        self._lock_in = lock_directory
+        self._requested_keys = requested
+        self._lock_directory = lock_directory
         self._missing_ok = missing_ok
-        self._of: dict[str, OpenToken] = {}
-        self._known: dict[tuple[str | None, ...], OpenToken] = {}
+        self._by_key: dict[str, OpenToken] = {}
+        self._by_selector: dict[tuple[str | None, ...], OpenToken] = {}
         self.all: list[OpenToken] = []
         self._stack = contextlib.ExitStack()
 
-    def of(self, key: str) -> OpenToken | None:
+    def get_token(self, key: str) -> OpenToken | None:
         """Return the token for a key reference, or None if the token is missing."""
-        return self._of.get(key)
+        return self._by_key.get(key)
 
     def __enter__(self) -> OpenTokens:
         """Lock the libraries, find the tokens, and log in.
@@ -191,11 +191,11 @@ class OpenTokens:
             OptionError: Two items give different PINs for one token.
         """
         with contextlib.ExitStack() as stack:
-            library_paths = [str(requested.uri.module_path) for requested in self._asked]
-            stack.enter_context(libraries.locked(self._lock_in, library_paths))
-            for requested in self._asked:
-                with named(requested.key):
-                    self._find(requested)
+            library_paths = [str(requested.uri.module_path) for requested in self._requested_keys]
+            stack.enter_context(libraries.locked(self._lock_directory, library_paths))
+            for requested in self._requested_keys:
+                with key_in_errors(requested.key):
+                    self._register_key(requested)
             for token in self.all:
                 # Even a read-only task needs a writable session, because probes create session objects.
                 token.session = stack.enter_context(session.opened(token.token, token.pin, writable=True))
@@ -206,7 +206,7 @@ class OpenTokens:
         """Log out and unlock."""
         self._stack.close()
 
-    def _find(self, requested: Asked) -> None:
+    def _register_key(self, requested: RequestedKey) -> None:
         """Find the token of a requested key, and register the key with it."""
         try:
             token = self._find_token(requested.uri, requested.pin)
@@ -217,32 +217,32 @@ class OpenTokens:
 
         if not hmac.compare_digest(token.pin.encode(), requested.pin.encode()):
             raise OptionError("pin: another item gives a different PIN for the same token; one of them is wrong")
-        token.asked.append(requested)
-        self._of[requested.key] = token
+        token.requested_keys.append(requested)
+        self._by_key[requested.key] = token
 
     def _find_token(self, uri: TokenUri, pin: str) -> OpenToken:
         """Return the token that a URI selects, with one instance per library and slot."""
         path = str(uri.module_path)
         parts = {part: getattr(uri, part) for part in _TOKEN_PARTS}
         selector = (path, *parts.values())
-        if selector in self._known:
-            return self._known[selector]
+        if selector in self._by_selector:
+            return self._by_selector[selector]
 
         facts, handle = libraries.find(libraries.load(path), parts)
         # Two items may select one token with different URIs.
         for known in self.all:
             if known.library == path and known.facts.slot_id == facts.slot_id:
-                self._known[selector] = known
+                self._by_selector[selector] = known
                 return known
 
         token = OpenToken(path, facts, handle, pin)
-        self._known[selector] = token
+        self._by_selector[selector] = token
         self.all.append(token)
         return token
 
 
 @contextlib.contextmanager
-def named(key: str) -> Iterator[None]:
+def key_in_errors(key: str) -> Iterator[None]:
     """Prefix the message of any KeyopsError with the key reference."""
     try:
         yield

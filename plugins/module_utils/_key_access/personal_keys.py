@@ -29,13 +29,15 @@ class KeyRing(ExitStack):
 
 
 @contextmanager
-def opened(params: Mapping[str, Any], options: Sequence[str], lock_in: str | None = None) -> Iterator[list[Any]]:
+def open_keys(
+    params: Mapping[str, Any], options: Sequence[str], lock_directory: str | None = None
+) -> Iterator[list[Any]]:
     """Yield the private key objects for these options, in order. Keys on tokens are usable only within the block.
 
     Args:
         params: The module's parameters.
         options: The names of the options that hold key references.
-        lock_in: The state directory for token locks, or None to take none.
+        lock_directory: The state directory for token locks, or None to take none.
 
     Raises:
         KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError, OptionError, TokenError: The message
@@ -45,7 +47,7 @@ def opened(params: Mapping[str, Any], options: Sequence[str], lock_in: str | Non
     if ring:
         missing = [name for name in options if name not in ring.keys]
         params_without_ring = {**params, "key_ring": None}
-        new_keys = ring.enter_context(opened(params_without_ring, missing, lock_in))
+        new_keys = ring.enter_context(open_keys(params_without_ring, missing, lock_directory))
         ring.keys.update(zip(missing, new_keys))
         yield [ring.keys[name] for name in options]
         return
@@ -53,7 +55,7 @@ def opened(params: Mapping[str, Any], options: Sequence[str], lock_in: str | Non
     on_tokens = [name for name in options if reference.is_token(params[name])]
     in_files = [name for name in options if name not in on_tokens]
     for name in options:
-        _check(params, name, name in on_tokens)
+        _check_credentials(params, name, name in on_tokens)
 
     # Files come first, so that a wrong passphrase does not waste a login.
     keys = _read_files(params, in_files)
@@ -67,8 +69,8 @@ def opened(params: Mapping[str, Any], options: Sequence[str], lock_in: str | Non
     requested = []
     for name in on_tokens:
         uri = _parse_uri(params[name], name)
-        requested.append(card.Asked(name, uri, params.get(f"{name}_pin")))
-    with card.opened(requested, lock_in) as token_keys:
+        requested.append(card.RequestedKey(name, uri, params.get(f"{name}_pin")))
+    with card.opened(requested, lock_directory) as token_keys:
         keys.update(zip(on_tokens, token_keys))
         yield [keys[name] for name in options]
 
@@ -81,7 +83,7 @@ def _read_files(params: Mapping[str, Any], names: Sequence[str]) -> dict[str, An
         return dict(zip(names, keys))
 
 
-def _check(params: Mapping[str, Any], name: str, on_token: bool) -> None:
+def _check_credentials(params: Mapping[str, Any], name: str, on_token: bool) -> None:
     """Raise OptionError if a key on a token is given a passphrase, or a key file a PIN."""
     if on_token and params[f"{name}_passphrase"] is not None:
         raise OptionError(f"{name}_passphrase: {name} is a key on a token, which takes a PIN: give {name}_pin")

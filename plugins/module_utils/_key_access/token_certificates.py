@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, untrusted_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 
@@ -25,7 +25,7 @@ def read(
     for token_object in token_objects:
         if token_object.kind != "certificate":
             continue
-        source = reading.show(f"the object {token_object.label!r} on the token {token.label!r}")
+        source = untrusted_files.format_path(f"the object {token_object.label!r} on the token {token.label!r}")
         value = objects.read_attributes(token_object.handle, ("VALUE",)).get("VALUE")
         try:
             certificates.append(certificate_reading.read_der(bytes(value or b""), source))

@@ -33,26 +33,26 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     PossessionNotProven,
     TokenError,
     WrongKeyRecovered,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    Asked,
     OpenToken,
     OpenTokens,
+    RequestedKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     identity,
     possession,
     reference,
-    token_halves,
+    token_key_match,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import TokenItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import Wrapped
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import WrappedRecoveredKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
@@ -71,11 +71,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri impor
 try:
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 @dataclass(frozen=True)
-class _Place:
+class _TokenTarget:
     """An item of ``keys``, with the URI and the token that its key is recovered to."""
 
     item: KeyItem = field(repr=False)
@@ -84,15 +84,15 @@ class _Place:
 
 
 @dataclass(frozen=True)
-class _Ready:
+class _VerifiedKey:
     """A wrapped key that has passed the challenge as a session object, and can be written to its token."""
 
     envelope: Envelope = field(repr=False)
     session_key: Any = field(repr=False)
-    new: NewKey
+    attributes: NewKey
 
 
-class TokenPlaces:
+class TokenTargets:
     """The items of ``keys`` that are recovered into tokens. It is usable until the tokens are closed."""
 
     def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
@@ -100,14 +100,14 @@ class TokenPlaces:
         for token in tokens.all:
             token.objects = objects.survey(token.session)  # all objects, because keys are looked up by key ID
 
-        self._places: dict[str, _Place] = {}
+        self._targets: dict[str, _TokenTarget] = {}
         for item in items:
-            target_token = tokens.of(_make_name(item))
+            target_token = tokens.get_token(_describe_item(item))
             if target_token is None:
                 raise AssertionError("a missing token is an error where keys are recovered")
-            self._places[item["key_id"]] = _Place(item, uris.parse(item["key"]), target_token)
+            self._targets[item["key_id"]] = _TokenTarget(item, uris.parse(item["key"]), target_token)
 
-        self._ready: dict[str, _Ready] = {}
+        self._verified: dict[str, _VerifiedKey] = {}
         self.warnings: list[str] = []
 
     def has_key(self, key_id: str) -> bool:
@@ -118,11 +118,11 @@ class TokenPlaces:
             HalvesDiffer: An object has this public key, but not the matching private key.
             KeyUnreadable: An object with this public key is incomplete, and this collection did not write it.
         """
-        target = self._places[key_id]
+        target = self._targets[key_id]
         matching = [key for key in _list_private_keys(target, key_id) if key.key_id == key_id]
         if not matching:
             if target.uri.label is not None:
-                self._require_free(target, key_id, target.uri.label)
+                self._require_unused_label(target, key_id, target.uri.label)
             return False
 
         if target.uri.label not in (None, matching[0].label):
@@ -131,34 +131,36 @@ class TokenPlaces:
                 "created"
             )
         for key in matching:
-            token_halves.prove(key)
+            token_key_match.prove_match(key)
         return True
 
-    def prove(self, key_id: str, request: RecoveryRequest, wrapped: Wrapped, record: Record) -> None:
+    def verify_wrapped_key(
+        self, key_id: str, request: RecoveryRequest, wrapped: WrappedRecoveredKey, record: Record
+    ) -> None:
         """Verify a key that was archived from a token by unwrapping it as a session object, and keep it for ``write``.
 
         Raises:
             OpenError: No agent's session key unwraps the key.
             WrongKeyRecovered: The unwrapped key is not the requested one.
         """
-        target = self._places[key_id]
-        new_key = self._make_trial_key(key_id, record)
+        target = self._targets[key_id]
+        new_key = self._build_key_attributes(key_id, record)
         envelope = Envelope(wrapped.wrapping, wrapped.blob)
-        ephemeral_key = unwrapping.find_one_time_key(target.token.objects, request.token_key)
+        ephemeral_key = unwrapping.find_ephemeral_key(target.token.objects, request.token_key)
 
         problems = []
         for agent, encrypted_key in wrapped.session_keys:
             try:
                 session_key = unwrapping.unwrap_session_key(ephemeral_key.handle, encrypted_key, request.token_key_hash)
-                _try(envelope, session_key, new_key, key_id)
+                _test_unwrapping(envelope, session_key, new_key, key_id)
             except OpenError as error:
                 problems.append(f"agent {agent!r}: {error}")
             else:
-                self._ready[key_id] = _Ready(envelope, session_key, self._add_label(key_id, new_key, record))
+                self._verified[key_id] = _VerifiedKey(envelope, session_key, self._add_label(key_id, new_key, record))
                 return
         raise OpenError(f"the key cannot be unwrapped in the token {target.token.facts.label!r}: {'; '.join(problems)}")
 
-    def take_in(self, key_id: str, request: RecoveryRequest, key: PrivateKey, record: Record) -> None:
+    def wrap_and_verify_key(self, key_id: str, request: RecoveryRequest, key: PrivateKey, record: Record) -> None:
         """Wrap a key that was archived from a file, verify it as a session object, and keep it for ``write``.
 
         The key's plaintext is in this process, as it was when the file was read.
@@ -166,23 +168,23 @@ class TokenPlaces:
         Raises:
             OpenError: The token accepts none of the supported wrapping mechanisms.
         """
-        target = self._places[key_id]
-        new_key = self._make_trial_key(key_id, record)
-        ephemeral_key = unwrapping.find_one_time_key(target.token.objects, request.token_key)
+        target = self._targets[key_id]
+        new_key = self._build_key_attributes(key_id, record)
+        ephemeral_key = unwrapping.find_ephemeral_key(target.token.objects, request.token_key)
         pkcs8 = key_file.to_cryptography(key).private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption())
 
         problems = []
-        for wrapping in wrapped_key_open.WRITABLE:
+        for wrapping in wrapped_key_open.SUPPORTED_WRAPPINGS:
             secret = os.urandom(32)
             encrypted_key = wrapped_key_open.encrypt_to_token(secret, request.token_key, request.token_key_hash)
             session_key = unwrapping.unwrap_session_key(ephemeral_key.handle, encrypted_key, request.token_key_hash)
             envelope = Envelope(wrapping, wrapped_key_open.wrap(secret, wrapping, pkcs8))
             try:
-                _try(envelope, session_key, new_key, key_id)
+                _test_unwrapping(envelope, session_key, new_key, key_id)
             except OpenError as error:
                 problems.append(str(error))
             else:
-                self._ready[key_id] = _Ready(envelope, session_key, self._add_label(key_id, new_key, record))
+                self._verified[key_id] = _VerifiedKey(envelope, session_key, self._add_label(key_id, new_key, record))
                 return
         raise OpenError(
             f"the key cannot be imported into the token {target.token.facts.label!r}: {'; '.join(problems)}"
@@ -194,12 +196,12 @@ class TokenPlaces:
         Raises:
             TokenError: The token refuses the key, or created it with other attributes. No object remains.
         """
-        target = self._places[key_id]
-        verified = self._ready[key_id]
+        target = self._targets[key_id]
+        verified = self._verified[key_id]
 
         # Remove what an interrupted run left behind; as always, the private key first.
         for leftover in target.token.objects:
-            if _is_part(leftover, target, key_id):
+            if _is_incomplete_copy(leftover, target, key_id):
                 key_pairs.destroy_object(leftover)
                 self.warnings.append(
                     f"{target.item['key']}: the token had only a part of the key {leftover.label!r}, because an "
@@ -208,54 +210,54 @@ class TokenPlaces:
                 )
         for leftover in target.token.objects:
             is_own_public_key = leftover.kind == "public_key" and leftover.key_id == key_id
-            if is_own_public_key and leftover.object_id == verified.new.object_id.hex():
+            if is_own_public_key and leftover.object_id == verified.attributes.object_id.hex():
                 key_pairs.destroy_object(leftover)
 
         unwrapping.restore(
             target.token.session,
             verified.session_key,
             verified.envelope,
-            verified.new,
-            check=lambda created: _require_answer(created, verified.new.public_key, key_id),
+            verified.attributes,
+            check=lambda created: _require_possession(created, verified.attributes.public_key, key_id),
         )
 
-    def remove_one_time_keys(self, token_key: bytes | None) -> None:
+    def remove_ephemeral_keys(self, token_key: bytes | None) -> None:
         """Remove the ephemeral key with the public key ``token_key``, and those of expired recovery requests."""
         for token in self._tokens.all:
-            unwrapping.remove_one_time_keys(token.objects, times.now(), token_key)
+            unwrapping.remove_ephemeral_keys(token.objects, times.now(), token_key)
 
     def _add_label(self, key_id: str, new_key: NewKey, record: Record) -> NewKey:
         """Return the key's attributes with its final label: the requested one, or else the archived one.
 
         Call this only after the revision has yielded the right key, because a forged revision can name any label.
         """
-        target = self._places[key_id]
+        target = self._targets[key_id]
         label = target.uri.label or _read_archived_label(record)
         if label is None:
             raise OptionError(
                 f"key: {target.item['key']}: name the key by object=; it was archived from a file, so it has no label"
             )
-        self._require_free(target, key_id, label)
+        self._require_unused_label(target, key_id, label)
         return replace(new_key, label=label)
 
-    def _make_trial_key(self, key_id: str, record: Record) -> NewKey:
+    def _build_key_attributes(self, key_id: str, record: Record) -> NewKey:
         """Return the attributes with which the key is unwrapped, with a provisional label."""
-        target = self._places[key_id]
-        algorithm = identity.algorithm_of(record.public_key)
+        target = self._targets[key_id]
+        algorithm = identity.read_algorithm_name(record.public_key)
         if not algorithm.startswith(("rsa-", "ec-p")):
             raise AlgorithmError(
                 f"key {key_id[:16]}... is of the type {algorithm}, which tokens cannot unwrap; recover it into a file"
             )
-        object_id = _make_object_id(target, key_id)
+        object_id = _choose_object_id(target, key_id)
         extractable = bool(target.item["extractable"])
         return NewKey(record.usage, algorithm, record.public_key, key_id[:16], object_id, extractable)
 
-    def _require_free(self, target: _Place, key_id: str, label: str) -> None:
+    def _require_unused_label(self, target: _TokenTarget, key_id: str, label: str) -> None:
         """Raise KeyExists if the token has a private key with this label, or gets one in this task."""
         used_labels = {key.label for key in _list_private_keys(target, key_id)}
-        for other_id, verified in self._ready.items():
-            if self._places[other_id].token is target.token:
-                used_labels.add(verified.new.label)
+        for other_id, verified in self._verified.items():
+            if self._targets[other_id].token is target.token:
+                used_labels.add(verified.attributes.label)
         if label in used_labels:
             raise KeyExists(
                 f"{target.item['key']}: the token has, or is about to receive, another key {label!r}, which is not "
@@ -264,7 +266,7 @@ class TokenPlaces:
 
 
 @contextmanager
-def opened(items: list[KeyItem], lock_in: str | None) -> Iterator[TokenPlaces]:
+def open_targets(items: list[KeyItem], lock_in: str | None) -> Iterator[TokenTargets]:
     """Log in to the tokens that these items of ``keys`` are recovered into, for the duration of the block.
 
     Args:
@@ -273,11 +275,11 @@ def opened(items: list[KeyItem], lock_in: str | None) -> Iterator[TokenPlaces]:
     Raises:
         OptionError, KeyReferenceError, TokenError, WrongPin: An item's token cannot be used. The error names the item.
     """
-    with OpenTokens([ask_for(item) for item in items], lock_in) as tokens:
-        yield TokenPlaces(items, tokens)
+    with OpenTokens([build_token_login(item) for item in items], lock_in) as tokens:
+        yield TokenTargets(items, tokens)
 
 
-def ask_for(item: TokenItem) -> Asked:
+def build_token_login(item: TokenItem) -> RequestedKey:
     """Return the URI and PIN with which an item's token is opened.
 
     The URI may lack a label, because the key is looked up by its key ID.
@@ -287,30 +289,30 @@ def ask_for(item: TokenItem) -> Asked:
     if uri.label is not None or uri.module_path is None or lacks_token:
         uri = reference.parse(item["key"]).uri  # the usual checks of a key reference apply
     pin = session.choose_pin(item["pin"], uri)
-    name = _make_name(item)
-    return Asked(name, replace(uri, label=uri.label or name), pin)
+    name = _describe_item(item)
+    return RequestedKey(name, replace(uri, label=uri.label or name), pin)
 
 
-def _make_object_id(target: _Place, key_id: str) -> bytes:
+def _choose_object_id(target: _TokenTarget, key_id: str) -> bytes:
     """Return the recovered key's CKA_ID: the one in the URI, or else the first 20 bytes of the key ID."""
     return target.uri.object_id or bytes.fromhex(key_id)[:20]
 
 
-def _list_private_keys(target: _Place, key_id: str) -> list[TokenObject]:
+def _list_private_keys(target: _TokenTarget, key_id: str) -> list[TokenObject]:
     """Return the token's private keys, without the leftovers of an interrupted write of this key."""
     private_keys = [key for key in target.token.objects if key.kind == "private_key"]
-    return [key for key in private_keys if not _is_part(key, target, key_id)]
+    return [key for key in private_keys if not _is_incomplete_copy(key, target, key_id)]
 
 
-def _is_part(item: TokenObject, target: _Place, key_id: str) -> bool:
+def _is_incomplete_copy(item: TokenObject, target: _TokenTarget, key_id: str) -> bool:
     """Return whether an interrupted write of this private key left the object: it has its CKA_ID, but no key material.
 
     Another program's unfinished object does not match, and neither does any object that could be a key.
     """
-    return leftovers.is_part(item) and item.object_id == _make_object_id(target, key_id).hex()
+    return leftovers.is_partial_key(item) and item.object_id == _choose_object_id(target, key_id).hex()
 
 
-def _make_name(item: TokenItem) -> str:
+def _describe_item(item: TokenItem) -> str:
     """Return the item's URI and abbreviated key ID, which identify it in messages."""
     return f"{item['key']} ({item['key_id'][:16]}...)"
 
@@ -325,20 +327,20 @@ def _read_archived_label(record: Record) -> str | None:
         return None
 
 
-def _try(envelope: Envelope, session_key: Any, new_key: NewKey, key_id: str) -> None:
+def _test_unwrapping(envelope: Envelope, session_key: Any, new_key: NewKey, key_id: str) -> None:
     """Unwrap the key as a session object, check that it matches its public key, and destroy the object."""
-    trial = unwrapping.unwrap_for_a_trial(session_key, envelope, new_key)
+    trial = unwrapping.unwrap_temporarily(session_key, envelope, new_key)
     try:
-        _require_answer(trial, new_key.public_key, key_id)
+        _require_possession(trial, new_key.public_key, key_id)
     finally:
         trial.handle.destroy()
 
 
-def _require_answer(key: TokenObject, public_key: bytes, key_id: str) -> None:
+def _require_possession(key: TokenObject, public_key: bytes, key_id: str) -> None:
     """Raise WrongKeyRecovered unless the key answers a fresh decryption or agreement challenge to ``public_key``."""
     try:
-        challenge, expected = possession.make_challenge(public_key, key_id)
-        answer = possession.answer_challenge(card.make_usable(key), key_id, challenge)
+        challenge, expected = possession.generate_challenge(public_key, key_id)
+        answer = possession.answer_challenge(card.as_private_key(key), key_id, challenge)
         possession.check_answer(expected, answer)
     except (PossessionNotProven, TokenError, FormatError) as error:
         raise WrongKeyRecovered(

@@ -27,28 +27,28 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
 
 #: Certificates are world-readable. An existing file keeps its own mode.
-_MODE = 0o644
+_CERTIFICATE_FILE_MODE = 0o644
 
 
 @dataclass(frozen=True)
-class Certificates:
+class CertificatePlan:
     """The certificates of one key, and the files to write.
 
     Attributes:
-        known: The DER certificates in the key's archive records, newest first.
+        archived: The DER certificates in the key's archive records, newest first.
         files: Each file to write, with the existing file that it replaces, or None.
     """
 
-    known: tuple[bytes, ...] = field(default=(), repr=False)
+    archived: tuple[bytes, ...] = field(default=(), repr=False)
     files: tuple[tuple[safe_files.NewFile, safe_files.ExistingFile | None], ...] = field(default=(), repr=False)
 
     @property
     def digests(self) -> list[str]:
         """The SHA-256 digest of each archived certificate, newest first."""
-        return [canonical.hash_bytes(certificate) for certificate in self.known]
+        return [canonical.hash_bytes(certificate) for certificate in self.archived]
 
 
-def find_missing_folder(into: IntoOption | None) -> str:
+def find_missing_directory(into: IntoOption | None) -> str:
     """Return the target directory of the option ``into`` if it must be created, or else an empty string.
 
     Raises:
@@ -70,14 +70,14 @@ def check_target(path: str, options: KeyItem, new_directory: str) -> None:
     """
     if new_directory and os.path.dirname(path) == new_directory:
         user_id, group_id = file_owners.find_owner_ids(options["owner"], options["group"])
-        file_owners.check_may_give(user_id, group_id)
+        file_owners.check_may_chown(user_id, group_id)
     else:
         safe_files.check_target(path, options["owner"], options["group"])
 
 
-def gather(
+def plan_files(
     items: Sequence[KeyItem], records: Mapping[str, Sequence[Record]], new_directory: str
-) -> dict[str, Certificates]:
+) -> dict[str, CertificatePlan]:
     """Return each key's archived certificates and the certificate files to write, by key ID.
 
     Args:
@@ -95,13 +95,13 @@ def gather(
     by_key_id = {}
     for item in items:
         key_id = item["key_id"]
-        by_key_id[key_id] = _gather_for_key(item, records.get(key_id, ()), new_directory)
+        by_key_id[key_id] = _plan_files_for_key(item, records.get(key_id, ()), new_directory)
     return by_key_id
 
 
 def _drop_bundled_certificate(item: KeyItem) -> KeyItem:
     """Return the item without its option ``certificate`` if that names the key's own file."""
-    if key_bundles.is_wanted(item):
+    if key_bundles.is_requested(item):
         return {**item, "certificate": None}
     return item
 
@@ -126,9 +126,9 @@ def _find_paths(item: KeyItem) -> dict[str, str]:
     return {option: path for option, path in paths.items() if path}
 
 
-def _gather_for_key(item: KeyItem, records: Sequence[Record], new_directory: str) -> Certificates:
+def _plan_files_for_key(item: KeyItem, records: Sequence[Record], new_directory: str) -> CertificatePlan:
     """Return one key's archived certificates, and the certificate files that must be created or extended."""
-    archived = archived_certificates.list_of_key(records, item["key_id"])
+    archived = archived_certificates.list_for_key(records, item["key_id"])
     for option, path in _find_paths(item).items():
         if not os.path.isabs(path):
             raise OptionError(f"{option}: {path!r} is not an absolute path; begin it with /")
@@ -136,18 +136,20 @@ def _gather_for_key(item: KeyItem, records: Sequence[Record], new_directory: str
     files = []
     if item["certificates_path"]:
         existing_file = safe_files.read_existing(item["certificates_path"])
-        existing = _read(existing_file, item["key_id"])
+        existing = _parse_existing_certificates(existing_file, item["key_id"])
         desired = archived_certificates.sort_newest_first({*archived, *existing})
         if set(desired) != set(existing):
-            files.append(_make_file(item, item["certificates_path"], desired, existing_file, new_directory))
+            files.append(
+                _build_certificate_file(item, item["certificates_path"], desired, existing_file, new_directory)
+            )
 
     certificate_path = item.get("certificate")
     if certificate_path and archived and safe_files.read_existing(certificate_path) is None:
-        files.append(_make_file(item, certificate_path, archived[:1], None, new_directory))
-    return Certificates(archived, tuple(files))
+        files.append(_build_certificate_file(item, certificate_path, archived[:1], None, new_directory))
+    return CertificatePlan(archived, tuple(files))
 
 
-def _make_file(
+def _build_certificate_file(
     item: KeyItem,
     path: str,
     certificates: Sequence[bytes],
@@ -156,22 +158,26 @@ def _make_file(
 ) -> tuple[safe_files.NewFile, safe_files.ExistingFile | None]:
     """Check that ``path`` can be written, and return the PEM file to write there with the file that it replaces."""
     check_target(path, item, new_directory)
-    protection = choose_next_protection(existing_file, None, item["owner"], item["group"], new_mode=_MODE, widest=0o777)
-    new_file = safe_files.NewFile(path, archived_certificates.as_pem(certificates), **protection, inherits=True)
+    protection = choose_next_protection(
+        existing_file, None, item["owner"], item["group"], new_mode=_CERTIFICATE_FILE_MODE, widest=0o777
+    )
+    new_file = safe_files.NewFile(
+        path, archived_certificates.encode_pem(certificates), **protection, inherit_attributes=True
+    )
     return new_file, existing_file
 
 
-def _read(existing_file: safe_files.ExistingFile | None, key_id: str) -> tuple[bytes, ...]:
+def _parse_existing_certificates(existing_file: safe_files.ExistingFile | None, key_id: str) -> tuple[bytes, ...]:
     """Return the DER certificates in an existing file; raise FileError if it contains anything but this key's."""
     if existing_file is None:
         return ()
     try:
-        return archived_certificates.in_file(existing_file.content, key_id, existing_file.path)
+        return archived_certificates.parse_certificate_file(existing_file.content, key_id, existing_file.path)
     except FormatError as error:
         raise FileError(f"certificates_path: {error}; it is left as it is, so name another file") from error
 
 
-def diff(certificates: Mapping[str, Certificates]) -> list[Diff]:
+def build_diff(certificates: Mapping[str, CertificatePlan]) -> list[Diff]:
     """Return an Ansible diff for each certificate file to write, which names the key that the file belongs to."""
     diffs: list[Diff] = []
     for key_id, key_certificates in certificates.items():
@@ -187,7 +193,7 @@ def diff(certificates: Mapping[str, Certificates]) -> list[Diff]:
     return diffs
 
 
-def write(certificates: Mapping[str, Certificates]) -> None:
+def write(certificates: Mapping[str, CertificatePlan]) -> None:
     """Write the planned certificate files, each atomically."""
     new_files = []
     existing_files = []

@@ -17,22 +17,22 @@ from contextlib import contextmanager
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotWrappable, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken, OpenTokens
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.keys_into_tokens import ask_for
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.keys_into_tokens import build_token_login
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import TokenItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, unwrapping
 
 
-class RequestToken:
+class TargetToken:
     """The token that the keys of a recovery request are recovered into."""
 
     def __init__(self, token: OpenToken) -> None:
         self._token = token
 
-    def has(self, public_key: bytes) -> bool:
+    def has_ephemeral_key(self, public_key: bytes) -> bool:
         """Return whether the token still has the ephemeral key that an earlier run generated for a recovery request."""
         return any(item.kind == "private_key" and item.public_key == public_key for item in self._token.objects)
 
-    def make(self, nonce: str, expires: str) -> tuple[bytes, str]:
+    def generate_ephemeral_key(self, nonce: str, expires: str) -> tuple[bytes, str]:
         """Remove the ephemeral keys of expired recovery requests from the token, and generate a new one.
 
         Returns:
@@ -41,12 +41,12 @@ class RequestToken:
         Raises:
             TokenError: The token cannot unwrap keys.
         """
-        unwrapping.remove_one_time_keys(self._token.objects, times.now())
-        return unwrapping.make_one_time_key(self._token.session, nonce, expires)
+        unwrapping.remove_ephemeral_keys(self._token.objects, times.now())
+        return unwrapping.generate_ephemeral_key(self._token.session, nonce, expires)
 
 
 @contextmanager
-def opened(items: list[TokenItem], lock_in: str | None) -> Iterator[RequestToken]:
+def open_target_token(items: list[TokenItem], lock_in: str | None) -> Iterator[TargetToken]:
     """Log in to the one token that these items of ``keys`` are recovered into, for the duration of the block.
 
     Args:
@@ -57,16 +57,16 @@ def opened(items: list[TokenItem], lock_in: str | None) -> Iterator[RequestToken
         NotWrappable: The token is a smart card.
         KeyReferenceError, TokenError, WrongPin: An item's token cannot be used. The error names the item.
     """
-    with OpenTokens([ask_for(item) for item in items], lock_in) as tokens:
+    with OpenTokens([build_token_login(item) for item in items], lock_in) as tokens:
         if len(tokens.all) != 1:
             raise OptionError(
                 "keys: all keys of a recovery request must go into the same token; create a request for each token"
             )
         token = tokens.all[0]
-        if not token.copies:
+        if not token.can_copy_objects:
             raise NotWrappable(
                 f"{items[0]['key']}: a card cannot unwrap keys; recover the key into a file, and import it into the "
                 "card with key_export"
             )
         token.objects = objects.survey(token.session)
-        yield RequestToken(token)
+        yield TargetToken(token)

@@ -14,10 +14,10 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
-_DEEPEST = 32
-_MOST_ELEMENTS = 50_000
+_MAX_DEPTH = 32
+_MAX_ELEMENTS = 50_000
 _CONSTRUCTED = 0x20
-_END = b"\0\0"
+_END_OF_CONTENTS = b"\0\0"
 
 
 def to_der(data: bytes) -> bytes:
@@ -26,19 +26,19 @@ def to_der(data: bytes) -> bytes:
     Raises:
         FormatError: The element is truncated, nested too deeply, or not valid BER.
     """
-    return _Reader(data).element(0, 0)[0]
+    return _Reader(data).read_element(0, 0)[0]
 
 
 class _Reader:
     def __init__(self, data: bytes) -> None:
         self._data = data
-        self._left = _MOST_ELEMENTS
+        self._remaining_elements = _MAX_ELEMENTS
 
-    def element(self, offset: int, depth: int) -> tuple[bytes, int]:
+    def read_element(self, offset: int, depth: int) -> tuple[bytes, int]:
         """Return the element at an offset as DER, and the offset after it."""
-        tag, size, start = self._header(offset)
-        self._left -= 1
-        if depth > _DEEPEST or not self._left:
+        tag, size, start = self._read_header(offset)
+        self._remaining_elements -= 1
+        if depth > _MAX_DEPTH or not self._remaining_elements:
             raise FormatError("BER: too many elements, or nested too deeply")
 
         end = None if size is None else start + size
@@ -49,25 +49,25 @@ class _Reader:
                 raise FormatError("BER: a primitive element has no length")
             return der.write(tag, self._data[start:end]), end
 
-        children, next_offset = self._parts(start, end, depth)
+        children, next_offset = self._read_children(start, end, depth)
         if tag == der.OCTET_STRING | _CONSTRUCTED:
             segments = [der.read(child).expect(der.OCTET_STRING).body for child in children]
             return der.write(der.OCTET_STRING, *segments), next_offset
         return der.write(tag, *children), next_offset
 
-    def _parts(self, offset: int, end: int | None, depth: int) -> tuple[list[bytes], int]:
+    def _read_children(self, offset: int, end: int | None, depth: int) -> tuple[list[bytes], int]:
         """Return the children of a constructed element as DER, and the offset after it."""
         children: list[bytes] = []
         while offset != end:
-            if end is None and self._data[offset : offset + 2] == _END:
+            if end is None and self._data[offset : offset + 2] == _END_OF_CONTENTS:
                 return children, offset + 2
-            child, offset = self.element(offset, depth + 1)
+            child, offset = self.read_element(offset, depth + 1)
             children.append(child)
             if end is not None and offset > end:
                 raise FormatError("BER: an element is longer than its parent")
         return children, offset
 
-    def _header(self, offset: int) -> tuple[int, int | None, int]:
+    def _read_header(self, offset: int) -> tuple[int, int | None, int]:
         """Return the tag, the length (None if indefinite) and the offset of the content."""
         data = self._data
         if len(data) < offset + 2 or data[offset] & 0x1F == 0x1F:

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.der import Element
 
 CERTIFICATE = "certificate"
-REQUEST = "certificate request"
+CSR = "certificate request"
 
 #: extensionRequest (PKCS#9, RFC 2985 section 5.4.2) and Microsoft's older one (szOID_CERT_EXTENSIONS, [MS-WCCE]).
 _EXTENSION_REQUESTS = ("1.2.840.113549.1.9.14", "1.3.6.1.4.1.311.2.1.14")
@@ -35,7 +35,7 @@ class Parts:
     """The fields of a certificate or CSR.
 
     Attributes:
-        kind: ``CERTIFICATE`` or ``REQUEST``.
+        kind: ``CERTIFICATE`` or ``CSR``.
         fields: The signed fields, starting with the serial number (or the CSR's version).
         public_key: The DER SubjectPublicKeyInfo, exactly as encoded.
         extensions: The value of each extension by dotted OID, or None if they are malformed.
@@ -59,7 +59,7 @@ def read(data: bytes, tolerant: bool) -> Parts:
     Raises:
         FormatError: The data is neither a certificate nor a CSR.
     """
-    outer, signed_parts = _take_apart(data)
+    outer, signed_parts = _parse_signed_structure(data)
     kind, fields, public_key, read_extension_lists = signed_parts
     try:
         extensions = _read_extensions(read_extension_lists())
@@ -72,12 +72,12 @@ def read(data: bytes, tolerant: bool) -> Parts:
 
 def read_public_key(data: bytes) -> tuple[bytes, bytes]:
     """Return the public key and the DER of a certificate or CSR; this is twice as fast as ``read``."""
-    outer, signed_parts = _take_apart(data)
+    outer, signed_parts = _parse_signed_structure(data)
     _kind, _fields, public_key, _read_lists = signed_parts
     return public_key.whole, outer.whole
 
 
-def _take_apart(data: bytes) -> tuple[Element, _SignedParts]:
+def _parse_signed_structure(data: bytes) -> tuple[Element, _SignedParts]:
     """Return the outer SEQUENCE of a certificate or CSR, and the fields of its signed part."""
     # OpenSSL's TRUSTED CERTIFICATE has a second element, the trust settings.
     elements = der.read(der.write(der.SEQUENCE, data)).children()
@@ -91,7 +91,7 @@ def _take_apart(data: bytes) -> tuple[Element, _SignedParts]:
 
     fields = children[0].children()
     if len(fields) < 5:
-        return outer, _request_fields(fields)
+        return outer, _read_csr_fields(fields)
     return outer, _read_certificate_fields(fields)
 
 
@@ -105,13 +105,13 @@ def _read_certificate_fields(fields: list[Element]) -> _SignedParts:
     return CERTIFICATE, fields, fields[5], lambda: [der.read(element.body) for element in tagged]
 
 
-def _request_fields(fields: list[Element]) -> _SignedParts:
+def _read_csr_fields(fields: list[Element]) -> _SignedParts:
     """Parse a CertificationRequestInfo (RFC 2986 section 4.1)."""
     tags = [der.INTEGER, der.SEQUENCE, der.SEQUENCE, _ATTRIBUTES]
     # Some programs omit empty attributes, contrary to the RFC; OpenSSL accepts that too.
     if [element.tag for element in fields] not in (tags, tags[:3]):
         raise FormatError("it is neither a certificate nor a CSR")
-    return REQUEST, fields, fields[2], lambda: _read_requested_extensions(fields[3:])
+    return CSR, fields, fields[2], lambda: _read_requested_extensions(fields[3:])
 
 
 def _read_requested_extensions(attribute_sets: list[Element]) -> list[Element]:
@@ -125,7 +125,7 @@ def _read_requested_extensions(attribute_sets: list[Element]) -> list[Element]:
         members = attribute.expect(der.SEQUENCE).children()
         if [member.tag for member in members] != [der.OID, der.SET]:
             raise FormatError("an attribute is malformed")
-        if der.read_dotted(members[0]) in _EXTENSION_REQUESTS:
+        if der.read_oid(members[0]) in _EXTENSION_REQUESTS:
             extension_lists += members[1].children()
     return extension_lists
 
@@ -142,7 +142,7 @@ def _read_extensions(extension_lists: list[Element]) -> dict[str, bytes]:
         fields = [element for element in extension.expect(der.SEQUENCE).children() if element.tag != _BOOLEAN]
         if [element.tag for element in fields] != [der.OID, der.OCTET_STRING]:
             raise FormatError("an extension is malformed")
-        oid = der.read_dotted(fields[0])
+        oid = der.read_oid(fields[0])
         if oid in values:
             raise FormatError(f"it has the extension {oid} twice")
         values[oid] = fields[1].body

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 try:
@@ -17,10 +17,10 @@ try:
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: In bytes. With MD5 and SHA-1, an attacker can create two certificates for one signature.
-_DIGEST = 28
+_MIN_DIGEST_SIZE = 28
 
 
 def sign(builder: Any, key: Any) -> Any:
@@ -31,10 +31,12 @@ def sign(builder: Any, key: Any) -> Any:
     """
     if getattr(key, "on_token", False):
         return _sign_on_token(builder, key)
-    return _in_memory(builder, key)
+    return _sign_in_memory(builder, key)
 
 
-def identify_issuer(public_key: Any, certificate: x509.Certificate | None) -> x509.AuthorityKeyIdentifier:
+def build_authority_key_identifier(
+    public_key: Any, certificate: x509.Certificate | None
+) -> x509.AuthorityKeyIdentifier:
     """Return an issuer's authority key identifier: its certificate's subject key identifier, or else its key's."""
     if certificate:
         for extension in certificate.extensions:
@@ -44,7 +46,7 @@ def identify_issuer(public_key: Any, certificate: x509.Certificate | None) -> x5
     return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
 
 
-def _in_memory(builder: Any, key: Any) -> Any:
+def _sign_in_memory(builder: Any, key: Any) -> Any:
     if _algorithms.find_signature_scheme(key, "Private") == _algorithms.EDDSA:
         return builder.sign(key, None)
     return builder.sign(key, hashes.SHA256())
@@ -59,13 +61,13 @@ def _sign_on_token(builder: Any, key: Any) -> Any:
     arguments: tuple[object, ...]
     scheme = _algorithms.find_signature_scheme(key, "Private")
     if scheme == _algorithms.RSA_SIGNATURE:
-        template = _in_memory(builder, rsa.generate_private_key(65537, 2048))
+        template = _sign_in_memory(builder, rsa.generate_private_key(65537, 2048))
         arguments = (padding.PKCS1v15(), hashes.SHA256())
     elif scheme == _algorithms.ECDSA:
-        template = _in_memory(builder, ec.generate_private_key(ec.SECP256R1()))
+        template = _sign_in_memory(builder, ec.generate_private_key(ec.SECP256R1()))
         arguments = (ec.ECDSA(hashes.SHA256()),)
     else:
-        template = _in_memory(builder, ed25519.Ed25519PrivateKey.generate())
+        template = _sign_in_memory(builder, ed25519.Ed25519PrivateKey.generate())
         arguments = ()
 
     content, algorithm, _signature = der.read_sequence(template.public_bytes(serialization.Encoding.DER))
@@ -92,7 +94,7 @@ def _verify(signed: Any, key: Any) -> bool:
     """Verify a signature: raise if it is invalid, and return False for a weak hash or an unsupported key type."""
     content = getattr(signed, "tbs_certificate_bytes", None) or signed.tbs_certrequest_bytes
     algorithm = signed.signature_hash_algorithm
-    if algorithm is not None and algorithm.digest_size < _DIGEST:
+    if algorithm is not None and algorithm.digest_size < _MIN_DIGEST_SIZE:
         return False
     scheme = _algorithms.find_signature_scheme(key, "Public")
     if scheme == _algorithms.RSA_SIGNATURE:

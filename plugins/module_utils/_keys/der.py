@@ -25,8 +25,8 @@ SEQUENCE = 0x30
 SET = 0x31
 
 #: Input may be untrusted. These limits keep the work proportional to its size.
-_MOST_CHILDREN = 20_000
-_LONGEST_OID = 64
+_MAX_CHILDREN = 20_000
+_MAX_OID_SIZE = 64
 
 
 class Element(NamedTuple):
@@ -44,7 +44,7 @@ class Element(NamedTuple):
             element = _read_at(self.body, offset)
             elements.append(element)
             offset += len(element.whole)
-            if len(elements) > _MOST_CHILDREN:
+            if len(elements) > _MAX_CHILDREN:
                 raise FormatError("DER: too many elements")
         return elements
 
@@ -121,14 +121,14 @@ def oid(dotted: str) -> bytes:
     return write(OID, bytes(body))
 
 
-def read_dotted(element: Element) -> str:
+def read_oid(element: Element) -> str:
     """Return an OBJECT IDENTIFIER in dotted form; raise FormatError for anything else."""
-    return _read_dotted(element.expect(OID).body)
+    return _decode_oid(element.expect(OID).body)
 
 
 @functools.lru_cache(maxsize=128)
-def _read_dotted(body: bytes) -> str:
-    if not 0 < len(body) <= _LONGEST_OID or body[-1] & 0x80:
+def _decode_oid(body: bytes) -> str:
+    if not 0 < len(body) <= _MAX_OID_SIZE or body[-1] & 0x80:
         raise FormatError("DER: not an object identifier")
     numbers = []
     number = 0

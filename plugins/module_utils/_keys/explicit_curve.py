@@ -17,10 +17,10 @@ import hashlib
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
-_UNKNOWN = "the key has explicit curve parameters that match no supported elliptic curve"
+_UNKNOWN_CURVE_MESSAGE = "the key has explicit curve parameters that match no supported elliptic curve"
 
 #: The curve's OID, by the SHA-256 of the concatenated DER INTEGERs prime, a, b and order.
-_KNOWN = {
+_OID_BY_DIGEST = {
     "e9511ebd11ba01c76ab448688f759f55b2c601dc2c0284e41df18affe4aede84": "1.2.840.10045.3.1.7",
     "80feef5e9ee4ff0c47780e72cd83a69550327fe1464fc7c8f8718fecba6ee42d": "1.3.132.0.34",
     "86b14d897e48b058401b136320e5f0f46bde6f7fcdcd38f4c3ea1d8cbe0a7871": "1.3.132.0.35",
@@ -41,11 +41,11 @@ def read(parameters: der.Element) -> tuple[str, bytes]:
     """
     fields = parameters.expect(der.SEQUENCE).children()
     if _list_tags(fields[:5]) != [der.INTEGER, der.SEQUENCE, der.SEQUENCE, der.OCTET_STRING, der.INTEGER]:
-        raise FormatError(_UNKNOWN)
+        raise FormatError(_UNKNOWN_CURVE_MESSAGE)
     field = fields[1].children()
     coefficients = fields[2].children()[:2]
     if _list_tags([*field, *coefficients]) != [der.OID, der.INTEGER, der.OCTET_STRING, der.OCTET_STRING]:
-        raise FormatError(_UNKNOWN)
+        raise FormatError(_UNKNOWN_CURVE_MESSAGE)
 
     prime = field[1].integer()
     a = int.from_bytes(coefficients[0].body, "big")
@@ -53,9 +53,9 @@ def read(parameters: der.Element) -> tuple[str, bytes]:
     order = fields[4].integer()
     encoded = b"".join(der.write_integer(number) for number in (prime, a, b, order))
     digest = hashlib.sha256(encoded).hexdigest()
-    if digest not in _KNOWN:
-        raise FormatError(_UNKNOWN)
-    return _KNOWN[digest], fields[3].body
+    if digest not in _OID_BY_DIGEST:
+        raise FormatError(_UNKNOWN_CURVE_MESSAGE)
+    return _OID_BY_DIGEST[digest], fields[3].body
 
 
 def _list_tags(elements: list[der.Element]) -> list[int]:

@@ -9,7 +9,7 @@ Invariants:
 - Anything other than exactly one complete private key raises ``KeyUnreadable`` with the cause. No parser's exception
   escapes, and no file content appears in a message.
 - For speed, facts come from the public key in the file, without loading the private key, so they are only the file's
-  claim. Before a key is sealed, recovered or used to sign, ``check_fully`` proves that the two keys match.
+  claim. Before a key is sealed, recovered or used to sign, ``validate_and_load`` proves that the two keys match.
 - A key is held and written in one form, PKCS#8 version 0, with the usage attribute that it came with.
 """
 
@@ -25,16 +25,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyUnreadable,
     WrongPassphrase,
-    note_missing_library,
+    record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, pem, pkcs8, soundness
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, key_validation, pem, pkcs8
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: The valid PEM labels, by container.
 _LABELS = {
@@ -44,63 +44,63 @@ _LABELS = {
 }
 
 
-def facts_of(data: bytes, passphrase: str | None = None, compare: bool = False) -> KeyFacts:
+def read_facts(data: bytes, passphrase: str | None = None, check_match: bool = False) -> KeyFacts:
     """Return the key ID, algorithm, public key and usage of the private key in a file's content.
 
     Args:
         data: PEM or DER: PKCS#8, encrypted PKCS#8, PKCS#1, SEC1, DSA, or OpenSSH's format.
         passphrase: Ignored if the key is not encrypted.
-        compare: Check quickly that the private key matches the public key, except in OpenSSH's format.
+        check_match: Check quickly that the private key matches the public key, except in OpenSSH's format.
 
     Raises:
         WrongPassphrase: The key is encrypted, and the passphrase is missing or wrong.
         KeyUnreadable: The data is not exactly one complete private key.
     """
-    with _readable():
-        source = _recognize(data)
+    with _as_key_unreadable():
+        source = _detect_format(data)
         if source.container == "openssh":
             # Imported lazily: most keys are in other formats.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
 
-            public_key = openssh.read_public_half(source.content)
-            return _make_facts(public_key, identity.algorithm_of(public_key), None, "openssh")
-        info = _open(source, passphrase)
-        facts = _facts_of(info, source.container)
-        if compare:
-            soundness.compare_halves(info, facts.public_key)
+            public_key = openssh.extract_public_key(source.content)
+            return _build_facts(public_key, identity.read_algorithm_name(public_key), None, "openssh")
+        info = _decode_key(source, passphrase)
+        facts = _read_pkcs8_facts(info, source.container)
+        if check_match:
+            key_validation.check_public_key_matches(info, facts.public_key)
         return facts
 
 
 def load(data: bytes, passphrase: str | None = None) -> PrivateKey:
-    """Return the private key in a file's content as PKCS#8, without full validation; raise as ``facts_of`` does."""
-    with _readable():
-        source = _recognize(data)
-        return _read_key(_open(source, passphrase), source.container)
+    """Return the private key in a file's content as PKCS#8, without full validation; raise as ``read_facts`` does."""
+    with _as_key_unreadable():
+        source = _detect_format(data)
+        return _build_private_key(_decode_key(source, passphrase), source.container)
 
 
-def read_parts(data: bytes, passphrase: str | None = None) -> pkcs8.PrivateKeyInfo:
+def read_pkcs8_fields(data: bytes, passphrase: str | None = None) -> pkcs8.PrivateKeyInfo:
     """Return the PKCS#8 fields of the private key in a file's content, even if its algorithm is unsupported.
 
     Raises:
-        WrongPassphrase, KeyUnreadable: As in ``facts_of``.
+        WrongPassphrase, KeyUnreadable: As in ``read_facts``.
     """
-    with _readable():
-        return _open(_recognize(data), passphrase)
+    with _as_key_unreadable():
+        return _decode_key(_detect_format(data), passphrase)
 
 
 def is_encrypted(data: bytes) -> bool:
     """Return whether the private key in a file's content is encrypted; raise KeyUnreadable if there is none."""
-    with _readable():
-        return _recognize(data).encrypted
+    with _as_key_unreadable():
+        return _detect_format(data).encrypted
 
 
 def check_only_key(data: bytes) -> None:
     """Raise KeyUnreadable if a key file has other PEM blocks, such as certificates, that would be lost with it."""
-    with _readable():
+    with _as_key_unreadable():
         if not pem.looks_like_pem(data):
             return
         block = pem.read_private_key_block(data)
-        others = [label for label in block.others if not label.endswith("PARAMETERS")]
+        others = [label for label in block.other_labels if not label.endswith("PARAMETERS")]
         if others:
             raise FormatError(f"the file also holds {', '.join(others)}, which would be lost")
 
@@ -123,77 +123,77 @@ def serialize_pkcs8(pkcs8_key: bytes, passphrase: str | None = None) -> bytes:
 def bind_usage(key: PrivateKey, usage: str) -> PrivateKey:
     """Return a copy of the key whose key usage attribute is set to ``usage``."""
     info = pkcs8.bind_usage(pkcs8.parse(key.pkcs8), usage)
-    return PrivateKey(pkcs8.compose(info), replace(key.facts, bound_usage=info.usage, allows_everything=False))
+    return PrivateKey(pkcs8.encode(info), replace(key.facts, bound_usage=info.usage, allows_everything=False))
 
 
 def from_cryptography(private_key: Any, usage: str | None = None) -> PrivateKey:
     """Convert a cryptography private key object, setting its key usage attribute if a usage is given."""
-    info = pkcs8.take_from_library(private_key)
+    info = pkcs8.from_cryptography(private_key)
     if usage:
         info = pkcs8.bind_usage(info, usage)
-    return _read_key(info, "pkcs8")
+    return _build_private_key(info, "pkcs8")
 
 
 def to_cryptography(key: PrivateKey) -> Any:
     """Load a key as a cryptography object; raise KeyUnreadable if the library refuses it."""
     # The attributes are removed, so that no library interprets them.
     info = pkcs8.parse(key.pkcs8)
-    without_attributes = pkcs8.compose(replace(info, attributes=()))
-    with _readable():
+    without_attributes = pkcs8.encode(replace(info, attributes=()))
+    with _as_key_unreadable():
         return serialization.load_der_private_key(without_attributes, None)
 
 
-def check_fully(key: PrivateKey) -> Any:
+def validate_and_load(key: PrivateKey) -> Any:
     """Return the key's cryptography object; raise KeyUnreadable unless it is valid and matches its public key."""
     loaded = to_cryptography(key)
-    with _readable():
-        soundness.check(loaded, pkcs8.parse(key.pkcs8), key.facts.public_key)
+    with _as_key_unreadable():
+        key_validation.check(loaded, pkcs8.parse(key.pkcs8), key.facts.public_key)
     return loaded
 
 
 @dataclass(frozen=True)
-class _Source:
+class _KeyFile:
     """A key file's format (``KeyFacts.container``) and content: DER or, for OpenSSH, the decoded block."""
 
     container: str
     encrypted: bool
     content: bytes = field(repr=False)
-    block: pem.Block | None = None
+    block: pem.PrivateKeyBlock | None = None
 
 
-def _recognize(data: bytes) -> _Source:
+def _detect_format(data: bytes) -> _KeyFile:
     """Detect the format of a PEM or DER key file."""
     if not data.strip():
         raise FormatError("the file is empty")
     if not pem.looks_like_pem(data):
-        return _recognize_der(data)
+        return _detect_der_format(data)
     block = pem.read_private_key_block(data)
     if block.label == "OPENSSH PRIVATE KEY":
         # Imported lazily: most keys are in other formats.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
 
-        return _Source("openssh", openssh.is_encrypted(block.content), block.content, block)
+        return _KeyFile("openssh", openssh.is_encrypted(block.content), block.content, block)
     if block.encrypted:
-        return _Source("traditional", True, block.content, block)
-    source = _recognize_der(block.content)
+        return _KeyFile("traditional", True, block.content, block)
+    source = _detect_der_format(block.content)
     if block.label not in _LABELS[source.container]:
         raise FormatError(f"the content of the PEM block {block.label} does not match its label")
     return replace(source, block=block)
 
 
-def _recognize_der(data: bytes) -> _Source:
+def _detect_der_format(data: bytes) -> _KeyFile:
     try:
         tags = [element.tag for element in der.read_sequence(data)]
     except FormatError as error:
-        cause = error if data[:1] == b"\x30" else pem.explain_none(data, "PRIVATE KEY")
+        cause = error if data[:1] == b"\x30" else pem.explain_missing_block(data, "PRIVATE KEY")
         raise FormatError(f"not a private key in PEM or DER: {cause}") from error
 
     if tags[:3] == [der.INTEGER, der.SEQUENCE, der.OCTET_STRING]:
-        return _Source("pkcs8", False, data)
+        return _KeyFile("pkcs8", False, data)
     if tags == [der.SEQUENCE, der.OCTET_STRING]:
-        return _Source("encrypted-pkcs8", True, data)
+        return _KeyFile("encrypted-pkcs8", True, data)
     if tags[:2] in ([der.INTEGER, der.INTEGER], [der.INTEGER, der.OCTET_STRING]):
-        return _Source("traditional", False, data)
+        return _KeyFile("traditional", False, data)
     if tags[:2] == [der.INTEGER, der.SEQUENCE]:
         raise FormatError(
             "it is a PKCS#12 file, which is unsupported here; extract the key with openssl pkcs12 -nocerts"
@@ -201,7 +201,7 @@ def _recognize_der(data: bytes) -> _Source:
     raise FormatError("the file holds no private key")
 
 
-def _open(source: _Source, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
+def _decode_key(source: _KeyFile, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
     """Return the PKCS#8 fields of a key file, decrypting it if necessary."""
     if source.encrypted and passphrase is None:
         raise WrongPassphrase("the key is encrypted; give its passphrase")
@@ -213,36 +213,36 @@ def _open(source: _Source, passphrase: str | None) -> pkcs8.PrivateKeyInfo:
 
         return traditional.parse(source.content)
     # Imported lazily: many keys have no passphrase.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import key_opening
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import key_decryption
 
     if source.container == "encrypted-pkcs8":
-        return key_opening.open_pkcs8(source.content, passphrase or "")
+        return key_decryption.decrypt_pkcs8(source.content, passphrase or "")
 
     loader_name = "load_ssh_private_key" if source.container == "openssh" else "load_pem_private_key"
     text = source.block.text + b"\n" if source.block else b""
     if not source.encrypted:
         passphrase = None
-    return key_opening.open_by_library(loader_name, text, passphrase)
+    return key_decryption.load_with_cryptography(loader_name, text, passphrase)
 
 
-def _read_key(info: pkcs8.PrivateKeyInfo, container: str) -> PrivateKey:
-    facts = _facts_of(info, container)
-    return PrivateKey(pkcs8.compose(info), facts)
+def _build_private_key(info: pkcs8.PrivateKeyInfo, container: str) -> PrivateKey:
+    facts = _read_pkcs8_facts(info, container)
+    return PrivateKey(pkcs8.encode(info), facts)
 
 
-def _facts_of(info: pkcs8.PrivateKeyInfo, container: str) -> KeyFacts:
-    public_key = pkcs8.read_public_half(info)
-    algorithm = pkcs8.find_algorithm_word(info, public_key)
-    facts = _make_facts(public_key, algorithm, info.usage, container)
+def _read_pkcs8_facts(info: pkcs8.PrivateKeyInfo, container: str) -> KeyFacts:
+    public_key = pkcs8.extract_public_key(info)
+    algorithm = pkcs8.get_algorithm_name(info, public_key)
+    facts = _build_facts(public_key, algorithm, info.usage, container)
     return replace(facts, allows_everything=info.allows_everything)
 
 
-def _make_facts(public_key: bytes, algorithm: str, usage: str | None, container: str) -> KeyFacts:
+def _build_facts(public_key: bytes, algorithm: str, usage: str | None, container: str) -> KeyFacts:
     return KeyFacts(hashlib.sha256(public_key).hexdigest(), algorithm, public_key, usage, container)
 
 
 @contextlib.contextmanager
-def _readable() -> Iterator[None]:
+def _as_key_unreadable() -> Iterator[None]:
     """Translate the exceptions of parsers and of cryptography to KeyUnreadable."""
     try:
         yield

@@ -12,8 +12,12 @@ from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD, NONSIGNING, check_new
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
+    BY_NAME,
+    NONSIGNING,
+    check_can_generate,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
@@ -22,7 +26,7 @@ try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm
     from cryptography.hazmat.primitives.asymmetric import ec, rsa
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: NIST SP 800-56B section 6.2: the usual exponent, which every peer accepts.
 _EXPONENT = 65537
@@ -38,7 +42,7 @@ def generate(specs: Sequence[tuple[str, str]]) -> list[PrivateKey]:
     """
     rsa_sizes: dict[int, int] = {}
     for index, (algorithm, usage) in enumerate(specs):
-        check_new(algorithm, usage)
+        check_can_generate(algorithm, usage)
         if algorithm.startswith("rsa-"):
             rsa_sizes[index] = int(algorithm.split("-")[1])
 
@@ -47,7 +51,7 @@ def generate(specs: Sequence[tuple[str, str]]) -> list[PrivateKey]:
         # Start with the largest keys, so that the cores finish at about the same time.
         indexes = sorted(rsa_sizes, key=lambda index: -rsa_sizes[index])
         with ThreadPoolExecutor(min(len(indexes), _platform.count_cores())) as pool:
-            rsa_keys = pool.map(lambda index: _generate(*specs[index]), indexes)
+            rsa_keys = pool.map(lambda index: _generate_key(*specs[index]), indexes)
             generated = dict(zip(indexes, rsa_keys))
 
     keys = []
@@ -55,13 +59,13 @@ def generate(specs: Sequence[tuple[str, str]]) -> list[PrivateKey]:
         if index in generated:
             keys.append(generated[index])
         else:
-            keys.append(_generate(algorithm, usage))
+            keys.append(_generate_key(algorithm, usage))
     return keys
 
 
-def _generate_on_curve(algorithm: str) -> Any:
+def _generate_ec_key(algorithm: str) -> Any:
     try:
-        return ec.generate_private_key(BY_WORD[algorithm].curve())
+        return ec.generate_private_key(BY_NAME[algorithm].curve())
     # Some systems' OpenSSL lacks the Brainpool curves; the exception depends on the version.
     except (UnsupportedAlgorithm, ValueError, InternalError) as error:
         raise AlgorithmError(
@@ -70,16 +74,16 @@ def _generate_on_curve(algorithm: str) -> Any:
         ) from error
 
 
-def _generate(algorithm: str, usage: str) -> PrivateKey:
+def _generate_key(algorithm: str, usage: str) -> PrivateKey:
     """Generate one key. A signing key also signs a statement that proves that it signs."""
     family, _separator, size = algorithm.partition("-")
     key_object: Any
     if family == "rsa":
         key_object = rsa.generate_private_key(_EXPONENT, int(size))
     elif family == "ec":
-        key_object = _generate_on_curve(algorithm)
+        key_object = _generate_ec_key(algorithm)
     else:
-        key_object = BY_WORD[algorithm].keys("Private").generate()
+        key_object = BY_NAME[algorithm].get_key_class("Private").generate()
 
     key = key_file.from_cryptography(key_object, usage)
     if usage in NONSIGNING:

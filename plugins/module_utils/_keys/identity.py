@@ -17,15 +17,15 @@ import functools
 import hashlib
 from typing import Any, NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import CURVES, ML_DSA, PLAIN
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import CURVES, ML_DSA, RFC8410_TYPES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 try:
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric import ec
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 RSA = "1.2.840.113549.1.1.1"
 RSASSA_PSS = "1.2.840.113549.1.1.10"
@@ -35,14 +35,14 @@ DSA = "1.2.840.10040.4.1"
 
 def key_id(public_key: bytes) -> str:
     """Return the key ID of a DER SubjectPublicKeyInfo: the SHA-256 of its canonical form, in hex."""
-    return hashlib.sha256(make_canonical(public_key)).hexdigest()
+    return hashlib.sha256(canonicalize(public_key)).hexdigest()
 
 
 def identify(public_key: bytes) -> tuple[str, str]:
     """Return the key ID and the algorithm name of a DER SubjectPublicKeyInfo, parsing it only once."""
-    parts = _split(public_key)
-    canonical = _write_canonical(public_key, parts)
-    return hashlib.sha256(canonical).hexdigest(), _name_algorithm(parts)
+    parts = _parse_public_key(public_key)
+    canonical = _encode_canonical(public_key, parts)
+    return hashlib.sha256(canonical).hexdigest(), _get_algorithm_name(parts)
 
 
 def secret_id(public_key: bytes) -> str:
@@ -50,8 +50,8 @@ def secret_id(public_key: bytes) -> str:
 
     The holder of the primes can compute a private key for any exponent.
     """
-    parts = _split(public_key)
-    if parts.kind not in (RSA, RSASSA_PSS):
+    parts = _parse_public_key(public_key)
+    if parts.oid not in (RSA, RSASSA_PSS):
         return key_id(public_key)
     return key_id(encode_rsa_public_key(parts.numbers[0], 65537))
 
@@ -86,56 +86,56 @@ def key_id_of_private_key(private_key: Any) -> str:
     return key_id_of_public_key(private_key.public_key())
 
 
-def make_canonical(public_key: bytes) -> bytes:
+def canonicalize(public_key: bytes) -> bytes:
     """Return the canonical form of a DER SubjectPublicKeyInfo (docs/formats.md, "Names")."""
-    return _write_canonical(public_key, _split(public_key))
+    return _encode_canonical(public_key, _parse_public_key(public_key))
 
 
-def _write_canonical(public_key: bytes, parts: _Parts) -> bytes:
+def _encode_canonical(public_key: bytes, parts: _PublicKeyInfo) -> bytes:
     # der.py accepts only one encoding of a value, so a key with the canonical algorithm is already canonical.
-    if parts.kind in (RSA, RSASSA_PSS):
+    if parts.oid in (RSA, RSASSA_PSS):
         if parts.is_canonical:
             return public_key
         return encode_rsa_public_key(*parts.numbers)
-    if parts.kind == EC:
+    if parts.oid == EC:
         if parts.is_canonical and parts.key[:1] == b"\x04" and len(parts.key) % 2:
             return public_key
-        return encode_ec_public_key(curve_of(parts.parameters), parts.key)
+        return encode_ec_public_key(read_curve_oid(parts.parameters), parts.key)
     return public_key
 
 
-def name_curve(public_key: bytes) -> bytes:
+def convert_to_named_curve(public_key: bytes) -> bytes:
     """Return a DER SubjectPublicKeyInfo with any explicit curve parameters replaced by the curve's OID."""
-    parts = _split(public_key)
-    if parts.kind != EC or parts.parameters is None or parts.parameters.tag == der.OID:
+    parts = _parse_public_key(public_key)
+    if parts.oid != EC or parts.parameters is None or parts.parameters.tag == der.OID:
         return public_key
-    return encode_subject_public_key_info(der.oid(EC) + der.oid(curve_of(parts.parameters)), parts.key)
+    return encode_subject_public_key_info(der.oid(EC) + der.oid(read_curve_oid(parts.parameters)), parts.key)
 
 
-def algorithm_of(public_key: bytes) -> str:
+def read_algorithm_name(public_key: bytes) -> str:
     """Return the algorithm name of a DER SubjectPublicKeyInfo, such as ``rsa-2048`` (see ``KeyFacts.algorithm``)."""
-    return _name_algorithm(_split(public_key))
+    return _get_algorithm_name(_parse_public_key(public_key))
 
 
-def _name_algorithm(parts: _Parts) -> str:
-    oid = parts.kind
+def _get_algorithm_name(parts: _PublicKeyInfo) -> str:
+    oid = parts.oid
     if oid == RSASSA_PSS:
         return "rsassa-pss"
     if oid == RSA:
         return f"rsa-{parts.numbers[0].bit_length()}"
     if oid == EC:
-        curve = curve_of(parts.parameters)
+        curve = read_curve_oid(parts.parameters)
         if curve in CURVES:
-            return CURVES[curve].word
+            return CURVES[curve].name
         return f"ec-{curve}"
-    if oid in PLAIN:
-        return PLAIN[oid].word
+    if oid in RFC8410_TYPES:
+        return RFC8410_TYPES[oid].name
     if oid == DSA:
         return "dsa"
     return ML_DSA.get(oid, oid)
 
 
-def curve_of(parameters: der.Element | None) -> str:
+def read_curve_oid(parameters: der.Element | None) -> str:
     """Return the dotted OID of the curve in a key's named or explicit parameters.
 
     Raises:
@@ -144,7 +144,7 @@ def curve_of(parameters: der.Element | None) -> str:
     if parameters is None:
         raise FormatError("the key does not specify its elliptic curve")
     if parameters.tag == der.OID:
-        return der.read_dotted(parameters)
+        return der.read_oid(parameters)
     # Imported lazily: nearly every key names its curve.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import explicit_curve
 
@@ -175,7 +175,7 @@ def encode_ec_public_key(curve: str, point: bytes) -> bytes:
         FormatError: The point is malformed, or compressed on an unknown curve.
     """
     if point[:1] in (b"\x02", b"\x03"):
-        point = _uncompress(curve, point)
+        point = _uncompress_point(curve, point)
     elif point[:1] in (b"\x06", b"\x07"):
         point = b"\x04" + point[1:]
     if point[:1] != b"\x04" or len(point) % 2 == 0:
@@ -195,7 +195,7 @@ def load_curve(curve: str) -> Any:
     return CURVES[curve].curve()
 
 
-def _uncompress(curve: str, point: bytes) -> bytes:
+def _uncompress_point(curve: str, point: bytes) -> bytes:
     try:
         key = ec.EllipticCurvePublicKey.from_encoded_point(load_curve(curve), point)
     except ValueError as error:
@@ -203,30 +203,30 @@ def _uncompress(curve: str, point: bytes) -> bytes:
     return key.public_bytes(serialization.Encoding.X962, serialization.PublicFormat.UncompressedPoint)
 
 
-class _Parts(NamedTuple):
+class _PublicKeyInfo(NamedTuple):
     """The fields of a SubjectPublicKeyInfo.
 
     Attributes:
-        kind: The algorithm's dotted OID.
+        oid: The algorithm's dotted OID.
         is_canonical: Whether the AlgorithmIdentifier has its canonical encoding.
         numbers: The modulus and exponent of an RSA key.
     """
 
-    kind: str
+    oid: str
     parameters: der.Element | None
     is_canonical: bool
     key: bytes
     numbers: tuple[int, int] = (0, 0)
 
 
-def _split(public_key: bytes) -> _Parts:
-    algorithm, bits = _read_pair(der.read_sequence(public_key))
+def _parse_public_key(public_key: bytes) -> _PublicKeyInfo:
+    algorithm, bits = _require_two_elements(der.read_sequence(public_key))
     oid, parameters, is_canonical = _read_algorithm(algorithm)
     key = bits.bits()
     if oid not in (RSA, RSASSA_PSS):
-        return _Parts(oid, parameters, is_canonical, key)
-    modulus, exponent = _read_pair(der.read_sequence(key))
-    return _Parts(oid, parameters, is_canonical, key, (modulus.integer(), exponent.integer()))
+        return _PublicKeyInfo(oid, parameters, is_canonical, key)
+    modulus, exponent = _require_two_elements(der.read_sequence(key))
+    return _PublicKeyInfo(oid, parameters, is_canonical, key, (modulus.integer(), exponent.integer()))
 
 
 @functools.lru_cache(maxsize=64)  # most keys of a fleet are of a few types
@@ -235,18 +235,18 @@ def _read_algorithm(algorithm: der.Element) -> tuple[str, der.Element | None, bo
     fields = algorithm.expect(der.SEQUENCE).children()
     if not 1 <= len(fields) <= 2:
         raise FormatError("not a public key")
-    oid = der.read_dotted(fields[0])
+    oid = der.read_oid(fields[0])
     parameters = fields[1] if len(fields) == 2 else None
 
     canonical = b""
     if oid == RSA:
         canonical = der.oid(RSA) + der.write(der.NULL)
     elif oid == EC and parameters is not None and parameters.tag == der.OID:
-        canonical = der.oid(EC) + der.oid(der.read_dotted(parameters))
+        canonical = der.oid(EC) + der.oid(der.read_oid(parameters))
     return oid, parameters, algorithm.body == canonical
 
 
-def _read_pair(elements: list[der.Element]) -> list[der.Element]:
+def _require_two_elements(elements: list[der.Element]) -> list[der.Element]:
     if len(elements) != 2:
         raise FormatError("not a public key")
     return elements

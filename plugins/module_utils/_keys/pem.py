@@ -23,10 +23,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 #: Labels of RFC 7468, and the older ones that OpenSSL still reads.
 CERTIFICATE = ("CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE")
-REQUEST = ("CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST")
+CSR = ("CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST")
 PUBLIC_KEY = ("PUBLIC KEY",)
 
-_MARK = b"-----BEGIN "
+_BEGIN_MARKER = b"-----BEGIN "
 _BEGIN = re.compile(rb"-----BEGIN ([A-Z0-9 .#]{1,60})-----")
 _LINE_END = re.compile(rb"\r*\n|\r")
 _HEADER = re.compile(rb"[A-Za-z-]+:[^\n]*\n(?:[ \t][^\n]*\n)*")
@@ -37,17 +37,17 @@ Text = Union[str, bytes]
 
 
 @dataclass(frozen=True)
-class Piece:
+class RawBlock:
     """A PEM block with any label.
 
     Attributes:
         body: The text between the BEGIN and END lines.
-        whole: False if the END line is missing; the body then extends to the next block or the end of the text.
+        is_complete: False if the END line is missing; the body then extends to the next block or the end of the text.
     """
 
     label: str
     body: bytes = field(repr=False)
-    whole: bool = True
+    is_complete: bool = True
 
     @property
     def headers(self) -> bytes:
@@ -57,7 +57,7 @@ class Piece:
     @property
     def content(self) -> bytes:
         """The decoded block. Raises FormatError if it is truncated or not valid base64."""
-        if not self.whole:
+        if not self.is_complete:
             raise FormatError(f"a PEM block is truncated: its last line, -----END {self.label}-----, is missing")
 
         _headers, text = self._split()
@@ -67,7 +67,7 @@ class Piece:
             # Imported lazily: most files are valid.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem_causes
 
-            raise FormatError(f"the PEM block is not base64{pem_causes.explain_body(self.body)}") from error
+            raise FormatError(f"the PEM block is not base64{pem_causes.explain_invalid_base64(self.body)}") from error
 
     def _split(self) -> tuple[bytes, bytes]:
         """Return the header lines and the base64 text."""
@@ -81,24 +81,24 @@ class Piece:
 
 
 @dataclass(frozen=True)
-class Block:
+class PrivateKeyBlock:
     """The private key block of a PEM file.
 
     Attributes:
         text: The block alone, normalized so that every library reads it.
         encrypted: Whether an RFC 1421 header marks it as encrypted (traditional keys only).
         content: The decoded block.
-        others: The labels of the file's other blocks.
+        other_labels: The labels of the file's other blocks.
     """
 
     label: str
     text: bytes = field(repr=False)
     encrypted: bool
     content: bytes = field(repr=False)
-    others: tuple[str, ...]
+    other_labels: tuple[str, ...]
 
 
-def remove_nuls(data: Text) -> bytes:
+def normalize_text(data: Text) -> bytes:
     """Return the text as bytes with Unix line endings and without NULs, which turns UTF-16 PEM into ASCII."""
     if isinstance(data, str):
         # Lookups return invalid UTF-8 as surrogates. Only byte-order marks and text around the blocks are lost.
@@ -112,17 +112,17 @@ def remove_nuls(data: Text) -> bytes:
 
 def looks_like_pem(data: Text) -> bool:
     """Return whether the data contains a BEGIN line, and so is read as PEM rather than DER."""
-    return _MARK in remove_nuls(data)
+    return _BEGIN_MARKER in normalize_text(data)
 
 
-def names_private_key(data: Text) -> bool:
+def has_private_key_label(data: Text) -> bool:
     """Return whether the text has a PEM block, complete or not, that is labelled as a private key."""
-    return b"PRIVATE KEY-----" in remove_nuls(data)
+    return b"PRIVATE KEY-----" in normalize_text(data)
 
 
-def split(data: Text) -> Iterator[Piece]:
+def split(data: Text) -> Iterator[RawBlock]:
     """Yield the PEM blocks in order, in a single pass for any input."""
-    data = remove_nuls(data)
+    data = normalize_text(data)
     begin = _BEGIN.search(data)
     while begin:
         label = begin.group(1)
@@ -132,7 +132,7 @@ def split(data: Text) -> Iterator[Piece]:
         is_complete = end >= 0
         if not is_complete:
             end = stop
-        yield Piece(label.decode("ascii"), _join_lines(data[begin.end() : end]), is_complete)
+        yield RawBlock(label.decode("ascii"), _unescape_body(data[begin.end() : end]), is_complete)
         begin = following
 
 
@@ -142,43 +142,43 @@ def read_contents(data: Text, labels: tuple[str, ...]) -> list[bytes]:
     Raises:
         FormatError: There is no such block, or one is malformed.
     """
-    data = remove_nuls(data)
+    data = normalize_text(data)
     # In a TRUSTED CERTIFICATE, OpenSSL's trust settings follow the first element.
     blocks = [der.read_first(piece.content).whole for piece in split(data) if piece.label in labels]
     if not blocks:
-        raise FormatError(explain_none(data, labels[0]))
+        raise FormatError(explain_missing_block(data, labels[0]))
     return blocks
 
 
-def explain_none(data: bytes, label: str) -> str:
+def explain_missing_block(data: bytes, label: str) -> str:
     """Return a sentence that explains why a text has no PEM block with this label."""
     # Imported lazily: most files are valid.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem_causes
 
-    return pem_causes.explain_none(data, label)
+    return pem_causes.explain_missing_block(data, label)
 
 
-def read_only(data: Text, labels: tuple[str, ...]) -> bytes:
+def read_single_block(data: Text, labels: tuple[str, ...]) -> bytes:
     """Return the DER of a text's only PEM block, which must have one of these labels.
 
     Raises:
         FormatError: The block is missing or malformed, or there are several.
     """
     blocks = read_contents(data, labels)
-    if remove_nuls(data).count(_MARK) != 1:
+    if normalize_text(data).count(_BEGIN_MARKER) != 1:
         raise FormatError("it contains several PEM blocks")
     return blocks[0]
 
 
-def read_private_key_block(data: bytes) -> Block:
+def read_private_key_block(data: bytes) -> PrivateKeyBlock:
     """Return the only private key block of a PEM file.
 
     Raises:
         FormatError: The file has no private key or several, or is truncated or damaged.
     """
-    data = remove_nuls(data)
+    data = normalize_text(data)
     blocks = list(split(data))
-    if not all(block.whole for block in blocks) or len(blocks) != data.count(_MARK):
+    if not all(block.is_complete for block in blocks) or len(blocks) != data.count(_BEGIN_MARKER):
         raise FormatError("a PEM block is truncated")
 
     keys = [block for block in blocks if block.label.endswith("PRIVATE KEY")]
@@ -191,7 +191,7 @@ def read_private_key_block(data: bytes) -> Block:
     key = keys[0]
     others = tuple(block.label for block in blocks if block.label != key.label)
     text = write(key.label, key.content, key.headers)
-    return Block(key.label, text, b"ENCRYPTED" in key.headers, key.content, others)
+    return PrivateKeyBlock(key.label, text, b"ENCRYPTED" in key.headers, key.content, others)
 
 
 def write(label: str, content: bytes, headers: bytes = b"") -> bytes:
@@ -208,7 +208,7 @@ def write(label: str, content: bytes, headers: bytes = b"") -> bytes:
     return b"\n".join(lines) + b"\n"
 
 
-def _join_lines(body: bytes) -> bytes:
+def _unescape_body(body: bytes) -> bytes:
     """Undo the escaped line breaks and the indentation of a PEM body that was embedded in JSON or YAML."""
     if b"\\n" in body:
         body = body.replace(b"\\r", b"").replace(b"\\n", b"\n")

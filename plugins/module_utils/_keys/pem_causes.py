@@ -14,7 +14,7 @@ import re
 #: A typographic dash in UTF-8, in UTF-16 without its NULs, or in Windows-1252.
 _DASH = rb"(?:\xe2\x80[\x90-\x95]|\xe2\x88\x92|\x13\x20|\x20\x13|\x14\x20|\x20\x14|[\x96\x97])"
 
-_IN_TEXT = (
+_TEXT_CAUSES = (
     (rb"\A\s*\Z", "it is empty"),
     (
         rb"\A\s*\$ANSIBLE_VAULT;",
@@ -55,10 +55,10 @@ _IN_TEXT = (
     ),
 )
 #: Base64 of a DER structure, and nothing else.
-_BARE = re.compile(rb"\s*M[A-P][A-Za-z0-9+/\s]{40,}={0,2}\s*")
+_BARE_BASE64 = re.compile(rb"\s*M[A-P][A-Za-z0-9+/\s]{40,}={0,2}\s*")
 _LABEL = re.compile(rb"-----BEGIN ([A-Z0-9 .#]{1,60})-----")
 
-_IN_BODY = (
+_BODY_CAUSES = (
     (rb"\n[ \t]*>", ": its lines begin with >, as in a quoted message; use the original file"),
     (rb"\xc2\xa0", ": it contains non-breaking spaces, as when copied from a web page; use the original file"),
     (rb"[\"']", ": it contains quotation marks; remove them"),
@@ -67,7 +67,7 @@ _IN_BODY = (
 )
 
 
-def explain_none(data: bytes, label: str) -> str:
+def explain_missing_block(data: bytes, label: str) -> str:
     """Return a sentence that explains why a text has no PEM block with this label."""
     labels = [name.decode("ascii") for name in _LABEL.findall(data)]
     if labels:
@@ -75,17 +75,17 @@ def explain_none(data: bytes, label: str) -> str:
         distinct_labels = ", ".join(dict.fromkeys(labels[:9]))
         return f"it contains no {label}, only {distinct_labels}{remedy}"
 
-    for pattern, cause in _IN_TEXT:
+    for pattern, cause in _TEXT_CAUSES:
         if re.search(pattern, data):
             return cause.format(label=label)
-    if _BARE.fullmatch(data):
+    if _BARE_BASE64.fullmatch(data):
         return f"its first and last lines are missing: -----BEGIN {label}----- and -----END {label}-----"
     return f"it contains no PEM block (-----BEGIN {label}-----)"
 
 
-def explain_body(body: bytes) -> str:
+def explain_invalid_base64(body: bytes) -> str:
     """Return why the body of a PEM block is not valid base64, or an empty string if the cause is unknown."""
-    for pattern, cause in _IN_BODY:
+    for pattern, cause in _BODY_CAUSES:
         if re.search(pattern, body):
             return cause
     return ""

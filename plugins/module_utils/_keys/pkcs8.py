@@ -14,15 +14,15 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ML_DSA, PLAIN
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ML_DSA, RFC8410_TYPES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, usage_attribute
 
 try:
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric import ec
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: [0] IMPLICIT SET OF Attribute, and [1] IMPLICIT BIT STRING.
 _ATTRIBUTES = 0xA0
@@ -30,9 +30,9 @@ _PUBLIC_KEY = 0x81
 #: [0] and [1] in an ECPrivateKey.
 _CURVE = 0xA0
 _EC_PUBLIC_KEY = 0xA1
-_RSA_LIMIT = 16384
-_DSA_LIMIT = 8192
-_DSA_ORDER_LIMIT = 512
+_MAX_RSA_BITS = 16384
+_MAX_DSA_BITS = 8192
+_MAX_DSA_ORDER_BITS = 512
 
 
 @dataclass(frozen=True)
@@ -40,12 +40,12 @@ class PrivateKeyInfo:
     """The fields of a PKCS#8 private key.
 
     Attributes:
-        kind: The algorithm's dotted OID.
+        algorithm_oid: The algorithm's dotted OID.
         key: The content of the privateKey OCTET STRING.
         public_key: The optional public key of a OneAsymmetricKey.
     """
 
-    kind: str
+    algorithm_oid: str
     parameters: der.Element | None
     key: bytes = field(repr=False)
     attributes: tuple[der.Element, ...] = ()
@@ -71,24 +71,24 @@ def parse(data: bytes) -> PrivateKeyInfo:
     if not 1 <= len(algorithm) <= 2:
         raise FormatError("not a PKCS#8 private key")
 
-    attributes, public_key = _read_optional(fields[3:], fields[0].integer())
-    oid = der.read_dotted(algorithm[0])
+    attributes, public_key = _read_optional_fields(fields[3:], fields[0].integer())
+    oid = der.read_oid(algorithm[0])
     parameters = algorithm[1] if len(algorithm) == 2 else None
     key = fields[2].expect(der.OCTET_STRING).body
     info = PrivateKeyInfo(oid, parameters, key, attributes, public_key)
     if oid == identity.EC:
-        return name_curve(info)
+        return convert_to_named_curve(info)
     return info
 
 
-def take_from_library(private_key: Any) -> PrivateKeyInfo:
+def from_cryptography(private_key: Any) -> PrivateKeyInfo:
     """Return the PKCS#8 fields of a cryptography private key object."""
     encoding = serialization.Encoding.DER
     form = serialization.PrivateFormat.PKCS8
     return parse(private_key.private_bytes(encoding, form, serialization.NoEncryption()))
 
 
-def _read_optional(fields: list[der.Element], version: int) -> tuple[tuple[der.Element, ...], bytes | None]:
+def _read_optional_fields(fields: list[der.Element], version: int) -> tuple[tuple[der.Element, ...], bytes | None]:
     """Return the attributes and the public key from the fields that follow the private key."""
     attributes: tuple[der.Element, ...] = ()
     public_key = None
@@ -105,9 +105,9 @@ def _read_optional(fields: list[der.Element], version: int) -> tuple[tuple[der.E
     return attributes, public_key
 
 
-def compose(info: PrivateKeyInfo) -> bytes:
+def encode(info: PrivateKeyInfo) -> bytes:
     """Encode a DER PrivateKeyInfo of version 0."""
-    algorithm = der.oid(info.kind)
+    algorithm = der.oid(info.algorithm_oid)
     if info.parameters:
         algorithm += info.parameters.whole
 
@@ -124,50 +124,50 @@ def bind_usage(info: PrivateKeyInfo, usage: str) -> PrivateKeyInfo:
     return replace(info, attributes=(*others, der.read(usage_attribute.encode(usage))))
 
 
-def find_algorithm_word(info: PrivateKeyInfo, public_key: bytes) -> str:
+def get_algorithm_name(info: PrivateKeyInfo, public_key: bytes) -> str:
     """Return a private key's algorithm name, distinguishing RSASSA-PSS, whose canonical public key is plain RSA."""
-    if info.kind == identity.RSASSA_PSS:
+    if info.algorithm_oid == identity.RSASSA_PSS:
         return "rsassa-pss"
-    return identity.algorithm_of(public_key)
+    return identity.read_algorithm_name(public_key)
 
 
-def read_public_half(info: PrivateKeyInfo) -> bytes:
-    """Return a private key's canonical DER SubjectPublicKeyInfo, without proving that they match (see soundness.py).
+def extract_public_key(info: PrivateKeyInfo) -> bytes:
+    """Return a private key's canonical DER SubjectPublicKeyInfo. Only key_validation.py proves that they match.
 
     Raises:
         FormatError: The key is malformed, or its type is unsupported.
     """
-    public_key = _read_public_half(info)
+    public_key = _extract_public_key_by_algorithm(info)
     if info.public_key is not None:
         stated = info.public_key
-        if info.kind == identity.EC:
+        if info.algorithm_oid == identity.EC:
             stated = identity.encode_ec_public_key(_read_curve(info), info.public_key)
         if stated not in (public_key, der.read_sequence(public_key)[1].bits()):
             raise FormatError("the public key in the file does not match the private key")
     return public_key
 
 
-def _read_public_half(info: PrivateKeyInfo) -> bytes:
-    if info.kind in (identity.RSA, identity.RSASSA_PSS):
-        return _read_rsa(info.key)
-    if info.kind == identity.EC:
-        return _read_ec(info)
-    if info.kind == identity.DSA:
-        return _read_dsa(info)
-    if info.kind in PLAIN:
-        return _read_plain(info)
-    if info.kind in ML_DSA:
-        return _derive_by_library(info)
-    raise FormatError(f"private keys of the type {info.kind} are not supported")
+def _extract_public_key_by_algorithm(info: PrivateKeyInfo) -> bytes:
+    if info.algorithm_oid in (identity.RSA, identity.RSASSA_PSS):
+        return _read_rsa_public_key(info.key)
+    if info.algorithm_oid == identity.EC:
+        return _read_ec_public_key(info)
+    if info.algorithm_oid == identity.DSA:
+        return _derive_dsa_public_key(info)
+    if info.algorithm_oid in RFC8410_TYPES:
+        return _derive_rfc8410_public_key(info)
+    if info.algorithm_oid in ML_DSA:
+        return _derive_with_cryptography(info)
+    raise FormatError(f"private keys of the type {info.algorithm_oid} are not supported")
 
 
-def _derive_by_library(info: PrivateKeyInfo) -> bytes:
+def _derive_with_cryptography(info: PrivateKeyInfo) -> bytes:
     """Derive the public key with cryptography; if it is too old for the type, its error becomes KeyUnreadable."""
-    key = serialization.load_der_private_key(compose(replace(info, attributes=())), None)
+    key = serialization.load_der_private_key(encode(replace(info, attributes=())), None)
     return key.public_key().public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
 
 
-def _read_rsa(key: bytes) -> bytes:
+def _read_rsa_public_key(key: bytes) -> bytes:
     """Return the SubjectPublicKeyInfo of an RSAPrivateKey (RFC 8017 appendix A.1.2)."""
     fields = der.read_sequence(key)
     # Version 1 has a tenth field, with further primes.
@@ -176,13 +176,13 @@ def _read_rsa(key: bytes) -> bytes:
 
     numbers = [number.integer() for number in fields[1:9]]
     modulus, exponent = numbers[:2]
-    if modulus.bit_length() > _RSA_LIMIT or exponent < 3 or not exponent & 1:
+    if modulus.bit_length() > _MAX_RSA_BITS or exponent < 3 or not exponent & 1:
         raise FormatError("the RSA key's size or public exponent is not supported")
     return identity.encode_rsa_public_key(modulus, exponent)
 
 
 def read_rsa_factors(info: PrivateKeyInfo) -> tuple[int, list[int]]:
-    """Return the modulus and the primes of an RSA key that ``read_public_half`` has accepted."""
+    """Return the modulus and the primes of an RSA key that ``extract_public_key`` has accepted."""
     fields = der.read_sequence(info.key)
     modulus = fields[1].integer()
     primes = [fields[4].integer(), fields[5].integer()]
@@ -192,7 +192,7 @@ def read_rsa_factors(info: PrivateKeyInfo) -> tuple[int, list[int]]:
     return modulus, primes
 
 
-def _read_ec(info: PrivateKeyInfo) -> bytes:
+def _read_ec_public_key(info: PrivateKeyInfo) -> bytes:
     """Return the SubjectPublicKeyInfo of an ECPrivateKey (RFC 5915), deriving the point if it is not stored."""
     curve = _read_curve(info)
     fields = der.read_sequence(info.key)
@@ -204,10 +204,10 @@ def _read_ec(info: PrivateKeyInfo) -> bytes:
             raise FormatError("the EC private key names two different curves")
         if extra.tag == _EC_PUBLIC_KEY:
             return identity.encode_ec_public_key(curve, der.read(extra.body).bits())
-    return derive_ec(curve, secret)
+    return derive_ec_public_key(curve, secret)
 
 
-def derive_ec(curve: str, secret: bytes) -> bytes:
+def derive_ec_public_key(curve: str, secret: bytes) -> bytes:
     """Derive the canonical SubjectPublicKeyInfo from an EC private value.
 
     Raises:
@@ -222,15 +222,15 @@ def derive_ec(curve: str, secret: bytes) -> bytes:
 
 
 def read_ec_secret(info: PrivateKeyInfo) -> tuple[str, bytes]:
-    """Return the curve's OID and the private value of an EC key that ``read_public_half`` has accepted."""
+    """Return the curve's OID and the private value of an EC key that ``extract_public_key`` has accepted."""
     return _read_curve(info), der.read_sequence(info.key)[1].body
 
 
 def _read_curve(info: PrivateKeyInfo) -> str:
-    return identity.curve_of(info.parameters)
+    return identity.read_curve_oid(info.parameters)
 
 
-def name_curve(info: PrivateKeyInfo) -> PrivateKeyInfo:
+def convert_to_named_curve(info: PrivateKeyInfo) -> PrivateKeyInfo:
     """Replace an EC key's explicit curve parameters, which libraries refuse, by the curve's OID.
 
     Raises:
@@ -244,7 +244,7 @@ def name_curve(info: PrivateKeyInfo) -> PrivateKeyInfo:
     return replace(info, parameters=named_curve, key=der.write(der.SEQUENCE, *fields))
 
 
-def _read_dsa(info: PrivateKeyInfo) -> bytes:
+def _derive_dsa_public_key(info: PrivateKeyInfo) -> bytes:
     """Derive the SubjectPublicKeyInfo of a DSA private key (RFC 3279 section 2.3.2)."""
     if info.parameters is None:
         raise FormatError("not a DSA private key")
@@ -257,20 +257,20 @@ def _read_dsa(info: PrivateKeyInfo) -> bytes:
     if not 0 < secret < q < p or not p & 1:
         raise FormatError("not a DSA private key")
     # FIPS 186-4 allows 3072 and 256 bits. Much larger numbers would take seconds.
-    if p.bit_length() > _DSA_LIMIT or q.bit_length() > _DSA_ORDER_LIMIT:
+    if p.bit_length() > _MAX_DSA_BITS or q.bit_length() > _MAX_DSA_ORDER_BITS:
         raise FormatError("not a DSA private key")
 
     public = pow(g, secret, p)
-    algorithm = der.oid(info.kind) + info.parameters.whole
+    algorithm = der.oid(info.algorithm_oid) + info.parameters.whole
     return identity.encode_subject_public_key_info(algorithm, der.write_integer(public))
 
 
-def _read_plain(info: PrivateKeyInfo) -> bytes:
+def _derive_rfc8410_public_key(info: PrivateKeyInfo) -> bytes:
     """Derive the SubjectPublicKeyInfo of an Ed25519, Ed448, X25519 or X448 private key (RFC 8410 section 7)."""
-    algorithm = PLAIN[info.kind]
+    algorithm = RFC8410_TYPES[info.algorithm_oid]
     try:
-        key = algorithm.keys("Private").from_private_bytes(der.read(info.key).expect(der.OCTET_STRING).body)
+        key = algorithm.get_key_class("Private").from_private_bytes(der.read(info.key).expect(der.OCTET_STRING).body)
     except ValueError as error:
-        raise FormatError(f"not an {algorithm.word} private key") from error
+        raise FormatError(f"not an {algorithm.name} private key") from error
     public = key.public_key().public_bytes(serialization.Encoding.Raw, serialization.PublicFormat.Raw)
-    return identity.encode_subject_public_key_info(der.oid(info.kind), public)
+    return identity.encode_subject_public_key_info(der.oid(info.algorithm_oid), public)

@@ -28,19 +28,19 @@ import re
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
-    BY_WORD,
+    BY_NAME,
     ECDH,
     RSA_OAEP,
     XDH,
     Algorithm,
     find_by_key,
-    list_fitting,
-    usages_of,
+    format_algorithms_for_usage,
+    get_usages,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     PossessionNotProven,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
@@ -51,14 +51,14 @@ try:
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import ec, padding
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 VERSION = "keyops-possession/1"
 _SECRET_SIZE = 32
 _NONCE = re.compile(r"[0-9a-f]{32}")
 
 
-def make_challenge(public_key: bytes, key_id: str) -> tuple[Challenge, str]:
+def generate_challenge(public_key: bytes, key_id: str) -> tuple[Challenge, str]:
     """Return a new proof-of-possession challenge for the host, and the expected answer, which the controller keeps.
 
     Args:
@@ -71,13 +71,13 @@ def make_challenge(public_key: bytes, key_id: str) -> tuple[Challenge, str]:
         raise PossessionNotProven(f"key {key_id}: the public key that the host sent does not match this key ID")
     nonce = os.urandom(16).hex()
     try:
-        material, secret = _challenge(_load(public_key), key_id, nonce)
+        material, secret = _generate_material(_load_public_key(public_key), key_id, nonce)
     except (FormatError, ValueError) as error:
         raise PossessionNotProven(
             f"key {key_id}: this public key supports neither encryption nor key agreement; only these can be "
-            f"archived: RSA keys, {list_fitting('key_agreement')}"
+            f"archived: RSA keys, {format_algorithms_for_usage('key_agreement')}"
         ) from error
-    return {"nonce": nonce, **material}, _answer(secret, key_id, nonce)
+    return {"nonce": nonce, **material}, _compute_answer(secret, key_id, nonce)
 
 
 def answer_challenge(private_key: Any, key_id: str, challenge: Challenge) -> str:
@@ -96,12 +96,12 @@ def answer_challenge(private_key: Any, key_id: str, challenge: Challenge) -> str
         canonical.check_fields(challenge, {"nonce": str, member: str}, "challenge")
         if not _NONCE.fullmatch(challenge["nonce"]):
             raise FormatError("challenge: the nonce is not 32 hexadecimal digits")
-        recover_secret = _decrypt if is_rsa else _agree_with
+        recover_secret = _decrypt_challenge_secret if is_rsa else _derive_challenge_secret
         secret = recover_secret(private_key, key_id, challenge)
     # All invalid challenges have one outcome; "from None" hides the inner error, which would distinguish them.
     except (FormatError, ValueError, TypeError, UnsupportedAlgorithm):
         raise PossessionNotProven(f"key {key_id}: the possession challenge was not created for this key") from None
-    return _answer(secret, key_id, challenge["nonce"])
+    return _compute_answer(secret, key_id, challenge["nonce"])
 
 
 def check_answer(expected: str, answer: object) -> None:
@@ -119,73 +119,73 @@ def _find_challenge_type(key: Any, visibility: str) -> str:
     return algorithm.challenge if algorithm else ""
 
 
-def _make_context(key_id: str, nonce: str) -> bytes:
+def _build_context(key_id: str, nonce: str) -> bytes:
     return f"{VERSION}\n{key_id}\n{nonce}".encode("ascii")
 
 
-def _answer(secret: bytes, key_id: str, nonce: str) -> str:
-    return hmac.new(secret, _make_context(key_id, nonce), hashlib.sha256).hexdigest()
+def _compute_answer(secret: bytes, key_id: str, nonce: str) -> str:
+    return hmac.new(secret, _build_context(key_id, nonce), hashlib.sha256).hexdigest()
 
 
-def _make_oaep(key_id: str, nonce: str) -> Any:
+def _build_oaep_padding(key_id: str, nonce: str) -> Any:
     return padding.OAEP(
-        mgf=padding.MGF1(hashes.SHA256()), algorithm=hashes.SHA256(), label=_make_context(key_id, nonce)
+        mgf=padding.MGF1(hashes.SHA256()), algorithm=hashes.SHA256(), label=_build_context(key_id, nonce)
     )
 
 
-def _challenge(public_key: Any, key_id: str, nonce: str) -> tuple[ChallengeMaterial, bytes]:
+def _generate_material(public_key: Any, key_id: str, nonce: str) -> tuple[ChallengeMaterial, bytes]:
     """Return the RSA ciphertext or the ephemeral public key for a challenge, and its secret."""
     if _find_challenge_type(public_key, "Public") == RSA_OAEP:
         secret = os.urandom(_SECRET_SIZE)
-        ciphertext = public_key.encrypt(secret, _make_oaep(key_id, nonce))
-        return {"ciphertext": canonical.encode(ciphertext)}, secret
+        ciphertext = public_key.encrypt(secret, _build_oaep_padding(key_id, nonce))
+        return {"ciphertext": canonical.encode_base64(ciphertext)}, secret
 
-    ephemeral = _make_ephemeral_for(public_key)
+    ephemeral = _generate_ephemeral_key(public_key)
     ephemeral_public_key = _encode_public_key(ephemeral.public_key())
-    secret = _agree(ephemeral, public_key)
-    return {"ephemeral_key": canonical.encode(ephemeral_public_key)}, secret
+    secret = _compute_shared_secret(ephemeral, public_key)
+    return {"ephemeral_key": canonical.encode_base64(ephemeral_public_key)}, secret
 
 
-def _decrypt(private_key: Any, key_id: str, challenge: Challenge) -> bytes:
-    ciphertext = canonical.decode(challenge["ciphertext"])
-    secret = private_key.decrypt(ciphertext, _make_oaep(key_id, challenge["nonce"]))
+def _decrypt_challenge_secret(private_key: Any, key_id: str, challenge: Challenge) -> bytes:
+    ciphertext = canonical.decode_base64(challenge["ciphertext"])
+    secret = private_key.decrypt(ciphertext, _build_oaep_padding(key_id, challenge["nonce"]))
     if len(secret) != _SECRET_SIZE:
         raise FormatError("challenge: the secret has the wrong size")
     return secret
 
 
-def _agree_with(private_key: Any, _key_id: str, challenge: Challenge) -> bytes:
+def _derive_challenge_secret(private_key: Any, _key_id: str, challenge: Challenge) -> bytes:
     """Return the secret shared with the challenge's ephemeral key."""
-    ephemeral_key = _load(canonical.decode(challenge["ephemeral_key"]))
-    return _agree(private_key, ephemeral_key)
+    ephemeral_key = _load_public_key(canonical.decode_base64(challenge["ephemeral_key"]))
+    return _compute_shared_secret(private_key, ephemeral_key)
 
 
-def _agree(private_key: Any, public_key: Any) -> bytes:
+def _compute_shared_secret(private_key: Any, public_key: Any) -> bytes:
     """Return the raw shared secret. cryptography raises ValueError for X25519 and X448 points of small order."""
-    algorithm = _find_algorithm(private_key.public_key())
-    if algorithm != _find_algorithm(public_key):
+    algorithm = _get_agreement_algorithm(private_key.public_key())
+    if algorithm != _get_agreement_algorithm(public_key):
         raise FormatError("challenge: the ephemeral key is of another type or curve")
     if algorithm.challenge == ECDH:
         return private_key.exchange(ec.ECDH(), public_key)
     return private_key.exchange(public_key)
 
 
-def _find_algorithm(public_key: Any) -> Algorithm:
+def _get_agreement_algorithm(public_key: Any) -> Algorithm:
     """Return a public key's algorithm; raise FormatError unless it supports key agreement."""
-    name = identity.algorithm_of(_encode_public_key(public_key))
-    if "key_agreement" not in usages_of(name) or BY_WORD[name].challenge not in (ECDH, XDH):
+    name = identity.read_algorithm_name(_encode_public_key(public_key))
+    if "key_agreement" not in get_usages(name) or BY_NAME[name].challenge not in (ECDH, XDH):
         raise FormatError("challenge: this key type does not support key agreement")
-    return BY_WORD[name]
+    return BY_NAME[name]
 
 
-def _make_ephemeral_for(public_key: Any) -> Any:
-    algorithm = _find_algorithm(public_key)
+def _generate_ephemeral_key(public_key: Any) -> Any:
+    algorithm = _get_agreement_algorithm(public_key)
     if algorithm.challenge == ECDH:
         return ec.generate_private_key(public_key.curve)
-    return algorithm.keys("Private").generate()
+    return algorithm.get_key_class("Private").generate()
 
 
-def _load(public_key: bytes) -> Any:
+def _load_public_key(public_key: bytes) -> Any:
     try:
         return serialization.load_der_public_key(public_key)
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:

@@ -6,7 +6,7 @@
 
 The key is extracted from its certificate here, because versions before 38 do not return a key that they cannot use. No
 version's object shows that an RSA key is signing-only (RSASSA-PSS), so code that refuses signing keys must read that
-from the certificate (``identity.algorithm_of``, ``cms_parts``).
+from the certificate (``identity.read_algorithm_name``, ``cms_parts``).
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     SignatureInvalid,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import dsse
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
@@ -27,7 +27,7 @@ try:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 def load(public_key: bytes) -> Any:
@@ -37,12 +37,12 @@ def load(public_key: bytes) -> Any:
         FormatError: The key is malformed, or this host does not support its type or curve.
     """
     try:
-        return serialization.load_der_public_key(identity.make_canonical(public_key))
+        return serialization.load_der_public_key(identity.canonicalize(public_key))
     except (ValueError, TypeError, NotImplementedError, UnsupportedAlgorithm) as error:
         raise FormatError("the public key is damaged, or of a type that is not supported") from error
 
 
-def load_of_certificate(certificate: bytes) -> Any:
+def load_from_certificate(certificate: bytes) -> Any:
     """Load a DER certificate's public key as a cryptography object.
 
     Raises:
@@ -54,7 +54,7 @@ def load_of_certificate(certificate: bytes) -> Any:
     return load(identity.public_key_of_certificate(certificate))
 
 
-def subject_of(certificate: bytes) -> str:
+def read_subject(certificate: bytes) -> str:
     """Return a DER certificate's subject as an RFC 4514 string; raise FormatError if it is malformed."""
     with _as_format_error() as x509:
         return str(x509.load_der_x509_certificate(certificate).subject.rfc4514_string())
@@ -83,7 +83,7 @@ def verify(envelope: bytes, payload_type: str, certificate: bytes) -> bytes:
         SignatureInvalid: The signature does not verify, or the certificate is unreadable.
     """
     try:
-        public_key = load_of_certificate(certificate)
+        public_key = load_from_certificate(certificate)
     except FormatError as error:
         raise SignatureInvalid("the certificate to verify with cannot be read") from error
     return dsse.verify_with_key(envelope, payload_type, public_key)

@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
 
 _SCHEME = "pkcs11:"
 #: A PKCS#12 file, and optionally the name of one of its keys.
-_STORED = re.compile(r"(.+\.(?:p12|pfx))(?:#(.+))?", re.IGNORECASE)
+_PKCS12_REFERENCE = re.compile(r"(.+\.(?:p12|pfx))(?:#(.+))?", re.IGNORECASE)
 
 
 def is_token(text: str) -> bool:
@@ -51,42 +51,43 @@ def parse_path(text: str) -> KeyReference:
     """Parse the reference of a key file; raise KeyReferenceError unless it is the absolute path of a file."""
     if is_token(text):
         raise KeyReferenceError("key: a key on a token (pkcs11: URI) cannot be used here; give an absolute file path")
-    pkcs12_match = _STORED.fullmatch(text)
+    pkcs12_match = _PKCS12_REFERENCE.fullmatch(text)
     if pkcs12_match and pkcs12_match[2]:
         raise KeyReferenceError(
-            f"key: {_show(text)} refers to a key in a PKCS#12 file, which only key_archive, private_key_info and "
-            "data_recovery accept; for other modules, extract the key with openssl pkcs12 -nocerts"
+            f"key: {_quote_for_message(text)} refers to a key in a PKCS#12 file, which only key_archive, "
+            "private_key_info and data_recovery accept; for other modules, extract the key with openssl pkcs12 "
+            "-nocerts"
         )
     if "\0" in text or "\n" in text:
         raise KeyReferenceError("key: a path must not contain line breaks or NUL bytes")
     if not os.path.isabs(text):
-        raise KeyReferenceError(f"key: {_show(text)} is not an absolute path; begin it with /")
+        raise KeyReferenceError(f"key: {_quote_for_message(text)} is not an absolute path; begin it with /")
     if text.endswith(("/", "/.", "/..")):
-        raise KeyReferenceError(f"key: {_show(text)} refers to a directory; give the path of a file")
+        raise KeyReferenceError(f"key: {_quote_for_message(text)} refers to a directory; give the path of a file")
     # ".." is not resolved, because after a symbolic link it leads to another directory than the text suggests.
     if ".." in text.split("/"):
-        raise KeyReferenceError(f"key: {_show(text)} contains '..'; write the path without it")
+        raise KeyReferenceError(f"key: {_quote_for_message(text)} contains '..'; write the path without it")
     return KeyReference(text=text, path="/" + os.path.normpath(text).lstrip("/"))
 
 
-def parse_stored(text: str) -> tuple[str, str]:
+def parse_path_and_name(text: str) -> tuple[str, str]:
     """Split a reference such as ``/srv/anna.p12#2019`` into the path and the name of a PKCS#12 key, which may be empty.
 
     Raises:
         KeyReferenceError: As in ``parse_path``.
     """
-    pkcs12_match = _STORED.fullmatch(text)
+    pkcs12_match = _PKCS12_REFERENCE.fullmatch(text)
     if not pkcs12_match:
         return parse_path(text).path, ""
     return parse_path(pkcs12_match[1]).path, pkcs12_match[2] or ""
 
 
-def is_stored(text: str) -> bool:
+def is_pkcs12(text: str) -> bool:
     """Return whether a key reference has the file extension of a PKCS#12 file."""
-    return _STORED.fullmatch(text) is not None
+    return _PKCS12_REFERENCE.fullmatch(text) is not None
 
 
-def _show(text: str) -> str:
+def _quote_for_message(text: str) -> str:
     """Quote a reference for a message, unless it may be key material that was passed by mistake."""
     if len(text) > 200 or "PRIVATE" in text:
         return "the value"

@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects i
 #: ``KeyFacts.container`` of a key on a token.
 CONTAINER = "token"
 
-_SIGNING = ("sign", "sign_recover")
+_SIGNING_ATTRIBUTES = ("sign", "sign_recover")
 
 
 def find_usage_of_attributes(attributes: Mapping[str, bool]) -> str | None:
@@ -54,7 +54,7 @@ def find_usage_of_attributes(attributes: Mapping[str, bool]) -> str | None:
 
 def may_sign(attributes: Mapping[str, bool]) -> bool:
     """Return whether a key's PKCS#11 attributes allow signing."""
-    return any(attributes.get(name) for name in _SIGNING)
+    return any(attributes.get(name) for name in _SIGNING_ATTRIBUTES)
 
 
 def allows_everything(attributes: Mapping[str, bool]) -> bool:
@@ -62,22 +62,22 @@ def allows_everything(attributes: Mapping[str, bool]) -> bool:
     return may_sign(attributes) and any(attributes.get(name) for name in ("decrypt", "unwrap", "derive"))
 
 
-def facts_of(key: TokenObject) -> KeyFacts:
+def read_facts(key: TokenObject) -> KeyFacts:
     """Return the key ID, algorithm, public key and usage of a private key on a token.
 
     Raises:
         KeyUnreadable: The token does not expose the public key, or (HalvesDiffer) has another key's.
     """
-    objects.require_fitting(key)
+    objects.require_consistent_key(key)
     if key.public_key is None:
         raise KeyUnreadable(
             f"the token does not expose the public key of {key.label!r}: there is no public key object with the same "
             "ID, or the key type is unsupported"
         )
-    public_key = identity.make_canonical(key.public_key)
+    public_key = identity.canonicalize(key.public_key)
     return KeyFacts(
         identity.key_id(public_key),
-        identity.algorithm_of(public_key),
+        identity.read_algorithm_name(public_key),
         public_key,
         find_usage_of_attributes(key.attributes),
         CONTAINER,
@@ -85,7 +85,7 @@ def facts_of(key: TokenObject) -> KeyFacts:
     )
 
 
-class Pool:
+class UsageIndex:
     """The usages of private key objects by key ID: what any object of a key may do counts for all of them."""
 
     def __init__(self, token_objects: Iterable[TokenObject]) -> None:
@@ -103,7 +103,7 @@ class Pool:
             elif may_sign(item.attributes):
                 self._only_sign.add(item.key_id)
 
-    def facts(self, facts: KeyFacts) -> KeyFacts:
+    def merge_usages(self, facts: KeyFacts) -> KeyFacts:
         """Return a key's facts with the usage of all its token objects; if they differ, the least archivable wins."""
         usages = self._usages.get(facts.key_id, set()) | {facts.bound_usage}
         is_unrestricted = facts.allows_everything or facts.key_id in self._unrestricted

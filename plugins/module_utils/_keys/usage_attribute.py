@@ -48,12 +48,12 @@ USAGE_BITS = {
 
 _OID = der.oid("2.5.29.15")
 #: 0x90, which Windows writes for a key that its key store does not restrict.
-_EVERYTHING = frozenset({"digitalSignature", "dataEncipherment"})
+_WINDOWS_UNRESTRICTED = frozenset({"digitalSignature", "dataEncipherment"})
 
 
 def encode(usage: str) -> bytes:
     """Return the DER keyUsage Attribute that binds a key to a usage."""
-    return der.write(der.SEQUENCE, _OID, der.write(der.SET, _write_bits(USAGE_BITS[usage])))
+    return der.write(der.SEQUENCE, _OID, der.write(der.SET, _encode_key_usage(USAGE_BITS[usage])))
 
 
 def is_usage_attribute(attribute: der.Element) -> bool:
@@ -72,18 +72,18 @@ def read(attributes: Sequence[der.Element]) -> str | None:
     for usage in USAGE_BITS:
         if stated[0].whole == encode(usage):
             return usage
-    return _read_foreign(stated[0])
+    return _read_foreign_usage(stated[0])
 
 
 def allows_everything(attributes: Sequence[der.Element]) -> bool:
     """Return whether the only keyUsage attribute has the value that Windows writes for an unrestricted key."""
     values = [_read_value(attribute) for attribute in attributes if is_usage_attribute(attribute)]
-    return values == [_EVERYTHING]
+    return values == [_WINDOWS_UNRESTRICTED]
 
 
-def _read_foreign(attribute: der.Element) -> str | None:
+def _read_foreign_usage(attribute: der.Element) -> str | None:
     """Return the signing usage or ``CONFLICT`` that another program's keyUsage attribute shows, or else None."""
-    usage = usage_of(_read_value(attribute))
+    usage = classify_bits(_read_value(attribute))
     if usage in NONSIGNING or allows_everything([attribute]):
         return None
     return usage
@@ -94,12 +94,12 @@ def _read_value(attribute: der.Element) -> frozenset[str]:
     try:
         _oid, values = attribute.expect(der.SEQUENCE).children()
         (value,) = values.expect(der.SET).children()
-        return _read_bits(value)
+        return _decode_key_usage(value)
     except (FormatError, ValueError):
         return frozenset()
 
 
-def usage_of(bits: frozenset[str]) -> str:
+def classify_bits(bits: frozenset[str]) -> str:
     """Return the single usage that these keyUsage bits stand for, or ``CONFLICT``."""
     for usage, exact in USAGE_BITS.items():
         if bits == exact:
@@ -111,7 +111,7 @@ def usage_of(bits: frozenset[str]) -> str:
     return CONFLICT
 
 
-def _write_bits(names: frozenset[str]) -> bytes:
+def _encode_key_usage(names: frozenset[str]) -> bytes:
     numbers = [KEY_USAGE_BITS.index(name) for name in names]
     size = max(numbers) + 1
     body = bytearray((size + 7) // 8)
@@ -121,7 +121,7 @@ def _write_bits(names: frozenset[str]) -> bytes:
     return der.write(der.BIT_STRING, bytes([unused_bits]), bytes(body))
 
 
-def _read_bits(value: der.Element) -> frozenset[str]:
+def _decode_key_usage(value: der.Element) -> frozenset[str]:
     body = value.expect(der.BIT_STRING).body
     if not body or body[0] > 7 or len(body) > 3:
         raise FormatError("DER: not a key usage")

@@ -11,15 +11,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     RecoveryGroupError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import make_new_group
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import build_new_group
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption, GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_repair import ChangeOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, read_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_agent, parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 
 
-def read(params: ChangeOptions) -> tuple[Successor | NewGroup, dict[str, bytes]]:
+def parse_change(params: ChangeOptions) -> tuple[Successor | NewGroup, dict[str, bytes]]:
     """Return the successor or new group that the options name, and their ML-KEM certificates (DER) by agent ID.
 
     Raises:
@@ -29,18 +29,18 @@ def read(params: ChangeOptions) -> tuple[Successor | NewGroup, dict[str, bytes]]
     if params["new_group"] is not None:
         if params["lost"] is not None or params["successor"] is not None:
             raise OptionError("new_group: replaces the whole group; leave out lost and successor")
-        return read_new_group(params["new_group"], params["prover"], params["minimum_threshold"])
+        return parse_new_group(params["new_group"], params["prover"], params["minimum_threshold"])
 
     if params["lost"] is None or params["successor"] is None:
         raise OptionError("name lost and successor to replace an agent, or new_group and prover to replace a group")
-    successor = read_successor(params["successor"])
-    kem_certificate = read_layer_certificate(params["successor"])
+    successor = parse_successor(params["successor"])
+    kem_certificate = parse_kem_certificate(params["successor"])
     if not kem_certificate:
         return successor, {}
     return successor, {successor.agent_id: kem_certificate}
 
 
-def read_new_group(
+def parse_new_group(
     new_group: GroupOption, prover: str | None, minimum_threshold: int
 ) -> tuple[NewGroup, dict[str, bytes]]:
     """Parse the option ``new_group``, and return the group and its agents' ML-KEM certificates (DER) by agent ID.
@@ -57,10 +57,10 @@ def read_new_group(
     agent_options = {agent["name"]: agent for agent in new_group["agents"]}
     kem_certificates = {}
     for agent in group.agents:
-        certificate = read_layer_certificate(agent_options[agent.name])
+        certificate = parse_kem_certificate(agent_options[agent.name])
         if certificate:
             kem_certificates[agent.agent_id] = certificate
-    return make_new_group(group, prover_id, kem_certificates.get(prover_id, b"")), kem_certificates
+    return build_new_group(group, prover_id, kem_certificates.get(prover_id, b"")), kem_certificates
 
 
 def _get_prover_id(group: RecoveryGroup, prover: str | None) -> str:
@@ -72,7 +72,7 @@ def _get_prover_id(group: RecoveryGroup, prover: str | None) -> str:
     raise OptionError(f"prover: must be an agent of new_group ({names}), not {prover!r}")
 
 
-def read_layer_certificate(option: AgentOption) -> bytes:
+def parse_kem_certificate(option: AgentOption) -> bytes:
     """Return an agent's ML-KEM certificate as DER, or empty bytes if the option has none.
 
     Raises:
@@ -89,14 +89,14 @@ def read_layer_certificate(option: AgentOption) -> bytes:
     return post_quantum_layer.read_certificate(certificate, "successor: post_quantum_certificate", None)
 
 
-def read_successor(option: AgentOption) -> Successor:
+def parse_successor(option: AgentOption) -> Successor:
     """Parse the option ``successor``. The agent's certificates must be suitable, but may have expired.
 
     Raises:
         OptionError: A certificate is not suitable.
     """
     try:
-        agent = read_agent("successor", option, None)
+        agent = parse_agent("successor", option, None)
     except FormatError as error:
         raise OptionError(str(error)) from error
     return Successor(agent.name, agent.encryption_certificate, agent.signing_certificate, agent.wrapping_certificate)

@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.hando
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
 
 
-def seal_all(
+def reencrypt_for_successor(
     revision: Record,
     messages: dict[str, bytes],
     keys: release.AgentKeys,
@@ -52,18 +52,20 @@ def seal_all(
     """
     handed: list[HandedShare] = []
     problems: list[KeyopsError] = []
-    for group, agent in release.places_of_keys(revision, keys):
+    for group, agent in release.find_memberships_by_keys(revision, keys):
         try:
-            _check_free(revision, group, agent, successor)
-            share = release.open_share(revision, group, agent, messages, keys)
-            readdressed = _readdress(share, keys, successor)
-            handed.append(seal(readdressed, revision.number, successor.encryption_certificate, kem_certificate))
+            _require_successor_not_member(revision, group, agent, successor)
+            share = release.decrypt_share(revision, group, agent, messages, keys)
+            readdressed = _address_to_successor(share, keys, successor)
+            handed.append(
+                encrypt_share(readdressed, revision.number, successor.encryption_certificate, kem_certificate)
+            )
         except (RecoveryError, FormatError) as error:
             problems.append(error)
     return handed, problems
 
 
-def seal(
+def encrypt_share(
     share: Share, revision_number: int, encryption_certificate: bytes, kem_certificate: bytes = b""
 ) -> HandedShare:
     """Encrypt a share to an agent's certificate, and add the post-quantum layer if an ML-KEM certificate is given."""
@@ -78,7 +80,9 @@ def seal(
     return replace(handed, message=layered, message_digest=handed.digest)
 
 
-def _check_free(revision: Record, group: RecordedGroup, departing: RecordedAgent, successor: Successor) -> None:
+def _require_successor_not_member(
+    revision: Record, group: RecordedGroup, departing: RecordedAgent, successor: Successor
+) -> None:
     """Raise RecordMismatch if the successor is already an agent of the group, and would thus hold two shares."""
     successor_signer_id = key_id_of_certificate(successor.signing_certificate)
     for agent in group.agents:
@@ -92,18 +96,18 @@ def _check_free(revision: Record, group: RecordedGroup, departing: RecordedAgent
             )
 
 
-def _readdress(share: Share, keys: release.AgentKeys, successor: Successor) -> Share:
+def _address_to_successor(share: Share, keys: release.AgentKeys, successor: Successor) -> Share:
     """Return the share with the successor's agent ID. For a key from a token, also rewrap its session key."""
     if not share.wrapped:
         return replace(share, agent_id=successor.agent_id)
     # Imported lazily, because only keys from tokens need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
-    session_key = wrapped_key_open.open_proven(share, keys.wrapping_key)
-    return wrapped_key_open.readdress(share, session_key, successor.agent_id, successor.wrapping_certificate)
+    session_key = wrapped_key_open.decrypt_session_key(share, keys.wrapping_key)
+    return wrapped_key_open.rewrap_for_agent(share, session_key, successor.agent_id, successor.wrapping_certificate)
 
 
-def open_handed(handed: HandedShare, keys: release.AgentKeys, encryption_certificate: bytes) -> Share:
+def decrypt_share(handed: HandedShare, keys: release.AgentKeys, encryption_certificate: bytes) -> Share:
     """Decrypt a share that was sent to this agent, without comparing it with the archive record.
 
     Raises:
@@ -111,12 +115,12 @@ def open_handed(handed: HandedShare, keys: release.AgentKeys, encryption_certifi
     """
     message = handed.message
     if handed.message_digest:
-        message = release.remove_layer(message, handed.digest, keys)
-    plaintext = cms_open.open_with_key(message, keys.encryption_key, encryption_certificate)
+        message = release.remove_post_quantum_layer(message, handed.digest, keys)
+    plaintext = cms_open.decrypt_with_key(message, keys.encryption_key, encryption_certificate)
     return share_text.parse(plaintext)
 
 
-def check_handed(
+def verify_share(
     handed: HandedShare, revision: Record, departing: RecordedAgent, keys: release.AgentKeys, successor: Successor
 ) -> None:
     """Decrypt a share as the successor, and compare it with the archive record.
@@ -127,14 +131,14 @@ def check_handed(
         WrappedKeyNotProven, AgentUnknown: The key is from a token, and its session key is not usable.
     """
     group = _get_group(revision, handed.group, departing)
-    share = open_handed(handed, keys, successor.encryption_certificate)
+    share = decrypt_share(handed, keys, successor.encryption_certificate)
     expected_agent = replace(departing, name=successor.name, agent_id=successor.agent_id)
     check_share(share, revision, group, expected_agent)
     if share.wrapped:
         # Imported lazily, because only keys from tokens need it.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
-        wrapped_key_open.open_proven(share, keys.wrapping_key)
+        wrapped_key_open.decrypt_session_key(share, keys.wrapping_key)
 
 
 def _get_group(revision: Record, name: str, agent: RecordedAgent) -> RecordedGroup:

@@ -40,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership impor
     successions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.outgoing_shares import OutgoingShares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import Released
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import ReleasedShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_takeover import (
     Row,
     TakeOverGroupReply,
@@ -59,7 +59,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import TakenShare
 
 #: Archive record revisions, by key ID and revision number.
-Known = Mapping[str, Mapping[int, Record]]
+RevisionsByKey = Mapping[str, Mapping[int, Record]]
 
 
 @dataclass(frozen=True)
@@ -72,7 +72,7 @@ class _Outcome:
 
 
 @dataclass(frozen=True)
-class _Work:
+class _NewShareVerifier:
     """The inputs with which an agent of a new group verifies their shares.
 
     Attributes:
@@ -82,46 +82,48 @@ class _Work:
     """
 
     handovers: Sequence[tuple[bytes, tuple[HandedShare, ...]]]
-    new: NewGroup
-    known: Known
-    released: Released
+    new_group: NewGroup
+    revisions: RevisionsByKey
+    released: ReleasedShares
     statements: successions.Statements
     keys: release.AgentKeys
 
-    def take(self, indexes: tuple[int, int]) -> _Outcome:
+    def verify_at(self, indexes: tuple[int, int]) -> _Outcome:
         """Verify one share, selected by the index of its handover and its index there, and return the outcome."""
         handover_index, offset = indexes
         envelope, shares = self.handovers[handover_index]
         try:
-            return self._take(shares[offset], envelope)
+            return self._verify_share(shares[offset], envelope)
         except (RecoveryError, FormatError) as error:
             return _Outcome(problem=str(error))
 
-    def _take(self, handed: HandedShare, envelope: bytes) -> _Outcome:
+    def _verify_share(self, handed: HandedShare, envelope: bytes) -> _Outcome:
         """Apply the three steps in the module's docstring to one new share, and raise an error if one fails."""
-        revision, old_group = self._find_place(handed)
-        if not any(successions.read_word(envelope, agent.signing_certificate) for agent in old_group.agents):  # 1
+        revision, old_group = self._get_revision_and_group(handed)
+        if not any(
+            successions.verify_handover_header(envelope, agent.signing_certificate) for agent in old_group.agents
+        ):  # 1
             raise SignatureInvalid("no agent of the group has signed this handover")
-        if self.new not in successions.list_agreed(old_group, self.new.agent_id, self.statements):
+        if self.new_group not in successions.list_approved_groups(old_group, self.new_group.agent_id, self.statements):
             raise QuorumNotReached(f"too few agents of the group {old_group.name!r} have approved this new group")
 
-        share = handed_shares.open_handed(handed, self.keys, self._find_self().encryption_certificate)  # 2
-        proposed = new_shares.propose_group(old_group, self.new, share.share_digests)
+        share = handed_shares.decrypt_share(handed, self.keys, self._get_own_entry().encryption_certificate)  # 2
+        proposed = new_shares.build_recorded_group(old_group, self.new_group, share.share_digests)
         own_entry = next(agent for agent in proposed.agents if agent.agent_id == self.keys.agent_id)
         check_share(share, revision, proposed, own_entry)
         if share.wrapped:
             # Imported lazily, because only keys from tokens need it.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
-            wrapped_key_open.open_proven(share, self.keys.wrapping_key)
+            wrapped_key_open.decrypt_session_key(share, self.keys.wrapping_key)
 
-        if self.keys.agent_id == self.new.prover_id:  # 3
-            available_shares = chain([share], self._open_released(handed.place))
-            new_shares.prove(revision, old_group, proposed, available_shares)
+        if self.keys.agent_id == self.new_group.prover_id:  # 3
+            available_shares = chain([share], self._decrypt_released(handed.group_ref))
+            new_shares.verify_resharing(revision, old_group, proposed, available_shares)
             to_prover = None
         else:
-            certificate = self.new.prover.encryption_certificate
-            to_prover = handed_shares.seal(share, revision.number, certificate, self.new.prover_layer)
+            certificate = self.new_group.prover.encryption_certificate
+            to_prover = handed_shares.encrypt_share(share, revision.number, certificate, self.new_group.prover_layer)
 
         taken = TakenShare(
             key_id=handed.key_id,
@@ -133,39 +135,39 @@ class _Work:
         )
         return _Outcome(taken, to_prover)
 
-    def _find_place(self, handed: HandedShare) -> tuple[Record, RecordedGroup]:
+    def _get_revision_and_group(self, handed: HandedShare) -> tuple[Record, RecordedGroup]:
         """Return the revision that a new share is for, and its group that is replaced; or raise ShareMismatch."""
-        revision = self.known.get(handed.key_id, {}).get(handed.record)
+        revision = self.revisions.get(handed.key_id, {}).get(handed.record)
         if revision is not None:
             for group in revision.groups:
-                if group.name == handed.group == self.new.name:
+                if group.name == handed.group == self.new_group.name:
                     return revision, group
         raise ShareMismatch("the vault has no such revision with that group")
 
-    def _find_self(self) -> Successor:
+    def _get_own_entry(self) -> Successor:
         """Return the agent of the new group who has this agent's name and both keys, or raise ShareMismatch."""
         own_identity = (self.keys.name, self.keys.agent_id, self.keys.signer_id)
-        for agent in self.new.agents:
+        for agent in self.new_group.agents:
             if (agent.name, agent.agent_id, key_id_of_certificate(agent.signing_certificate)) == own_identity:
                 return agent
         raise ShareMismatch(f"the new group has no agent {self.keys.name!r} with these keys")
 
-    def _open_released(self, group_ref: successions.Place) -> Iterator[Share]:
+    def _decrypt_released(self, group_ref: successions.GroupRef) -> Iterator[Share]:
         """Decrypt and yield the shares that other agents have released for one group of one revision.
 
         The signer of a release does not matter, because a share's digest shows whether it is correct.
         """
-        certificate = self.new.prover.encryption_certificate
-        new_ids = {agent.agent_id for agent in self.new.agents}
+        certificate = self.new_group.prover.encryption_certificate
+        new_ids = {agent.agent_id for agent in self.new_group.agents}
         # The forwarded old shares come first, because all of them are needed, but only some of the new agents' shares.
         releases = sorted(self.released.get(group_ref, ()), key=lambda item: item.signer_id in new_ids)
         for item in releases:
             with contextlib.suppress(RecoveryError, FormatError):  # not a valid share
-                yield handed_shares.open_handed(item.share, self.keys, certificate)
+                yield handed_shares.decrypt_share(item.share, self.keys, certificate)
 
 
 def run(
-    relay: TakeOverGroupRequest, revisions: Known, keys: release.AgentKeys, processes: int
+    relay: TakeOverGroupRequest, revisions: RevisionsByKey, keys: release.AgentKeys, processes: int
 ) -> FlowResult[TakeOverGroupReply, Row]:
     """Verify this agent's shares in a new recovery group, and sign a takeover statement for the correct ones."""
     group_id = relay["predecessor_id"]
@@ -175,31 +177,33 @@ def run(
         for offset in range(len(shares)):
             indexes.append((handover_index, offset))
 
-    outgoing = OutgoingShares(group_id, work.new)
+    outgoing = OutgoingShares(group_id, work.new_group)
     taken_by_handover: dict[int, list[TakenShare]] = {}
     results: list[Row] = []
-    outcomes = process_pool.work_in_order(work.take, indexes, processes)
+    outcomes = process_pool.map_in_order(work.verify_at, indexes, processes)
     for (handover_index, offset), outcome in zip(indexes, outcomes):
         _envelope, shares = work.handovers[handover_index]
         results.append(_build_row(shares[offset], outcome))
         if outcome.taken:
             taken_by_handover.setdefault(handover_index, []).append(outcome.taken)
         if outcome.to_prover:
-            outgoing.release(work.new.prover_id, outcome.to_prover)
+            outgoing.release(work.new_group.prover_id, outcome.to_prover)
 
     takeovers = []
     for taken in taken_by_handover.values():
         envelope = takeover_statement.sign_takeover(keys.agent_id, group_id, taken, keys.signing_key)
-        takeovers.append(canonical.encode(envelope))
+        takeovers.append(canonical.encode_base64(envelope))
     signed = outgoing.sign(keys.signing_key)
     reply = TakeOverGroupReply(takeovers=takeovers, **signed)
     return FlowResult(bool(takeovers), results, relay=reply)
 
 
-def _parse_request(relay: TakeOverGroupRequest, revisions: Known, keys: release.AgentKeys) -> _Work:
+def _parse_request(
+    relay: TakeOverGroupRequest, revisions: RevisionsByKey, keys: release.AgentKeys
+) -> _NewShareVerifier:
     """Decode the handovers, released shares and approvals that the controller has sent, without verifying them."""
     group_id = relay["predecessor_id"]
-    envelopes = [canonical.decode(text) for text in relay["handovers"]]
+    envelopes = [canonical.decode_base64(text) for text in relay["handovers"]]
     handovers = [Handover.read_unverified(envelope) for envelope in envelopes]
     new_group = handovers[0].successor
     if not isinstance(new_group, NewGroup):
@@ -213,9 +217,9 @@ def _parse_request(relay: TakeOverGroupRequest, revisions: Known, keys: release.
     released = released_shares.read(relay["released"], group_id, new_group, keys.agent_id)
     statements = {}
     for agent_id, texts in relay["statements"].items():
-        statements[group_id, agent_id] = [canonical.decode(text) for text in texts]
+        statements[group_id, agent_id] = [canonical.decode_base64(text) for text in texts]
     shares = [(envelope, handover.shares) for envelope, handover in zip(envelopes, handovers)]
-    return _Work(shares, new_group, revisions, released, statements, keys)
+    return _NewShareVerifier(shares, new_group, revisions, released, statements, keys)
 
 
 def _build_row(handed: HandedShare, outcome: _Outcome) -> Row:

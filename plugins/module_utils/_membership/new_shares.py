@@ -38,7 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 
 
-def make(old_shares: Mapping[str, Share], own: Share, new_group: NewGroup, keys: release.AgentKeys) -> list[Share]:
+def reshare(old_shares: Mapping[str, Share], own: Share, new_group: NewGroup, keys: release.AgentKeys) -> list[Share]:
     """Combine the old shares, and split their secret into one share for each agent of the new group, in their order.
 
     Args:
@@ -64,14 +64,18 @@ def make(old_shares: Mapping[str, Share], own: Share, new_group: NewGroup, keys:
     # Imported lazily, because only keys from tokens need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
-    session_key = wrapped_key_open.open_proven(own, keys.wrapping_key)
+    session_key = wrapped_key_open.decrypt_session_key(own, keys.wrapping_key)
     rewrapped = []
     for share, agent in zip(shares, new_group.agents):
-        rewrapped.append(wrapped_key_open.readdress(share, session_key, agent.agent_id, agent.wrapping_certificate))
+        rewrapped.append(
+            wrapped_key_open.rewrap_for_agent(share, session_key, agent.agent_id, agent.wrapping_certificate)
+        )
     return rewrapped
 
 
-def propose_group(old_group: RecordedGroup, new_group: NewGroup, share_digests: tuple[str, ...]) -> RecordedGroup:
+def build_recorded_group(
+    old_group: RecordedGroup, new_group: NewGroup, share_digests: tuple[str, ...]
+) -> RecordedGroup:
     """Return the new group as an archive record would list it, but without the digests of the encrypted shares.
 
     Raises:
@@ -95,11 +99,13 @@ def propose_group(old_group: RecordedGroup, new_group: NewGroup, share_digests: 
     return RecordedGroup(old_group.name, new_group.threshold, old_group.kek_id, tuple(agents))
 
 
-def prove(revision: Record, old_group: RecordedGroup, new_group: RecordedGroup, shares: Iterable[Share]) -> None:
+def verify_resharing(
+    revision: Record, old_group: RecordedGroup, new_group: RecordedGroup, shares: Iterable[Share]
+) -> None:
     """Verify that the new shares are consistent, and that they combine to the same secret as the old ones.
 
     Args:
-        new_group: The result of ``propose_group``.
+        new_group: The result of ``build_recorded_group``.
         shares: The shares of m new agents and of m - 1 old agents. Any others are ignored.
 
     Raises:
@@ -112,8 +118,8 @@ def prove(revision: Record, old_group: RecordedGroup, new_group: RecordedGroup, 
     for share in shares:  # each one costs an operation with the agent's private key
         if len(new_values) >= new_group.threshold and len(old_values) >= old_needed:
             break
-        new_values.update(_list_values(revision, new_group, share))
-        old_values.update(_list_values(revision, old_group, share))
+        new_values.update(_index_valid_share(revision, new_group, share))
+        old_values.update(_index_valid_share(revision, old_group, share))
 
     if len(new_values) < new_group.threshold:
         raise QuorumNotReached(
@@ -124,7 +130,9 @@ def prove(revision: Record, old_group: RecordedGroup, new_group: RecordedGroup, 
         raise QuorumNotReached(f"the recipient has forwarded too few old shares of key {revision.key_id[:16]}...")
 
     # 1.
-    _require_fit(new_group, new_values, "the new shares are inconsistent: the recipient created invalid shares")
+    _require_consistent_shares(
+        new_group, new_values, "the new shares are inconsistent: the recipient created invalid shares"
+    )
 
     # 2. The secret is the value of the polynomial at index 0, so it can serve as one more old share.
     secret = shares_combine.combine(new_group.threshold, list(new_values.values()))
@@ -132,14 +140,14 @@ def prove(revision: Record, old_group: RecordedGroup, new_group: RecordedGroup, 
     if old_group.threshold == 1:
         old_values[0] = (secret.hex(),)
     else:
-        old_values[0] = tuple(f"0-{block.hex()}" for block in _halve(secret))
+        old_values[0] = tuple(f"0-{block.hex()}" for block in _split_into_blocks(secret))
     problem = "the new shares belong to a different secret than the old ones and could not recover the key"
-    _require_fit(old_group, old_values, problem, max_checks=1)
+    _require_consistent_shares(old_group, old_values, problem, max_checks=1)
 
 
-def _halve(secret: bytes) -> tuple[bytes, bytes]:
+def _split_into_blocks(secret: bytes) -> tuple[bytes, bytes]:
     """Return the two 16-byte blocks of a secret, each of which is shared with its own polynomial."""
-    return secret[: shares_split.HALF], secret[shares_split.HALF :]
+    return secret[: shares_split.BLOCK_SIZE], secret[shares_split.BLOCK_SIZE :]
 
 
 def _take_first(values: Mapping[int, tuple[str, ...]], count: int) -> dict[int, tuple[str, ...]]:
@@ -147,7 +155,7 @@ def _take_first(values: Mapping[int, tuple[str, ...]], count: int) -> dict[int, 
     return dict(list(values.items())[:count])
 
 
-def _list_values(revision: Record, group: RecordedGroup, share: Share) -> dict[int, tuple[str, ...]]:
+def _index_valid_share(revision: Record, group: RecordedGroup, share: Share) -> dict[int, tuple[str, ...]]:
     """Return ``{share index: values}`` if the share is a valid share of this group, and otherwise ``{}``."""
     for share_index, agent in enumerate(group.agents, start=1):
         if agent.agent_id == share.agent_id and share.share_digests == group.share_digests:
@@ -157,7 +165,7 @@ def _list_values(revision: Record, group: RecordedGroup, share: Share) -> dict[i
     return {}
 
 
-def _require_fit(
+def _require_consistent_shares(
     group: RecordedGroup, values_by_index: Mapping[int, tuple[str, ...]], problem: str, max_checks: int = 255
 ) -> None:
     """Raise ShareMismatch unless the shares computed from the first m values have the digests that the group lists.
@@ -170,6 +178,6 @@ def _require_fit(
     values = list(chosen.values())
     other_indexes = [index for index in range(1, len(group.agents) + 1) if index not in chosen]
     for share_index in other_indexes[:max_checks]:
-        computed = shares_combine.work_out(group.threshold, values, share_index)
+        computed = shares_combine.compute_share(group.threshold, values, share_index)
         if share_text.hash_values(computed) != group.agents[share_index - 1].share_digest:
             raise ShareMismatch(problem)

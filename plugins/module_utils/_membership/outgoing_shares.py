@@ -23,7 +23,7 @@ class OutgoingShares:
     """
 
     def __init__(self, replaced_id: str, successor: Successor | NewGroup) -> None:
-        self._left_id = replaced_id
+        self._replaced_id = replaced_id
         self._successor = successor
         self._handed: dict[str, list[HandedShare]] = {}
         self._released: dict[str, list[HandedShare]] = {}
@@ -50,5 +50,7 @@ class OutgoingShares:
 
     def _sign(self, shares: list[HandedShare], signing_key: Any, recipient_id: str) -> list[str]:
         """Return signed handover statements in base64. ``recipient_id`` is set only if the shares are released."""
-        envelopes = handover_statement.sign_handover(self._left_id, self._successor, shares, signing_key, recipient_id)
-        return [canonical.encode(envelope) for envelope in envelopes]
+        envelopes = handover_statement.sign_handover(
+            self._replaced_id, self._successor, shares, signing_key, recipient_id
+        )
+        return [canonical.encode_base64(envelope) for envelope in envelopes]

@@ -41,33 +41,33 @@ class ReleasedShare(NamedTuple):
 
 
 #: The released shares, by key ID, revision number and group name.
-Released = Mapping[successions.Place, Sequence[ReleasedShare]]
+ReleasedShares = Mapping[successions.GroupRef, Sequence[ReleasedShare]]
 
 
 def read(
     relayed: Mapping[str, Sequence[str]], replaced_id: str, successor: Successor | NewGroup, own_id: str
-) -> Released:
+) -> ReleasedShares:
     """Return the encrypted shares that were released to this agent for this change of agents, without verifying them.
 
     Args:
         relayed: The statements in base64, by the releasing agent's ID.
         replaced_id: The ID of the agent whom the successor replaces, or the group ID of a new group.
     """
-    released: dict[successions.Place, list[ReleasedShare]] = {}
+    released: dict[successions.GroupRef, list[ReleasedShare]] = {}
     for signer_id, texts in relayed.items():
         for text in texts:
-            envelope = canonical.decode(text)
+            envelope = canonical.decode_base64(text)
             with contextlib.suppress(FormatError):  # a malformed statement releases nothing
                 handover = Handover.read_unverified(envelope)
                 if (handover.agent_id, handover.successor, handover.recipient_id) != (replaced_id, successor, own_id):
                     continue
                 for share in handover.shares:
-                    released.setdefault(share.place, []).append(ReleasedShare(signer_id, envelope, share))
+                    released.setdefault(share.group_ref, []).append(ReleasedShare(signer_id, envelope, share))
     return released
 
 
-def gather(
-    revision: Record, group: RecordedGroup, own: Share, released: Released, keys: release.AgentKeys
+def decrypt_quorum(
+    revision: Record, group: RecordedGroup, own: Share, released: ReleasedShares, keys: release.AgentKeys
 ) -> dict[str, Share]:
     """Decrypt and verify the released shares of one group, and return them with this agent's own, by agent ID.
 
@@ -79,10 +79,10 @@ def gather(
     group_ref = (revision.key_id, revision.number, group.name)
     for signer_id, envelope, handed in released.get(group_ref, ()):
         signer = members.get(signer_id)
-        if signer is None or successions.read_word(envelope, signer.signing_certificate) is None:
+        if signer is None or successions.verify_handover_header(envelope, signer.signing_certificate) is None:
             continue
         with contextlib.suppress(RecoveryError, FormatError):  # an invalid share does not count
-            share = handed_shares.open_handed(handed, keys, members[keys.agent_id].encryption_certificate)
+            share = handed_shares.decrypt_share(handed, keys, members[keys.agent_id].encryption_certificate)
             check_share(share, revision, group, signer)
             shares[signer_id] = share
 

@@ -36,21 +36,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import (
     NewGroup,
     Successor,
-    make_group_id,
+    compute_group_id,
 )
 
 #: Identifies a series of statements: the ID of a successor or new group, and the ID of the agent who signed them.
-Pair = tuple[str, str]
+StatementKey = tuple[str, str]
 #: The envelopes of handovers without shares, which name a successor, and of the takeovers of a new group's prover.
-Statements = Mapping[Pair, Sequence[bytes]]
+Statements = Mapping[StatementKey, Sequence[bytes]]
 #: A reference to one recovery group in one revision: the key ID, the revision number and the group name.
-Place = tuple[str, int, str]
+GroupRef = tuple[str, int, str]
 #: A group, and the group that replaces it in a later revision.
-_Change = tuple[RecordedGroup, RecordedGroup]
+_GroupChange = tuple[RecordedGroup, RecordedGroup]
 
 
 @dataclass(frozen=True)
-class Word:
+class HandoverHeader:
     """A handover statement without its shares.
 
     Attributes:
@@ -63,23 +63,25 @@ class Word:
     recipient_id: str
 
 
-def list_pairs(revisions: Sequence[Record]) -> set[Pair]:
+def list_statement_keys(revisions: Sequence[Record]) -> set[StatementKey]:
     """Return the (successor ID, signer ID) of all statements needed to decide which revisions are superseded."""
-    statement_keys: set[Pair] = set()
-    for earlier, later in _list_candidates(revisions):
-        for before, after in _list_changes(earlier, later):
-            has_same_shares = _is_same_secret(before, after)
+    statement_keys: set[StatementKey] = set()
+    for earlier, later in _iter_revision_pairs(revisions):
+        for before, after in _list_changed_groups(earlier, later):
+            has_same_shares = _have_same_shares(before, after)
             if has_same_shares:
                 for _old, new in _list_replaced_agents(before, after):
                     statement_keys.update((new.agent_id, signer.agent_id) for signer in before.agents)
             # With a threshold of 1 all agents have the same share, so a resharing can leave the digests unchanged.
             if not has_same_shares or before.threshold == 1:
                 new_ids = [agent.agent_id for agent in after.agents]
-                statement_keys.update(list_group_pairs(before, identify_group(after), new_ids))
+                statement_keys.update(list_resharing_statement_keys(before, get_group_id(after), new_ids))
     return statement_keys
 
 
-def list_group_pairs(old_group: RecordedGroup, group_id: str, new_agent_ids: Iterable[str]) -> set[Pair]:
+def list_resharing_statement_keys(
+    old_group: RecordedGroup, group_id: str, new_agent_ids: Iterable[str]
+) -> set[StatementKey]:
     """Return the (group ID, signer ID) of all statements needed to decide whether a new group succeeds the old one."""
     signer_ids = list(new_agent_ids)
     signer_ids += [agent.agent_id for agent in old_group.agents]
@@ -89,27 +91,27 @@ def list_group_pairs(old_group: RecordedGroup, group_id: str, new_agent_ids: Ite
 def find_superseded(revisions: Sequence[Record], statements: Statements) -> frozenset[int]:
     """Return the numbers of one key's revisions that a signed change of agents has superseded."""
     superseded = set()
-    for earlier, later in _list_candidates(revisions):
+    for earlier, later in _iter_revision_pairs(revisions):
         if not _supersedes(later, earlier, statements):
             continue
         superseded.add(earlier.number)
         # A revision with only some of the changes is superseded too. Its own statements may not suffice, because an
         # agent who approved one change may have left through another.
         for middle in revisions:
-            if _is_between(middle, earlier, later):
+            if _is_intermediate_revision(middle, earlier, later):
                 superseded.add(middle.number)
     return frozenset(superseded)
 
 
 def _supersedes(later: Record, earlier: Record, statements: Statements) -> bool:
     """Return whether the revisions differ in their recovery groups, and signed statements authorize every change."""
-    changes = _list_changes(earlier, later)
+    changes = _list_changed_groups(earlier, later)
     if not changes:
         return False
-    return all(_has_followed(earlier, before, after, statements) for before, after in changes)
+    return all(_is_group_change_authorized(earlier, before, after, statements) for before, after in changes)
 
 
-def _is_between(middle: Record, earlier: Record, later: Record) -> bool:
+def _is_intermediate_revision(middle: Record, earlier: Record, later: Record) -> bool:
     """Return whether ``middle`` has some, but not all, of the changes of agents from ``earlier`` to ``later``."""
     if middle.sealed_key != later.sealed_key or middle.groups in (earlier.groups, later.groups):
         return False
@@ -119,7 +121,7 @@ def _is_between(middle: Record, earlier: Record, later: Record) -> bool:
     for first, group, last in zip(earlier.groups, middle.groups, later.groups):
         if (first.name, first.kek_id) != (group.name, group.kek_id):
             return False
-        if not _is_same_secret(first, group) or not _is_same_secret(group, last):
+        if not _have_same_shares(first, group) or not _have_same_shares(group, last):
             return False
         for old, agent, new in zip(first.agents, group.agents, last.agents):
             if agent not in (old, new):
@@ -127,7 +129,7 @@ def _is_between(middle: Record, earlier: Record, later: Record) -> bool:
     return True
 
 
-def _list_candidates(revisions: Sequence[Record]) -> Iterator[tuple[Record, Record]]:
+def _iter_revision_pairs(revisions: Sequence[Record]) -> Iterator[tuple[Record, Record]]:
     """Yield each pair of an earlier and a later revision that have the same sealed key."""
     for earlier in revisions:
         for later in revisions:
@@ -135,7 +137,7 @@ def _list_candidates(revisions: Sequence[Record]) -> Iterator[tuple[Record, Reco
                 yield earlier, later
 
 
-def _list_changes(earlier: Record, later: Record) -> list[_Change]:
+def _list_changed_groups(earlier: Record, later: Record) -> list[_GroupChange]:
     """Return the old and new version of each recovery group whose agents or shares differ between two revisions.
 
     The list is empty if the groups also differ in number, name or key-encryption key.
@@ -146,7 +148,7 @@ def _list_changes(earlier: Record, later: Record) -> list[_Change]:
     for before, after in zip(earlier.groups, later.groups):
         if (before.name, before.kek_id) != (after.name, after.kek_id):
             return []
-        if before.agents != after.agents or not _is_same_secret(before, after):
+        if before.agents != after.agents or not _have_same_shares(before, after):
             changes.append((before, after))
     return changes
 
@@ -156,44 +158,48 @@ def _list_replaced_agents(before: RecordedGroup, after: RecordedGroup) -> list[t
     return [(old, new) for old, new in zip(before.agents, after.agents) if old != new]
 
 
-def _is_same_secret(before: RecordedGroup, after: RecordedGroup) -> bool:
+def _have_same_shares(before: RecordedGroup, after: RecordedGroup) -> bool:
     """Return whether two groups have the same threshold and share values, regardless of who holds the shares."""
     return (before.threshold, before.share_digests) == (after.threshold, after.share_digests)
 
 
-def identify_group(group: RecordedGroup) -> str:
+def get_group_id(group: RecordedGroup) -> str:
     """Return a recovery group's ID, which is a digest of its name, threshold and agent IDs."""
-    return make_group_id(group.name, group.threshold, (agent.agent_id for agent in group.agents))
+    return compute_group_id(group.name, group.threshold, (agent.agent_id for agent in group.agents))
 
 
-def _has_followed(revision: Record, before: RecordedGroup, after: RecordedGroup, statements: Statements) -> bool:
+def _is_group_change_authorized(
+    revision: Record, before: RecordedGroup, after: RecordedGroup, statements: Statements
+) -> bool:
     """Return whether signed statements authorize the change of a revision's group, agent by agent or by resharing."""
-    if _is_same_secret(before, after):
+    if _have_same_shares(before, after):
         replaced = _list_replaced_agents(before, after)
-        if all(_is_followed(before, old, new, statements) for old, new in replaced):
+        if all(_is_authorized_successor(before, old, new, statements) for old, new in replaced):
             return True
 
     group_ref = (revision.key_id, revision.number, before.name)
-    for new_group in list_agreed(before, identify_group(after), statements):
-        if not new_group.is_group(after):
+    for new_group in list_approved_groups(before, get_group_id(after), statements):
+        if not new_group.matches_group(after):
             continue
-        verified_digests = find_proven(new_group, statements).get(group_ref, ())
+        verified_digests = find_verified_share_sets(new_group, statements).get(group_ref, ())
         if hash_values(after.share_digests) in verified_digests:
             return True
     return False
 
 
-def _is_followed(group: RecordedGroup, old: RecordedAgent, new: RecordedAgent, statements: Statements) -> bool:
+def _is_authorized_successor(
+    group: RecordedGroup, old: RecordedAgent, new: RecordedAgent, statements: Statements
+) -> bool:
     """Return whether a valid handover names the new agent as the old agent's successor in this group."""
     for signer in group.agents:
         for envelope in statements.get((new.agent_id, signer.agent_id), ()):
             successor = find_successor(envelope, group, old, signer, statements)
-            if successor is not None and successor.is_agent(new):
+            if successor is not None and successor.matches_agent(new):
                 return True
     return False
 
 
-def list_agreed(group: RecordedGroup, group_id: str, statements: Statements) -> list[NewGroup]:
+def list_approved_groups(group: RecordedGroup, group_id: str, statements: Statements) -> list[NewGroup]:
     """Return the new groups with this ID that a quorum of the old group has approved as its replacement.
 
     There can be several, because the group ID does not cover which agent verifies the new shares.
@@ -201,43 +207,45 @@ def list_agreed(group: RecordedGroup, group_id: str, statements: Statements) -> 
     approved = []
     for signer in group.agents:
         for envelope in statements.get((group_id, signer.agent_id), ()):
-            header = read_word(envelope, signer.signing_certificate)
+            header = verify_handover_header(envelope, signer.signing_certificate)
             if header is None or not isinstance(header.successor, NewGroup) or header.recipient_id:
                 continue
             new_group = header.successor
             # The signer has created the new shares, and so must not be the agent who verifies them.
             if new_group.name != group.name or new_group.prover_id == signer.agent_id:
                 continue
-            if _have_agreed(group, header, signer, statements):
+            if _has_quorum_approval(group, header, signer, statements):
                 approved.append(new_group)
     return approved
 
 
-def find_proven(new_group: NewGroup, statements: Statements) -> Mapping[Place, frozenset[str]]:
+def find_verified_share_sets(new_group: NewGroup, statements: Statements) -> Mapping[GroupRef, frozenset[str]]:
     """Return the sets of new shares that the new group's verifying agent has signed for.
 
     Returns:
         By key ID, revision number and group name, one digest for each set: the digest of all its share digests.
     """
     envelopes = tuple(statements.get((new_group.agent_id, new_group.prover_id), ()))
-    return _merge_proven(envelopes, new_group.agent_id, new_group.prover_id, new_group.prover.signing_certificate)
+    return _collect_verified_share_sets(
+        envelopes, new_group.agent_id, new_group.prover_id, new_group.prover.signing_certificate
+    )
 
 
 @lru_cache(maxsize=4)  # one envelope covers hundreds of keys, and every key needs all envelopes
-def _merge_proven(
+def _collect_verified_share_sets(
     envelopes: tuple[bytes, ...], group_id: str, prover_id: str, signing_certificate: bytes
-) -> Mapping[Place, frozenset[str]]:
+) -> Mapping[GroupRef, frozenset[str]]:
     """Verify takeover statements, and collect their digests of share sets by key ID, revision number and group name."""
-    verified: dict[Place, frozenset[str]] = {}
-    for share in takeover_statement.list_verified_shares(envelopes, signing_certificate, prover_id, group_id):
-        verified[share.place] = verified.get(share.place, frozenset()) | {share.share_digests}
+    verified: dict[GroupRef, frozenset[str]] = {}
+    for share in takeover_statement.iter_verified_shares(envelopes, signing_certificate, prover_id, group_id):
+        verified[share.group_ref] = verified.get(share.group_ref, frozenset()) | {share.share_digests}
     return verified
 
 
-def is_concerned(group: RecordedGroup, departing_id: str, successor: Successor | NewGroup) -> bool:
+def is_affected(group: RecordedGroup, departing_id: str, successor: Successor | NewGroup) -> bool:
     """Return whether a change affects the group: it has the departing agent, or the new group is yet to replace it."""
     if isinstance(successor, NewGroup):
-        return group.name == successor.name and not successor.is_group(group)
+        return group.name == successor.name and not successor.matches_group(group)
     return any(agent.agent_id == departing_id for agent in group.agents)
 
 
@@ -248,27 +256,29 @@ def find_successor(
 
     The signer must be the departing agent, or have the approval of a quorum of the group.
     """
-    header = read_word(envelope, signer.signing_certificate)
+    header = verify_handover_header(envelope, signer.signing_certificate)
     if header is None or header.agent_id != departing.agent_id or header.recipient_id:
         return None
     if isinstance(header.successor, NewGroup):
         return None
-    if signer == departing or _have_agreed(group, header, signer, statements):
+    if signer == departing or _has_quorum_approval(group, header, signer, statements):
         return header.successor
     return None
 
 
 @lru_cache(maxsize=32)  # an envelope has hundreds of shares and up to 600 kB, and is needed again for each key
-def read_word(envelope: bytes, signing_certificate: bytes) -> Word | None:
+def verify_handover_header(envelope: bytes, signing_certificate: bytes) -> HandoverHeader | None:
     """Verify a signed handover and return it without its shares, or None if it is malformed or has another signer."""
     try:
         handover = Handover.verify(envelope, signing_certificate)
     except (RecoveryError, FormatError):
         return None
-    return Word(handover.agent_id, handover.successor, handover.recipient_id)
+    return HandoverHeader(handover.agent_id, handover.successor, handover.recipient_id)
 
 
-def _have_agreed(group: RecordedGroup, header: Word, recipient: RecordedAgent, statements: Statements) -> bool:
+def _has_quorum_approval(
+    group: RecordedGroup, header: HandoverHeader, recipient: RecordedAgent, statements: Statements
+) -> bool:
     """Return whether a quorum has named this successor or new group, and released shares to this recipient for it.
 
     The recipient, who has signed the handover, counts as one vote. A lost agent has no vote.
@@ -281,7 +291,7 @@ def _have_agreed(group: RecordedGroup, header: Word, recipient: RecordedAgent, s
     return count_votes(group, poll, granted=[recipient]).has_quorum
 
 
-def make_new_group(group: RecoveryGroup, prover_id: str = "", prover_layer: bytes = b"") -> NewGroup:
+def build_new_group(group: RecoveryGroup, prover_id: str = "", prover_layer: bytes = b"") -> NewGroup:
     """Convert a recovery group from the options into the target of a resharing.
 
     The agents are sorted by name, so that their order in the options does not matter.

@@ -66,7 +66,7 @@ class Row(TypedDict):
     request: str | None
 
 
-class AskRequest(TypedDict):
+class WriteIfConfirmedRequest(TypedDict):
     """The archives that the vault has just confirmed."""
 
     #: The digest of the sealed key, by key ID.
@@ -81,7 +81,7 @@ class UnconfirmedKey(TypedDict):
     sealed_key: str
 
 
-class AskReply(TypedDict):
+class WriteIfConfirmedReply(TypedDict):
     """The keys whose archives the vault must confirm first."""
 
     unconfirmed: list[UnconfirmedKey]
@@ -90,4 +90,4 @@ class AskReply(TypedDict):
 #: Write the CSRs, relying on the host's receipts.
 WRITE: Step[None, None, Row] = Step(None)
 #: Write the CSRs unless an archive is unconfirmed: then nothing changes, and there is a relay instead of rows.
-ASK: Step[AskRequest | None, AskReply | None, Row] = Step("ask")
+WRITE_IF_CONFIRMED: Step[WriteIfConfirmedRequest | None, WriteIfConfirmedReply | None, Row] = Step("ask")

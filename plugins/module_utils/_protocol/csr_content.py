@@ -25,14 +25,14 @@ class NameOptions(TypedDict):
 
 
 class RequestOptions(NameOptions):
-    """The CSR options for any key (``_options.REQUESTED``)."""
+    """The CSR options for any key (``_options.CSR_CONTENT``)."""
 
     extended_key_usage: list[str]
     extensions: list[ExtensionOption]
 
 
 class SignerRequestOptions(RequestOptions):
-    """The CSR options for a signing key (``_options.REQUESTED_BY_SIGNER``)."""
+    """The CSR options for a signing key (``_options.SIGNING_CSR_CONTENT``)."""
 
     certificate_authority: bool
     tls_feature: list[str]

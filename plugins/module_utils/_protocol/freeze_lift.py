@@ -24,7 +24,7 @@ class Options(TypedDict):
     signing_key_pin: str | None
 
 
-class LiftRequest(TypedDict):
+class UnfreezeRequest(TypedDict):
     """What the vault stores about the frozen key, in base64."""
 
     freezes: list[str]
@@ -34,7 +34,7 @@ class LiftRequest(TypedDict):
     head: LogHead
 
 
-class LiftReply(TypedDict):
+class UnfreezeReply(TypedDict):
     """The new approvals to unfreeze the key, in base64, by agent ID. The newest revision's agent ID is first."""
 
     lifts: dict[str, str]
@@ -57,7 +57,7 @@ class KeyDescription(TypedDict):
     places: list[KeyLocation]
 
 
-class LiftRow(KeyDescription):
+class UnfreezeRow(KeyDescription):
     """The result, as the agent's machine reports it."""
 
     key_id: str
@@ -76,7 +76,7 @@ class GroupSigners(TypedDict):
     agents: list[str]
 
 
-class Row(LiftRow):
+class Row(UnfreezeRow):
     """The result, with what the controller adds."""
 
     #: The numbers of the revisions that are unfrozen.
@@ -84,4 +84,4 @@ class Row(LiftRow):
     signed_by: list[GroupSigners]
 
 
-LIFT: Step[LiftRequest, LiftReply, LiftRow] = Step("lift")
+UNFREEZE: Step[UnfreezeRequest, UnfreezeReply, UnfreezeRow] = Step("lift")

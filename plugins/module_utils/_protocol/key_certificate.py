@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_con
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 #: The suffix that the user's own tasks add to a certificate's path when they store their issuer's reply.
-HANDED_OVER = ".issued"
+ISSUED_SUFFIX = ".issued"
 
 
 class KeyItem(SignerRequestOptions):
@@ -55,12 +55,12 @@ class RefusalNote(TypedDict):
     reply: str
 
 
-class LookRow(TypedDict):
+class InspectionRow(TypedDict):
     """The existing files of one item. A string is empty if there is no such file or fact."""
 
     request: str
     certificate: str
-    #: The certificates in the file with the suffix ``HANDED_OVER``.
+    #: The certificates in the file with the suffix ``ISSUED_SUFFIX``.
     issued: str
     #: SHA-256 of the certificate file.
     digest: str
@@ -100,7 +100,7 @@ class WriteRequest(TypedDict):
     """The changes to the host's files."""
 
     write: list[NewCertificate]
-    #: The paths of the files with the suffix ``HANDED_OVER`` that have been processed.
+    #: The paths of the files with the suffix ``ISSUED_SUFFIX`` that have been processed.
     remove: list[str]
     refused: list[RefusedCertificate]
 
@@ -157,7 +157,7 @@ class WaitingRow(Row):
     batch: str
 
 
-LOOK: Step[None, None, LookRow] = Step("look")
+INSPECT: Step[None, None, InspectionRow] = Step("look")
 WRITE: Step[WriteRequest, WriteReply, WriteRow] = Step("write")
 PUBLISH: Step[ChallengeRequest, None, None] = Step("publish")
 WITHDRAW: Step[ChallengeRequest, None, None] = Step("withdraw")

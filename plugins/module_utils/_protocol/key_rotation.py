@@ -79,7 +79,7 @@ class CurrentCertificate(TypedDict):
     leaf: str | None
 
 
-class LookRow(CurrentCertificate):
+class InspectionRow(CurrentCertificate):
     """The observed state of a key, its successor (``next``) and its predecessors (``old``)."""
 
     key: str
@@ -122,7 +122,7 @@ class SuccessorCertificate(NextCertificate):
     archived_usage: str
 
 
-class LookReply(TypedDict):
+class InspectionReply(TypedDict):
     """The relay from the inspection step."""
 
     #: By key reference.
@@ -168,6 +168,6 @@ class Row(TypedDict):
     old: str | None
 
 
-LOOK: Step[None, LookReply, LookRow] = Step("look")
+INSPECT: Step[None, InspectionReply, InspectionRow] = Step("look")
 SWITCH: Step[SwitchRequest, None, Row] = Step("switch")
 ANNOUNCED: Step[AnnouncedRequest, None, Row] = Step("announced")

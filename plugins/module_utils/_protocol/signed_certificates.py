@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
-class LinkOptions(TypedDict):
+class UrlOptions(TypedDict):
     """The URLs that the CA puts into certificates."""
 
     crl_url: str | None
@@ -20,7 +20,7 @@ class LinkOptions(TypedDict):
     ocsp_url: str | None
 
 
-class Options(CaOptions, LinkOptions):
+class Options(CaOptions, UrlOptions):
     """The module's options."""
 
     requests: list[str]

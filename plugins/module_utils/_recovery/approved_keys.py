@@ -57,33 +57,33 @@ class _Vote:
 
 
 @dataclass(frozen=True)
-class Case:
+class RecoveryInputs:
     """Everything that is needed to recover one key for one recovery request.
 
     Attributes:
         request: The recovery request, verified against its ID.
-        one_time_key: The ephemeral private key that this host generated for the request, as a cryptography object.
+        ephemeral_key: The ephemeral private key that this host generated for the request, as a cryptography object.
         records: The key's valid revisions.
         sealed_keys: The DER sealed keys, by digest.
         approvals: The signed approvals by agent ID, oldest first.
-        inner: The content of the approvals' post-quantum layers, by digest.
-        prove: For a key that is recovered into a token, a function that raises RecoveryError unless the wrapped key is
-            the requested one.
+        layer_contents: The content of the approvals' post-quantum layers, by digest.
+        verify_in_token: For a key that is recovered into a token, a function that raises RecoveryError unless the
+            wrapped key is the requested one.
     """
 
     request_id: str
     request: RecoveryRequest
     key_id: str
-    one_time_key: object = field(repr=False)
+    ephemeral_key: object = field(repr=False)
     records: tuple[Record, ...] = ()
     sealed_keys: dict[str, bytes] = field(default_factory=dict, repr=False)
     approvals: dict[str, list[bytes]] = field(default_factory=dict, repr=False)
-    inner: dict[str, bytes] = field(default_factory=dict, repr=False)
-    prove: Callable[[Wrapped, Record], None] | None = field(default=None, repr=False)
+    layer_contents: dict[str, bytes] = field(default_factory=dict, repr=False)
+    verify_in_token: Callable[[WrappedRecoveredKey, Record], None] | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True)
-class Wrapped:
+class WrappedRecoveredKey:
     """The decrypted content of a sealed key from a token: a private key that stays wrapped until it is in a token.
 
     Attributes:
@@ -98,7 +98,7 @@ class Wrapped:
 
 
 @dataclass(frozen=True)
-class Opened:
+class RecoveredKey:
     """A recovered key.
 
     Attributes:
@@ -108,7 +108,7 @@ class Opened:
         agents: The names of the agents whose shares were used, as the record has them.
         agent_ids: The IDs of these agents, in the same order.
         problems: A message for each approval or revision that did not count.
-        wrapped: A key from a token that is recovered into a token. ``Case.prove`` has verified it.
+        wrapped: A key from a token that is recovered into a token. ``RecoveryInputs.prove`` has verified it.
     """
 
     key: PrivateKey | None = field(repr=False)
@@ -116,11 +116,11 @@ class Opened:
     group: str
     agents: tuple[str, ...]
     problems: tuple[str, ...]
-    wrapped: Wrapped | None = field(default=None, repr=False)
+    wrapped: WrappedRecoveredKey | None = field(default=None, repr=False)
     agent_ids: tuple[str, ...] = ()
 
 
-def open_with_quorum(case: Case) -> Opened:
+def recover_with_quorum(case: RecoveryInputs) -> RecoveredKey:
     """Recover the key from the newest revision in which a recovery group has a quorum of valid approvals.
 
     Raises:
@@ -145,16 +145,16 @@ def open_with_quorum(case: Case) -> Opened:
                 needed = group.threshold - len(votes)
                 if group.name not in fewest_needed or needed < fewest_needed[group.name]:
                     fewest_needed[group.name] = needed
-                    explanations[group.name] = _explain_missing(group, votes)
+                    explanations[group.name] = _describe_missing_approvals(group, votes)
                 continue
             try:
-                return _open(case, record, group, votes, problems)
+                return _decrypt_sealed_key(case, record, group, votes, problems)
             except (RecoveryError, FormatError, KeyUnreadable) as error:
                 problems.append(error)
-    raise _choose_failure(case, problems, list(explanations.values()))
+    raise _build_recovery_error(case, problems, list(explanations.values()))
 
 
-def _count_approvals(case: Case, record: Record, group: RecordedGroup, problems: list[KeyopsError]) -> Tally:
+def _count_approvals(case: RecoveryInputs, record: Record, group: RecordedGroup, problems: list[KeyopsError]) -> Tally:
     """Count the group's approvals that release a share of this revision, and add the invalid ones to ``problems``."""
 
     def report(agent: RecordedAgent, error: KeyopsError) -> None:
@@ -164,9 +164,9 @@ def _count_approvals(case: Case, record: Record, group: RecordedGroup, problems:
         failures: list[KeyopsError] = []
         for layered in approval.shares:
             try:
-                released = _take_inner(layered, case.inner)
+                released = _replace_post_quantum_layer(layered, case.layer_contents)
                 if released.group == group.name and released.sealed_key == record.sealed_key:
-                    share = _open_released(case, record, group, agent, approval, released)
+                    share = _decrypt_released_share(case, record, group, agent, approval, released)
                     return _Vote(agent, share, released.wrapped_key)
             except (RecoveryError, FormatError) as error:  # after a resharing, another share may still match
                 failures.append(error)
@@ -174,12 +174,12 @@ def _count_approvals(case: Case, record: Record, group: RecordedGroup, problems:
             report(agent, failure)
         return None
 
-    poll = approvals.make_poll(case.request_id, case.request, case.key_id, case.approvals)
+    poll = approvals.build_poll(case.request_id, case.request, case.key_id, case.approvals)
     return count_votes(group, poll, accept=accept, report=report)
 
 
-def _open_released(
-    case: Case,
+def _decrypt_released_share(
+    case: RecoveryInputs,
     record: Record,
     group: RecordedGroup,
     agent: RecordedAgent,
@@ -187,15 +187,15 @@ def _open_released(
     released: approvals.ReleasedShare,
 ) -> Share:
     """Decrypt a share from an agent's approval with the ephemeral key, and verify it against the archive record."""
-    plaintext = cms_open.open_with_key(released.message, case.one_time_key, case.request.one_time_key)
+    plaintext = cms_open.decrypt_with_key(released.message, case.ephemeral_key, case.request.one_time_key)
     share = share_text.parse(plaintext)
     check_share(share, record, group, agent)
     if share.wrapped:
-        _check_target(case, approval, released)
+        _check_token_key_approval(case, approval, released)
     return share
 
 
-def _take_inner(released: approvals.ReleasedShare, inner: dict[str, bytes]) -> approvals.ReleasedShare:
+def _replace_post_quantum_layer(released: approvals.ReleasedShare, inner: dict[str, bytes]) -> approvals.ReleasedShare:
     """Return a released share with its post-quantum layer replaced by the content that the controller decrypted.
 
     Raises:
@@ -218,44 +218,50 @@ def _get_layer_content(contents: dict[str, bytes], digest: str) -> bytes:
     return content
 
 
-def _check_target(case: Case, approval: approvals.Approval, released: approvals.ReleasedShare) -> None:
+def _check_token_key_approval(
+    case: RecoveryInputs, approval: approvals.Approval, released: approvals.ReleasedShare
+) -> None:
     """Raise unless the approval of a key from a token allows the requested target and includes the session key."""
-    if not case.request.into_token(case.key_id) and not approval.allow_file:
+    if not case.request.is_for_token(case.key_id) and not approval.allow_file:
         raise FileNotAllowed("the key is from a token, and the agent has not allowed recovery to a file")
     if not released.wrapped_key:
         raise ApprovalMismatch("the agent has released no session key for a key from a token")
 
 
-def _open(case: Case, record: Record, group: RecordedGroup, votes: list[_Vote], problems: list[KeyopsError]) -> Opened:
+def _decrypt_sealed_key(
+    case: RecoveryInputs, record: Record, group: RecordedGroup, votes: list[_Vote], problems: list[KeyopsError]
+) -> RecoveredKey:
     """Combine a quorum's shares, decrypt the revision's sealed key, and verify that it is the requested key."""
     sealed_key = case.sealed_keys.get(record.sealed_key)
     if sealed_key is None:
         raise WrongKeyRecovered(f"the sealed key that record {record.number} refers to is missing from the vault")
     quorum = votes[: group.threshold]
-    content = open_key.combine_and_open(sealed_key, record.sealed_key, [vote.share for vote in quorum])
+    content = open_key.combine_and_decrypt(sealed_key, record.sealed_key, [vote.share for vote in quorum])
 
     session_keys = tuple((vote.agent.name, vote.session_key) for vote in quorum)
     agent_names = tuple(vote.agent.name for vote in quorum)
     agent_ids = tuple(vote.agent.agent_id for vote in quorum)
     messages = tuple(str(error) for error in problems)
 
-    if record.wrapping and case.prove:
-        wrapped = Wrapped(record.wrapping, content, session_keys)
-        case.prove(wrapped, record)
-        return Opened(None, record, group.name, agent_names, messages, wrapped, agent_ids)
+    if record.wrapping and case.verify_in_token:
+        wrapped = WrappedRecoveredKey(record.wrapping, content, session_keys)
+        case.verify_in_token(wrapped, record)
+        return RecoveredKey(None, record, group.name, agent_names, messages, wrapped, agent_ids)
 
     if record.wrapping:
-        content = _unwrap(case, record.wrapping, content, session_keys)
+        content = _unwrap_for_file(case, record.wrapping, content, session_keys)
     key = key_file.load(content, None)
-    key_file.check_fully(key)
+    key_file.validate_and_load(key)
     if key.facts.key_id != case.key_id:
         raise WrongKeyRecovered(
             f"record {record.number} is invalid: it decrypts to the key {key.facts.key_id}, not to {case.key_id}"
         )
-    return Opened(key, record, group.name, agent_names, messages, agent_ids=agent_ids)
+    return RecoveredKey(key, record, group.name, agent_names, messages, agent_ids=agent_ids)
 
 
-def _unwrap(case: Case, wrapping: str, blob: bytes, session_keys: tuple[tuple[str, bytes], ...]) -> bytes:
+def _unwrap_for_file(
+    case: RecoveryInputs, wrapping: str, blob: bytes, session_keys: tuple[tuple[str, bytes], ...]
+) -> bytes:
     """Unwrap a key from a token in memory, for recovery to a file, with the first agent's session key that works."""
     # Imported here, because hosts whose keys are from files do not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
@@ -263,14 +269,14 @@ def _unwrap(case: Case, wrapping: str, blob: bytes, session_keys: tuple[tuple[st
     failures: list[str] = []
     for agent, encrypted_key in session_keys:
         try:
-            session_key = cms_open.open_with_key(encrypted_key, case.one_time_key, case.request.one_time_key)
+            session_key = cms_open.decrypt_with_key(encrypted_key, case.ephemeral_key, case.request.one_time_key)
             return wrapped_key_open.unwrap(session_key, wrapping, blob)
         except FormatError as error:
             failures.append(f"agent {agent!r}: {error}")
     raise OpenError(f"no agent has released the session key of this key: {'; '.join(failures)}")
 
 
-def _explain_missing(group: RecordedGroup, votes: list[_Vote]) -> str:
+def _describe_missing_approvals(group: RecordedGroup, votes: list[_Vote]) -> str:
     """Describe which agents of a recovery group have approved, and which have not."""
     approved = [vote.agent.name for vote in votes]
     others = [agent.name for agent in group.agents if agent.name not in approved]
@@ -280,7 +286,9 @@ def _explain_missing(group: RecordedGroup, votes: list[_Vote]) -> str:
     )
 
 
-def _choose_failure(case: Case, problems: list[KeyopsError], missing_approvals: list[str]) -> KeyopsError:
+def _build_recovery_error(
+    case: RecoveryInputs, problems: list[KeyopsError], missing_approvals: list[str]
+) -> KeyopsError:
     """Return the error for an unrecoverable key. It lists all reasons, and has the class of the last problem."""
     messages = missing_approvals + [str(error) for error in problems]
     reasons = "; ".join(messages) or "the vault has no record of it"

@@ -24,12 +24,12 @@ _UTC_TIME = 0x17
 _GENERALIZED_TIME = 0x18
 
 
-def list_of_key(records: Iterable[Record], key_id: str) -> tuple[bytes, ...]:
+def list_for_key(records: Iterable[Record], key_id: str) -> tuple[bytes, ...]:
     """Return the key's DER certificates from these archive records, newest first and without duplicates."""
     certificates = set()
     for record in records:
         for certificate in record.certificates:
-            if _is_of(certificate, key_id):
+            if _is_certificate_for_key(certificate, key_id):
                 certificates.add(certificate)
     return sort_newest_first(certificates)
 
@@ -43,7 +43,7 @@ def sort_newest_first(certificates: Iterable[bytes]) -> tuple[bytes, ...]:
     return tuple(sorted(certificates, key=sort_key, reverse=True))
 
 
-def in_file(content: bytes, key_id: str, path: str) -> tuple[bytes, ...]:
+def parse_certificate_file(content: bytes, key_id: str, path: str) -> tuple[bytes, ...]:
     """Return the DER certificates in a file that may contain only certificates of this key.
 
     Raises:
@@ -60,12 +60,12 @@ def in_file(content: bytes, key_id: str, path: str) -> tuple[bytes, ...]:
     return tuple(certificate.der for certificate in parsed)
 
 
-def as_pem(certificates: Iterable[bytes]) -> bytes:
+def encode_pem(certificates: Iterable[bytes]) -> bytes:
     """Encode DER certificates as consecutive PEM blocks."""
     return b"".join(pem.write("CERTIFICATE", certificate) for certificate in certificates)
 
 
-def _is_of(certificate: bytes, key_id: str) -> bool:
+def _is_certificate_for_key(certificate: bytes, key_id: str) -> bool:
     """Return whether the DER value is a certificate for the key with this ID."""
     try:
         parts = certificate_parts.read(certificate, tolerant=True)

@@ -69,7 +69,7 @@ class AgentKeys:
     load_post_quantum_key: Callable[[], Any] | None = field(default=None, repr=False)
 
 
-def read_agent_keys(
+def build_agent_keys(
     name: str, encryption_key: object, signing_key: object, wrapping_key: object = None, **options: Any
 ) -> AgentKeys:
     """Return an agent's private keys with their key IDs; ``options`` are the other attributes of ``AgentKeys``."""
@@ -86,7 +86,7 @@ def require_other_requester(request: RecoveryRequest, keys: AgentKeys) -> None:
         )
 
 
-def require_same_facts(request: RecoveryRequest, record: Record) -> None:
+def require_matching_record(request: RecoveryRequest, record: Record) -> None:
     """Raise RecordMismatch unless the archive record is of a requested key, and has the request's key owner."""
     if record.key_id not in request.key_ids:
         raise RecordMismatch(f"the request does not ask for the key {record.key_id}")
@@ -97,12 +97,12 @@ def require_same_facts(request: RecoveryRequest, record: Record) -> None:
         )
 
 
-def places_of(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, RecordedAgent]]:
+def find_memberships(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, RecordedAgent]]:
     """Return the record's recovery groups that list this agent's name and keys, each with the agent's entry."""
-    return [(group, agent) for group, agent in places_of_keys(record, keys) if agent.name == keys.name]
+    return [(group, agent) for group, agent in find_memberships_by_keys(record, keys) if agent.name == keys.name]
 
 
-def places_of_keys(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, RecordedAgent]]:
+def find_memberships_by_keys(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, RecordedAgent]]:
     """Return the record's recovery groups that list this agent's keys under any name, each with the agent's entry."""
     memberships = []
     for group in record.groups:
@@ -121,7 +121,7 @@ def _has_same_keys(agent: RecordedAgent, keys: AgentKeys) -> bool:
     )
 
 
-def release(
+def release_revision(
     record: Record, messages: dict[str, bytes], keys: AgentKeys, request: RecoveryRequest
 ) -> list[ReleasedShare]:
     """Return the agent's shares of one revision, encrypted to the recovery request's ephemeral key.
@@ -135,8 +135,8 @@ def release(
         OpenError, FormatError: Something other than a share was encrypted to the agent.
         ShareMismatch: The share does not match the record.
     """
-    require_same_facts(request, record)
-    memberships = places_of(record, keys)
+    require_matching_record(request, record)
+    memberships = find_memberships(record, keys)
     if not memberships:
         raise AgentUnknown(
             f"record {record.key_id[:16]}.../{record.number} does not name an agent {keys.name!r} with these keys"
@@ -153,13 +153,13 @@ def _release_share(
     request: RecoveryRequest,
 ) -> ReleasedShare:
     """Decrypt the agent's share in one recovery group, and encrypt it to the recovery request's ephemeral key."""
-    share = open_share(record, group, agent, messages, keys)
-    wrapped_key = _wrap_session_key(share, keys, request) if share.wrapped else b""
+    share = decrypt_share(record, group, agent, messages, keys)
+    wrapped_key = _reencrypt_session_key(share, keys, request) if share.wrapped else b""
     message = cms_seal.seal_to_public_key(share_text.dump(share), request.one_time_key)
     return ReleasedShare(group.name, record.sealed_key, message, wrapped_key)
 
 
-def open_share(
+def decrypt_share(
     record: Record, group: RecordedGroup, agent: RecordedAgent, messages: dict[str, bytes], keys: AgentKeys
 ) -> Share:
     """Decrypt the agent's own share, and verify it against the archive record.
@@ -180,15 +180,15 @@ def open_share(
             "vault's administrator"
         )
     if canonical.hash_bytes(message) != agent.share:
-        message = remove_layer(message, agent.share, keys)
+        message = remove_post_quantum_layer(message, agent.share, keys)
 
-    plaintext = cms_open.open_with_key(message, keys.encryption_key, agent.encryption_certificate)
+    plaintext = cms_open.decrypt_with_key(message, keys.encryption_key, agent.encryption_certificate)
     share = share_text.parse(plaintext)
     check_share(share, record, group, agent)
     return share
 
 
-def remove_layer(message: bytes, digest: str, keys: AgentKeys) -> bytes:
+def remove_post_quantum_layer(message: bytes, digest: str, keys: AgentKeys) -> bytes:
     """Return an encrypted share without its post-quantum (ML-KEM) layer, if it has one.
 
     Args:
@@ -197,7 +197,7 @@ def remove_layer(message: bytes, digest: str, keys: AgentKeys) -> bytes:
     # Imported here, because many archives have no such layer.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
 
-    if not post_quantum_layer_open.is_layer(message):
+    if not post_quantum_layer_open.has_layer(message):
         return message  # a foreign object; the caller's attempt to decrypt it reports what is wrong
     if keys.load_post_quantum_key is None:
         raise OptionError(
@@ -208,7 +208,7 @@ def remove_layer(message: bytes, digest: str, keys: AgentKeys) -> bytes:
     return post_quantum_layer_open.remove_layer(message, keys.load_post_quantum_key(), digest)
 
 
-def _wrap_session_key(share: Share, keys: AgentKeys, request: RecoveryRequest) -> bytes:
+def _reencrypt_session_key(share: Share, keys: AgentKeys, request: RecoveryRequest) -> bytes:
     """Return the session key of a key from a token, encrypted to the ephemeral key of the target token or host.
 
     Raises:
@@ -218,19 +218,19 @@ def _wrap_session_key(share: Share, keys: AgentKeys, request: RecoveryRequest) -
     # Imported here, because it is not needed for keys from files.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
-    if not request.into_token(share.key_id) and not keys.allow_file:
+    if not request.is_for_token(share.key_id) and not keys.allow_file:
         raise FileNotAllowed(
             f"key {share.key_id[:16]}... is from a token, where it was unreadable, but the request recovers it to a "
             "file: set allow_file: true only if your policy allows that, or ask for a request that recovers it to a "
             "token"
         )
-    session_key = wrapped_key_open.open_proven(share, keys.wrapping_key)
-    if request.into_token(share.key_id):
+    session_key = wrapped_key_open.decrypt_session_key(share, keys.wrapping_key)
+    if request.is_for_token(share.key_id):
         return wrapped_key_open.encrypt_to_token(session_key, request.token_key, request.token_key_hash)
     return cms_seal.seal_to_public_key(session_key, request.one_time_key)
 
 
-def add_layers(shares: Iterable[ReleasedShare], request: RecoveryRequest) -> list[ReleasedShare]:
+def add_post_quantum_layers(shares: Iterable[ReleasedShare], request: RecoveryRequest) -> list[ReleasedShare]:
     """Add a post-quantum encryption layer to released shares, if the recovery request has an ML-KEM key.
 
     Raises:
@@ -278,9 +278,9 @@ def release_all(
     for record in records:
         try:
             if _is_already_released(record, valid):
-                require_same_facts(request, record)
+                require_matching_record(request, record)
             else:
-                released.extend(release(record, messages, keys, request))
+                released.extend(release_revision(record, messages, keys, request))
             valid.append(record)
         except (RecoveryError, FormatError) as error:
             problems.append(error)

@@ -10,7 +10,7 @@ a key ID, and all its agents have keys of supported types. Accepted means well-f
 (_formats/record.py).
 
 Certificates are parsed only as DER, so another release of cryptography does not change what is accepted. If that
-library cannot load an agent's certificate, only this agent's votes are lost (``list_voiceless``).
+library cannot load an agent's certificate, only this agent's votes are lost (``list_unusable_agents``).
 """
 
 from __future__ import annotations
@@ -30,10 +30,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import could_agree
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import would_reach_quorum
 
-_CURVES = tuple(curve.word for curve in _algorithms.CURVES.values() if curve.for_agents)
-_SIGNING = tuple(row.word for row in _algorithms.BY_WORD.values() if row.for_agents and row.signature_scheme)
+_AGENT_CURVES = tuple(curve.name for curve in _algorithms.CURVES.values() if curve.for_agents)
+_AGENT_SIGNING_ALGORITHMS = tuple(
+    row.name for row in _algorithms.BY_NAME.values() if row.for_agents and row.signature_scheme
+)
 _MINIMUM_RSA_BITS = 2048
 
 
@@ -60,56 +62,56 @@ def check(revision: Record) -> None:
         public_key, parsed_der = certificate_parts.read_public_key(der)
         if identity.key_id(public_key) != revision.key_id or parsed_der != der:
             raise FormatError("record: a certificate cannot be read, or belongs to another key")
-    for agent in _read_agents(revision):
-        _read_key_id(agent.signing_certificate, _SIGNING)
-        if _read_key_id(agent.encryption_certificate, _CURVES) != agent.agent_id:
+    for agent in _list_agents(revision):
+        _read_agent_key_id(agent.signing_certificate, _AGENT_SIGNING_ALGORITHMS)
+        if _read_agent_key_id(agent.encryption_certificate, _AGENT_CURVES) != agent.agent_id:
             raise FormatError("record: an agent's ID is not the key ID of its encryption certificate")
 
 
 @lru_cache(maxsize=1024)  # every record lists the same few agents
-def _read_key_id(certificate: bytes, types: tuple[str, ...]) -> str:
+def _read_agent_key_id(certificate: bytes, types: tuple[str, ...]) -> str:
     """Return the key ID of an agent's certificate; raise FormatError unless its key is strong RSA or in ``types``."""
     public_key = identity.public_key_of_certificate(certificate)
-    algorithm = identity.algorithm_of(public_key)
+    algorithm = identity.read_algorithm_name(public_key)
     if algorithm not in types and not algorithm.startswith("rsa"):
         raise FormatError(f"record: no agent has a key of the type {algorithm}")
 
-    canonical = identity.make_canonical(public_key)  # in this form, an RSASSA-PSS key also reports its size
-    bits = re.fullmatch("rsa-([0-9]+)", identity.algorithm_of(canonical))
+    canonical = identity.canonicalize(public_key)  # in this form, an RSASSA-PSS key also reports its size
+    bits = re.fullmatch("rsa-([0-9]+)", identity.read_algorithm_name(canonical))
     if bits and int(bits[1]) < _MINIMUM_RSA_BITS:
         raise FormatError(f"record: an agent's RSA key has {bits[1]} bits; the minimum is {_MINIMUM_RSA_BITS}")
     return identity.key_id(canonical)
 
 
-def list_voiceless(revision: Record) -> list[str]:
+def list_unusable_agents(revision: Record) -> list[str]:
     """Return the names of the agents whose certificates cannot be loaded here, so that their votes do not count."""
-    return [agent.name for agent in _read_agents(revision) if not _has_voice(agent)]
+    return [agent.name for agent in _list_agents(revision) if not _has_loadable_certificates(agent)]
 
 
-def has_quorum(revision: Record) -> bool:
+def can_reach_quorum(revision: Record) -> bool:
     """Return whether any of the revision's recovery groups has enough agents with usable certificates for a quorum."""
     for group in revision.groups:
-        usable_agents = [agent for agent in group.agents if _has_voice(agent)]
-        if could_agree(group, usable_agents):
+        usable_agents = [agent for agent in group.agents if _has_loadable_certificates(agent)]
+        if would_reach_quorum(group, usable_agents):
             return True
     return False
 
 
-def _has_voice(agent: RecordedAgent) -> bool:
-    return _is_readable(agent.signing_certificate) and _is_readable(agent.encryption_certificate)
+def _has_loadable_certificates(agent: RecordedAgent) -> bool:
+    return _is_loadable(agent.signing_certificate) and _is_loadable(agent.encryption_certificate)
 
 
 @lru_cache(maxsize=1024)
-def _is_readable(certificate: bytes) -> bool:
+def _is_loadable(certificate: bytes) -> bool:
     """Return whether cryptography can load the certificate's public key."""
     try:
-        public_keys.load_of_certificate(certificate)
+        public_keys.load_from_certificate(certificate)
     except FormatError:
         return False
     return True
 
 
-def _read_agents(revision: Record) -> Iterator[RecordedAgent]:
+def _list_agents(revision: Record) -> Iterator[RecordedAgent]:
     for group in revision.groups:
         yield from group.agents
 

@@ -5,7 +5,7 @@
 """Find the predecessors of a rotated key: files whose names end in the first digits of their own key ID.
 
 A file that merely has such a name, for example a backup with a date, is not a predecessor: it is reported and left
-alone. So is a key that no rotation on this host has recorded as replaced (rotation_notes.py).
+alone. So is a key that no rotation on this host has recorded as replaced (replaced_keys.py).
 """
 
 from __future__ import annotations
@@ -19,24 +19,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem, PredecessorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, rotation_notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
 
 HOW_TO_REMOVE = (
     "To remove it, use private_key with state: absent, which refuses if it is the only copy of a decryption key"
 )
 
 
-def make_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) -> Iterator[PredecessorRow]:
+def build_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) -> Iterator[PredecessorRow]:
     """Yield a row for each earlier key of a key file.
 
     If no rotation on this host has recorded the replacement, ``replaced`` is None and a warning is added.
     """
-    replacement_times = rotation_notes.read(state_dir, path)
-    for old_path, base_path in rotation_files.list_olds(item):
-        facts = _read_facts(old_path, item["passphrase"])
-        if facts is None or old_path != rotation_files.old_of(base_path, facts.key_id):
+    replacement_times = replaced_keys.read(state_dir, path)
+    for old_path, base_path in rotation_files.list_predecessor_candidates(item):
+        facts = _try_read_facts(old_path, item["passphrase"])
+        if facts is None or old_path != rotation_files.build_predecessor_name(base_path, facts.key_id):
             warnings.append(
-                f"{old_path}: it is named like an old key of {path}, but {_describe(facts)}; it is left alone"
+                f"{old_path}: it is named like an old key of {path}, but {_explain_mismatch(facts)}; it is left alone"
             )
             continue
 
@@ -49,8 +49,8 @@ def make_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) -> 
             "key_id": facts.key_id,
             "replaced": replacement_times.get(facts.key_id),
             "signs": inspect_removal(facts, old_path, item, state_dir).reason is None,
-            "archived": read_sealed_key(facts, state_dir),
-            "modified": rotation_files.read_modified(old_path),
+            "archived": read_sealed_key_digest(facts, state_dir),
+            "modified": rotation_files.read_modification_time(old_path),
         }
 
 
@@ -76,7 +76,7 @@ def inspect_removal(facts: KeyFacts, key_location: str, item: KeyItem, state_dir
         return key_removal.Removal(key_location, facts.key_id, str(error), None, is_signing_key=False, is_waived=False)
 
 
-def read_sealed_key(facts: KeyFacts | None, state_dir: str) -> str | None:
+def read_sealed_key_digest(facts: KeyFacts | None, state_dir: str) -> str | None:
     """Return the digest of the sealed key in this host's archive receipt, or None without a valid receipt.
 
     The digest distinguishes this host's archive record from records that others have written for the same key.
@@ -90,7 +90,7 @@ def read_sealed_key(facts: KeyFacts | None, state_dir: str) -> str | None:
     return receipt.sealed_key if receipt else None
 
 
-def _read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
+def _try_read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
     """Return the public facts of a key file; None if it is not a file, is not a key, or has another passphrase."""
     try:
         return read_facts(path, passphrase)
@@ -98,7 +98,7 @@ def _read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
         return None
 
 
-def _describe(facts: KeyFacts | None) -> str:
+def _explain_mismatch(facts: KeyFacts | None) -> str:
     """Explain why a file that is named like an old key is not that key."""
     if facts is None:
         return "no key can be read from it"

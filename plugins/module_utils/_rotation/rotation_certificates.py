@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 
 #: A PEM block that TLS libraries load: no indentation, no byte order mark, lines of ordinary length.
-_PLAIN = re.compile(
+_PLAIN_PEM_BLOCK = re.compile(
     rb"^-----BEGIN CERTIFICATE-----\r?\n(?:[A-Za-z0-9+/=]{1,76}\r?\n)+-----END CERTIFICATE-----\r?$", re.MULTILINE
 )
 
@@ -45,9 +45,9 @@ class SwitchItem(KeyItem, total=False):
     verdict: CertificateVerdict
 
 
-def locate_next(item: KeyItem) -> str:
+def get_successor_path(item: KeyItem) -> str:
     """Return the path at which the successor key's certificate is expected."""
-    return rotation_files.next_of(rotation_files.aside(item, "certificate"))
+    return rotation_files.build_successor_name(rotation_files.build_base_path(item, "certificate"))
 
 
 def find_problem(item: KeyItem) -> str | None:
@@ -57,7 +57,7 @@ def find_problem(item: KeyItem) -> str | None:
     """
     if not item["certificate"]:
         return None
-    path = locate_next(item)
+    path = get_successor_path(item)
     certificate_file = certificate_files.read(path)
     if certificate_file is None:
         return f"{path}: there is no certificate"
@@ -70,52 +70,52 @@ def find_problem(item: KeyItem) -> str | None:
     return verdict.get("problem")
 
 
-def describe_next(item: KeyItem, key_id: str) -> NextCertificate:
+def describe_successor(item: KeyItem, key_id: str) -> NextCertificate:
     """Return the successor key's certificate chain and CSR, for the controller to validate."""
-    path = locate_next(item)
-    ca_reply = certificate_files.read_reply(path)
+    path = get_successor_path(item)
+    ca_reply = certificate_files.read_ca_reply(path)
     if ca_reply is None:
         problem = f"{path}: there is no certificate"
         return NextCertificate(certificate="", digest="", request="", unused="", problem=problem)
-    chain = ca_reply.keep_path(key_id)
+    chain = ca_reply.select_chain(key_id)
 
     csr_file = None
     if item["request"]:
-        csr_path = rotation_files.next_of(rotation_files.aside(item, "request"))
+        csr_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, "request"))
         csr_file = certificate_files.read(csr_path)
 
     problem = chain.problem
-    if not problem and not _is_plain(chain) and pem.names_private_key(chain.file.content):
+    if not problem and not _is_plain_pem(chain) and pem.has_private_key_label(chain.file.content):
         problem = f"{path}: it needs reordering or conversion, which is not done because it also holds a private key"
     return {
         "certificate": chain.text,
         "request": csr_file.text if csr_file else "",
         "digest": chain.digest,
         "problem": problem,
-        "unused": ca_replies.name_unused(ca_reply.parts, chain.parts),
+        "unused": ca_replies.format_unused_subjects(ca_reply.parts, chain.parts),
     }
 
 
-def convert_next(item: KeyItem, key_id: str) -> None:
+def convert_successor(item: KeyItem, key_id: str) -> None:
     """Rewrite the successor key's certificate as PEM with its chain, or as DER if the current certificate is DER."""
     if not item["certificate"]:
         return
-    path = locate_next(item)
-    ca_reply = certificate_files.read_reply(path)
+    path = get_successor_path(item)
+    ca_reply = certificate_files.read_ca_reply(path)
     if ca_reply is None:
         return
-    chain = ca_reply.keep_path(key_id)
+    chain = ca_reply.select_chain(key_id)
 
     if _is_der(certificate_files.read(item["certificate"])):
         if _is_der(chain):
             return
         content = chain.parts[0].der
     else:
-        if _is_plain(chain):
+        if _is_plain_pem(chain):
             return
         content = chain.text.encode()
 
-    protection = safe_files.choose_next_protection(chain.file, None, None, None)
+    protection = safe_files.choose_replacement_protection(chain.file, None, None, None)
     safe_files.replace(safe_files.NewFile(path, content, **protection))
 
 
@@ -146,21 +146,23 @@ def _read_current(item: KeyItem) -> CertificateFile | None:
     return certificate_files.read(item["certificate"], item["passphrase"])
 
 
-def bundle_next(item: KeyItem, old_key_id: str) -> None:
+def bundle_successor(item: KeyItem, old_key_id: str) -> None:
     """Combine the successor key and its certificate in the current file's format; save the old certificate as PEM."""
-    next_key_path = rotation_files.next_of(rotation_files.aside(item, "key"))
+    next_key_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, "key"))
     passphrase = item["passphrase"]
     old_bundle = certificate_files.read(item["key"], passphrase)
-    new_chain = certificate_files.read(locate_next(item))
+    new_chain = certificate_files.read(get_successor_path(item))
     new_key = safe_files.read_existing(next_key_path)
     if old_bundle is None or new_chain is None or new_key is None:
         raise FileError(f"{item['key']}: another process has removed a file of its rotation; run again")
 
     with path_in_errors(item["key"]):
         certificates = [certificate.der for certificate in new_chain.certificates]
-        content = key_bundles.compose(old_bundle.file.content, new_key.content, certificates, passphrase)
+        content = key_bundles.replace_contents(old_bundle.file.content, new_key.content, certificates, passphrase)
     if old_bundle.certificates:
-        old_certificate_path = rotation_files.old_of(rotation_files.aside(item, "certificate"), old_key_id)
+        old_certificate_path = rotation_files.build_predecessor_name(
+            rotation_files.build_base_path(item, "certificate"), old_key_id
+        )
         safe_files.replace(safe_files.NewFile(old_certificate_path, old_bundle.text.encode(), 0o644))
     safe_files.replace_all([safe_files.NewFile(next_key_path, content)], [new_key])
 
@@ -170,21 +172,21 @@ def warn_of_dropped_names(item: KeyItem) -> list[str]:
     old = _read_current(item)
     if old is None:
         return []
-    new = certificate_files.read(locate_next(item))
+    new = certificate_files.read(get_successor_path(item))
     if new is None or not old.certificates or not new.certificates:
         return []
     # Not at the top: most runs switch no key.
     from cryptography import x509
 
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import alternatives_of
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import list_alt_names
 
     try:
-        old_names = set(alternatives_of(x509.load_der_x509_certificate(old.certificates[0].der)))
-        new_names = set(alternatives_of(x509.load_der_x509_certificate(new.certificates[0].der)))
+        old_names = set(list_alt_names(x509.load_der_x509_certificate(old.certificates[0].der)))
+        new_names = set(list_alt_names(x509.load_der_x509_certificate(new.certificates[0].der)))
     except (ValueError, FormatError, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
         return [f"{item['certificate']}: its names cannot be compared with those of its successor"]
 
-    dropped = describe.make_printable(", ".join(sorted(old_names - new_names)))
+    dropped = describe.escape_for_display(", ".join(sorted(old_names - new_names)))
     if not dropped:
         return []
     return [f"{item['certificate']}: the new certificate lacks {dropped}, which the old one had"]
@@ -193,12 +195,12 @@ def warn_of_dropped_names(item: KeyItem) -> list[str]:
 def has_challenge_password(path: str) -> bool:
     """Return whether the file holds a CSR with a challenge password."""
     csr_file = certificate_files.read(path)
-    return csr_file is not None and any(part.has_secret for part in csr_file.parts)
+    return csr_file is not None and any(part.has_challenge_password for part in csr_file.parts)
 
 
-def _is_plain(chain: CertificateFile) -> bool:
+def _is_plain_pem(chain: CertificateFile) -> bool:
     """Return whether the file holds exactly the chain's certificates, in order, as PEM that TLS libraries load."""
-    actual = [_remove_whitespace(block) for block in _PLAIN.findall(chain.file.content)]
+    actual = [_remove_whitespace(block) for block in _PLAIN_PEM_BLOCK.findall(chain.file.content)]
     expected = [_remove_whitespace(pem.write("CERTIFICATE", part.der)) for part in chain.parts]
     return actual == expected
 

@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 
 _FORMAT = "keyops-rotation/1"
 _FIELDS = {"key": str, "key_id": str, "old_key_id": str}
-_OLD = re.compile(r"[0-9a-f]{16}")
+_SHORT_KEY_ID = re.compile(r"[0-9a-f]{16}")
 
 
 #: The options of an item that name a file.
@@ -61,7 +61,7 @@ class RotationPaths(KeyPaths):
 
 
 @dataclass(frozen=True)
-class Begun:
+class PendingSwitch:
     """A switch to the successor ``key_id`` that has started; the fields are stored by name."""
 
     key: str
@@ -69,12 +69,12 @@ class Begun:
     old_key_id: str
 
 
-def next_of(path: str) -> str:
+def build_successor_name(path: str) -> str:
     """Return the path or token label that a successor has until it is activated."""
     return f"{path}.next"
 
 
-def old_of(path: str, key_id: str) -> str:
+def build_predecessor_name(path: str, key_id: str) -> str:
     """Return the path or token label under which a replaced key, or its certificate or CSR, is kept."""
     return f"{path}.{key_id[:16]}"
 
@@ -85,10 +85,10 @@ def get_path(item: KeyPaths, option: FileOption) -> str:
     return paths[option]
 
 
-def aside(item: KeyPaths, option: FileOption) -> str:
+def build_base_path(item: KeyPaths, option: FileOption) -> str:
     """Return the path to which the suffixes for the successor and the predecessors of a file are appended."""
     path = os.path.normpath(get_path(item, option))
-    if option == "certificate" and key_bundles.is_wanted(item):
+    if option == "certificate" and key_bundles.is_requested(item):
         path += ".crt"
     rotation_dir = item.get("rotation_dir")
     if not rotation_dir:
@@ -97,10 +97,10 @@ def aside(item: KeyPaths, option: FileOption) -> str:
     return os.path.join(os.path.normpath(rotation_dir), f"{os.path.basename(parent)}_{name}")
 
 
-def list_public(item: RotationPaths) -> list[FileOption]:
+def list_public_file_options(item: RotationPaths) -> list[FileOption]:
     """Return which of the options ``certificate`` and ``request`` name a separate file."""
     options: list[FileOption] = []
-    if item["certificate"] and not key_bundles.is_wanted(item):
+    if item["certificate"] and not key_bundles.is_requested(item):
         options.append("certificate")
     if item["request"]:
         options.append("request")
@@ -119,7 +119,7 @@ def list_old_public_files(item: KeyPaths, key_id: str) -> list[str]:
     for variant in variants:
         for option in options:
             if members.get(option):
-                paths.append(old_of(aside(variant, option), key_id))
+                paths.append(build_predecessor_name(build_base_path(variant, option), key_id))
     return paths
 
 
@@ -134,12 +134,12 @@ def check_directories(items: Sequence[RotationPaths]) -> None:
         if not os.path.isabs(directory) or not os.path.isdir(existing):
             raise OptionError(f"rotation_dir: {directory} is not the absolute path of a directory whose parent exists")
 
-        options = list_public(item)
+        options = list_public_file_options(item)
         if os.path.isabs(item["key"]):
             options.append("key")
         for option in options:
             path = get_path(item, option)
-            first_path = paths_by_base.setdefault(aside(item, option), path)
+            first_path = paths_by_base.setdefault(build_base_path(item, option), path)
             if first_path != path:
                 raise OptionError(f"rotation_dir: {path} and {first_path} need different directories")
             if os.path.lexists(path) and os.stat(os.path.dirname(path)).st_dev != os.stat(existing).st_dev:
@@ -149,24 +149,24 @@ def check_directories(items: Sequence[RotationPaths]) -> None:
                 )
 
 
-def list_olds(item: KeyPaths) -> list[tuple[str, str]]:
+def list_predecessor_candidates(item: KeyPaths) -> list[tuple[str, str]]:
     """Return the paths that are named like replaced keys, each with its path without the suffix.
 
     predecessors.py checks which of these files really are replaced keys.
     """
     base_paths = [os.path.normpath(item["key"])]
-    rotation_path = aside(item, "key")
+    rotation_path = build_base_path(item, "key")
     if rotation_path not in base_paths:
         base_paths.append(rotation_path)
 
     candidates = []
     for base_path in base_paths:
-        for path in _list_olds(base_path):
+        for path in _list_suffixed_files(base_path):
             candidates.append((path, base_path))
     return candidates
 
 
-def _list_olds(path: str) -> list[str]:
+def _list_suffixed_files(path: str) -> list[str]:
     """Return the existing paths that consist of ``path``, a dot and 16 hex digits."""
     directory, name = os.path.split(path)
     try:
@@ -179,24 +179,24 @@ def _list_olds(path: str) -> list[str]:
     prefix = f"{name}."
     paths = []
     for entry in sorted(entries):
-        if entry.startswith(prefix) and _OLD.fullmatch(entry[len(prefix) :]):
+        if entry.startswith(prefix) and _SHORT_KEY_ID.fullmatch(entry[len(prefix) :]):
             paths.append(os.path.join(directory, entry))
     return paths
 
 
-def read_modified(path: str) -> str:
+def read_modification_time(path: str) -> str:
     """Return the file's modification time in UTC."""
     timestamp = os.stat(path, follow_symlinks=False).st_mtime
-    return times.write_time(datetime.datetime.fromtimestamp(timestamp, datetime.timezone.utc))
+    return times.format_time(datetime.datetime.fromtimestamp(timestamp, datetime.timezone.utc))
 
 
-def read_begun(state_dir: str, path: str) -> Begun | None:
+def read_pending_switch(state_dir: str, path: str) -> PendingSwitch | None:
     """Return the unfinished switch from the key at this path to its successor, or None.
 
     Raises:
         StateError: The state file is damaged.
     """
-    state_path = _find_place(state_dir, path)
+    state_path = _get_state_file_path(state_dir, path)
     state_file = safe_files.read_existing(state_path)
     if state_file is None:
         return None
@@ -204,33 +204,33 @@ def read_begun(state_dir: str, path: str) -> Begun | None:
         value = canonical.load_object(state_file.content, _FORMAT, _FIELDS)
         if value["key"] != path:
             raise FormatError("it belongs to another key")
-        return Begun(path, check_digest(value["key_id"]), check_digest(value["old_key_id"]))
+        return PendingSwitch(path, check_digest(value["key_id"]), check_digest(value["old_key_id"]))
     except FormatError as error:
         raise StateError(f"{state_path} is damaged ({error}): remove it, reload the services, and run again") from error
 
 
-def write_begun(state_dir: str, pending: Begun) -> None:
+def write_pending_switch(state_dir: str, pending: PendingSwitch) -> None:
     """Record durably that the switch to a successor key has started."""
-    state_path = _find_place(state_dir, pending.key)
-    safe_files.make_private_folder(os.path.dirname(state_path))
+    state_path = _get_state_file_path(state_dir, pending.key)
+    safe_files.create_private_directory(os.path.dirname(state_path))
     content = canonical.dumps({"format": _FORMAT, **asdict(pending)})
     safe_files.replace(safe_files.NewFile(state_path, content))
 
 
-def forget(state_dir: str, path: str) -> None:
+def remove_pending_switch(state_dir: str, path: str) -> None:
     """Remove the record of a switch to a successor key, after the services have been notified."""
-    safe_files.remove(_find_place(state_dir, path))
+    safe_files.remove(_get_state_file_path(state_dir, path))
 
 
 @contextmanager
-def _open_both(path: str, new_path: str) -> Iterator[tuple[int, int]]:
+def _open_directories(path: str, new_path: str) -> Iterator[tuple[int, int]]:
     """Yield descriptors of the directories of both paths, and sync the directories afterwards."""
     source_directory = os.path.dirname(path)
     target_directory = os.path.dirname(new_path)
-    safe_directories.make_missing(target_directory)
+    safe_directories.create_if_missing(target_directory)
     with (
-        safe_directories.opened(source_directory, to_write=True) as source,
-        safe_directories.opened(target_directory, to_write=True) as target,
+        safe_directories.open_directory(source_directory, for_writing=True) as source,
+        safe_directories.open_directory(target_directory, for_writing=True) as target,
     ):
         try:
             yield source, target
@@ -241,7 +241,7 @@ def _open_both(path: str, new_path: str) -> Iterator[tuple[int, int]]:
             raise safe_directories.explain_error(error, path) from error
 
 
-def keep(path: str, new_path: str) -> None:
+def create_hard_link(path: str, new_path: str) -> None:
     """Create a durable hard link to a file. An existing file at ``new_path`` must be the same file, or a copy.
 
     There is a copy if a restore from backup has brought back a file that an earlier rotation had replaced.
@@ -251,12 +251,12 @@ def keep(path: str, new_path: str) -> None:
     """
     name = os.path.basename(path)
     new_name = os.path.basename(new_path)
-    with _open_both(path, new_path) as (source, target):
+    with _open_directories(path, new_path) as (source, target):
         try:
             os.link(name, new_name, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
         except FileExistsError as error:
-            status = _read_status(name, source)
-            other_status = _read_status(new_name, target)
+            status = _lstat_in_directory(name, source)
+            other_status = _lstat_in_directory(new_name, target)
             if os.path.samestat(status, other_status):
                 return
             are_regular = stat.S_ISREG(status.st_mode) and stat.S_ISREG(other_status.st_mode)
@@ -269,30 +269,30 @@ def keep(path: str, new_path: str) -> None:
             os.link(name, new_name, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
 
 
-def keep_public(item: RotationPaths, old_key_id: str) -> None:
+def preserve_public_files(item: RotationPaths, old_key_id: str) -> None:
     """Link the current certificate and CSR to the paths at which they are kept after the rotation."""
-    for option in list_public(item):
+    for option in list_public_file_options(item):
         path = get_path(item, option)
         if os.path.lexists(path):
-            keep(path, old_of(aside(item, option), old_key_id))
+            create_hard_link(path, build_predecessor_name(build_base_path(item, option), old_key_id))
 
 
-def move_public(item: RotationPaths) -> None:
+def activate_public_files(item: RotationPaths) -> None:
     """Move the successor key's certificate and CSR to their final paths, unless that is done already."""
-    for option in list_public(item):
-        next_path = next_of(aside(item, option))
+    for option in list_public_file_options(item):
+        next_path = build_successor_name(build_base_path(item, option))
         if os.path.lexists(next_path):
             move(next_path, get_path(item, option))
-    if key_bundles.is_wanted(item):
-        safe_files.remove(next_of(aside(item, "certificate")))
+    if key_bundles.is_requested(item):
+        safe_files.remove(build_successor_name(build_base_path(item, "certificate")))
 
 
-def is_ours(file: safe_files.ExistingFile) -> bool:
+def may_change_attributes(file: safe_files.ExistingFile) -> bool:
     """Return whether this process may change the file's mode and owner, and the file has no other hard link."""
     return file.links == 1 and os.geteuid() in (0, file.uid)
 
 
-def protect_next(path: str, next_path: str) -> None:
+def copy_attributes(path: str, next_path: str) -> None:
     """Give a new certificate or CSR the old file's mode, owner, group and extended attributes.
 
     Symbolic links have none. Another user's file is left unchanged, since its content is public.
@@ -301,26 +301,26 @@ def protect_next(path: str, next_path: str) -> None:
         return
     old = safe_files.read_existing(path)
     new = safe_files.read_existing(next_path)
-    if old is not None and new is not None and is_ours(new):
-        protection = safe_files.choose_next_protection(old, None, None, None)
-        safe_files.set_attributes(new, **protection, like=path)
+    if old is not None and new is not None and may_change_attributes(new):
+        protection = safe_files.choose_replacement_protection(old, None, None, None)
+        safe_files.set_attributes(new, **protection, extended_attributes_from=path)
 
 
 def move(path: str, new_path: str) -> None:
     """Rename a file atomically and durably, replacing any file at ``new_path``."""
-    with _open_both(path, new_path) as (source, target):
+    with _open_directories(path, new_path) as (source, target):
         os.rename(os.path.basename(path), os.path.basename(new_path), src_dir_fd=source, dst_dir_fd=target)
 
 
-def _read_status(name: str, directory: int) -> os.stat_result:
+def _lstat_in_directory(name: str, directory: int) -> os.stat_result:
     return os.stat(name, dir_fd=directory, follow_symlinks=False)
 
 
-def note_name(path: str) -> str:
+def build_state_file_name(path: str) -> str:
     """Return the name of a state file about the key at this path."""
     digest = hashlib.sha256(os.fsencode(path)).hexdigest()
     return f"{digest[:32]}.json"
 
 
-def _find_place(state_dir: str, path: str) -> str:
-    return os.path.join(state_dir, "rotations", note_name(path))
+def _get_state_file_path(state_dir: str, path: str) -> str:
+    return os.path.join(state_dir, "rotations", build_state_file_name(path))

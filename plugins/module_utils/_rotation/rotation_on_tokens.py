@@ -25,20 +25,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    Asked,
     OpenToken,
     OpenTokens,
-    named,
+    RequestedKey,
+    key_in_errors,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_halves
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     predecessors,
+    replaced_keys,
     rotation_certificates,
     rotation_files,
-    rotation_notes,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     key_pairs,
@@ -50,85 +50,89 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
-_UNKNOWN = "1970-01-01T00:00:00Z"
-_ENCRYPTING = ("decrypt", "unwrap", "derive")
+_UNKNOWN_TIME = "1970-01-01T00:00:00Z"
+_DECRYPTION_ATTRIBUTES = ("decrypt", "unwrap", "derive")
 
 
 @dataclass(frozen=True)
-class _Key:
+class _ObservedKey:
     """One item of ``keys``, and the private keys that the token has for it.
 
     Attributes:
         token: None if the token is missing in check mode.
-        now: The key in use.
-        coming: Its successor.
-        olds: The keys that are labelled like predecessors.
-        begun: The recorded switch that has not been announced yet.
+        current: The key in use.
+        successor: Its successor.
+        old_keys: The keys that are labelled like predecessors.
+        pending_switch: The recorded switch that has not been announced yet.
         problem: Why the successor cannot be activated yet.
     """
 
     item: protocol.KeyItem = field(repr=False)
     label: str
     token: OpenToken | None
-    now: TokenObject | None = None
-    coming: TokenObject | None = None
-    olds: tuple[TokenObject, ...] = ()
-    begun: rotation_files.Begun | None = None
+    current: TokenObject | None = None
+    successor: TokenObject | None = None
+    old_keys: tuple[TokenObject, ...] = ()
+    pending_switch: rotation_files.PendingSwitch | None = None
     problem: str | None = None
 
     @property
-    def text(self) -> str:
+    def location(self) -> str:
         """The key's PKCS#11 URI."""
         return str(self.item["key"])
 
     @property
     def switched(self) -> bool:
         """Whether the successor already has the key's label, but the rotation is not finished."""
-        return self.begun is not None and self.now is not None and self.begun.key_id == self.now.key_id
+        return (
+            self.pending_switch is not None
+            and self.current is not None
+            and self.pending_switch.key_id == self.current.key_id
+        )
 
     @property
     def state(self) -> str:
         """The state of the rotation, as the modules return it."""
         if self.switched:
             return "switched"
-        if self.coming is not None:
+        if self.successor is not None:
             return "waiting" if self.problem else "ready"
-        return "current" if self.now else "missing"
+        return "current" if self.current else "missing"
 
 
 def run(
     items: Sequence[protocol.KeyItem], task: HostTask[protocol.RotationOptions], state_dir: str, warnings: list[str]
-) -> Sequence[protocol.LookRow | protocol.Row]:
+) -> Sequence[protocol.InspectionRow | protocol.Row]:
     """Run one rotation step (see _tasks/key_rotation.py) for keys on tokens, and return a row for each key."""
     requested = [_read_item(item) for item in items]
-    with OpenTokens(requested, lock_folder(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
+    with OpenTokens(requested, choose_lock_directory(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
         for token in tokens.all:
-            token.survey(in_full=True)
-            _set_aside_parts(token, removes=task.step == protocol.SWITCH.name)
+            token.read_objects(in_full=True)
+            _exclude_partial_keys(token, removes=task.step == protocol.SWITCH.name)
         keys = []
         for item in items:
-            with named(item["key"]):
-                keys.append(_look(item, tokens.of(item["key"]), state_dir))
+            with key_in_errors(item["key"]):
+                keys.append(_inspect_key(item, tokens.get_token(item["key"]), state_dir))
 
-        if task.step == protocol.LOOK.name:
-            return [_make_row(key, state_dir, warnings) for key in keys]
+        if task.step == protocol.INSPECT.name:
+            return [_build_inspection_row(key, state_dir, warnings) for key in keys]
         if task.step == protocol.SWITCH.name:
             for key in keys:
                 _check_may_switch(key, state_dir, task.read_relay(protocol.SWITCH)["confirmed"])
             return [_switch(key, state_dir) for key in keys]
         request = task.read_relay(protocol.ANNOUNCED)
-        return [_finish(key, state_dir, request["recorded"], warnings) for key in keys]
+        return [_finish_rotation(key, state_dir, request["recorded"], warnings) for key in keys]
 
 
-def _set_aside_parts(token: OpenToken, removes: bool) -> None:
+def _exclude_partial_keys(token: OpenToken, removes: bool) -> None:
     """Drop partly written private keys from ``token.objects``, and destroy them if ``removes`` is true.
 
     A killed switch can leave such objects on SoftHSM. They are not keys, and must not be used.
     """
-    prefixes = tuple(f"{key.uri.label}." for key in token.asked)
+    prefixes = tuple(f"{key.uri.label}." for key in token.requested_keys)
     partial_keys = []
     for token_object in token.objects:
-        if leftovers.is_part(token_object) and f"{token_object.label}.".startswith(prefixes):
+        if leftovers.is_partial_key(token_object) and f"{token_object.label}.".startswith(prefixes):
             partial_keys.append(token_object)
 
     token.objects = [token_object for token_object in token.objects if token_object not in partial_keys]
@@ -137,42 +141,46 @@ def _set_aside_parts(token: OpenToken, removes: bool) -> None:
             key_pairs.destroy_object(partial_key)
 
 
-def _read_item(item: protocol.KeyItem) -> Asked:
+def _read_item(item: protocol.KeyItem) -> RequestedKey:
     """Validate an item of ``keys`` that names a key on a token, and return the key's URI and PIN."""
-    with named(item["key"]):
+    with key_in_errors(item["key"]):
         if item["passphrase"] is not None:
             raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
         key_uri = reference.parse(item["key"]).uri
         if key_uri.label is None or key_uri.object_id is not None:
             raise OptionError("key: identify a key to rotate by object= alone, because its successor has another ID")
-        return Asked(item["key"], key_uri, session.choose_pin(item.get("pin"), key_uri))
+        return RequestedKey(item["key"], key_uri, session.choose_pin(item.get("pin"), key_uri))
 
 
-def _look(item: protocol.KeyItem, token: OpenToken | None, state_dir: str) -> _Key:
+def _inspect_key(item: protocol.KeyItem, token: OpenToken | None, state_dir: str) -> _ObservedKey:
     """Find an item's current key, successor and predecessors on the token."""
     label = str(reference.parse(item["key"]).uri.label)
     if token is None:
-        return _Key(item, label, None)
+        return _ObservedKey(item, label, None)
 
-    pending = rotation_files.read_begun(state_dir, item["key"])
+    pending = rotation_files.read_pending_switch(state_dir, item["key"])
     current = _find_current_key(token, label, pending)
-    successors = token.private(rotation_files.next_of(label))
+    successors = token.list_private_keys(rotation_files.build_successor_name(label))
     successor = successors[0] if successors else None
     if successor is not None and current is not None and successor.key_id == current.key_id:
         successor = None  # an interrupted switch has left this copy
 
     old_keys = []
     for key in token.objects:
-        if key.kind == "private_key" and key.key_id and key.label == rotation_files.old_of(label, key.key_id):
+        if (
+            key.kind == "private_key"
+            and key.key_id
+            and key.label == rotation_files.build_predecessor_name(label, key.key_id)
+        ):
             old_keys.append(key)
 
     problem = _find_problem(item, token, current, successor, state_dir)
-    return _Key(item, label, token, current, successor, tuple(old_keys), pending, problem)
+    return _ObservedKey(item, label, token, current, successor, tuple(old_keys), pending, problem)
 
 
-def _find_current_key(token: OpenToken, label: str, pending: rotation_files.Begun | None) -> TokenObject | None:
+def _find_current_key(token: OpenToken, label: str, pending: rotation_files.PendingSwitch | None) -> TokenObject | None:
     """Return the private key that is in use under a label; raise KeyExists if that is ambiguous."""
-    keys = token.private(label)
+    keys = token.list_private_keys(label)
     if pending is not None and len(keys) > 1:  # a run was killed while the old and the new key had the label
         new_keys = [key for key in keys if key.key_id == pending.key_id]
         if new_keys:
@@ -193,11 +201,11 @@ def _find_problem(
         return None
     problem = rotation_certificates.find_problem(item)
     if not problem:
-        problem = renaming.find_obstacle(successor, token.copies)
+        problem = renaming.find_obstacle(successor, token.can_copy_objects)
     if problem or current is None:
         return problem
 
-    obstacle = renaming.find_obstacle(current, token.copies)
+    obstacle = renaming.find_obstacle(current, token.can_copy_objects)
     if obstacle is None or not _only_signs(current):
         return obstacle
 
@@ -212,27 +220,27 @@ def _find_problem(
 
 def _inspect_replaced(item: protocol.KeyItem, old: TokenObject, state_dir: str) -> key_removal.Removal:
     """Evaluate whether an old key may be destroyed at once, without a retention period."""
-    removal = predecessors.inspect_removal(token_facts.facts_of(old), item["key"], item, state_dir)
+    removal = predecessors.inspect_removal(token_facts.read_facts(old), item["key"], item, state_dir)
     return replace(removal, is_waived=item["destroy_unarchived"])
 
 
 def _is_signing_key(item: protocol.KeyItem, old: TokenObject, state_dir: str) -> bool:
     """Return whether the key's attributes and all other usage evidence rule out that it has encrypted data."""
-    removal = predecessors.inspect_removal(token_facts.facts_of(old), item["key"], item, state_dir)
+    removal = predecessors.inspect_removal(token_facts.read_facts(old), item["key"], item, state_dir)
     return _only_signs(old) and removal.reason is None
 
 
 def _destroy(removal: key_removal.Removal, pair: Pair) -> None:
     """Destroy a key pair; raise NotArchivedRefused if it would first need a confirmed archive."""
     permit = key_removal.authorize(removal, confirmed={})
-    key_removal.destroy_on_token(permit, token_facts.facts_of(pair.private), pair)
+    key_removal.destroy_on_token(permit, token_facts.read_facts(pair.private), pair)
 
 
 def _only_signs(key: TokenObject) -> bool:
     """Return whether the key's PKCS#11 attributes allow only signing, and cannot be modified."""
     is_unmodifiable = key.attributes.get("modifiable") is False
     can_sign = bool(key.attributes.get("sign"))
-    can_decrypt = any(key.attributes.get(name, True) for name in _ENCRYPTING)
+    can_decrypt = any(key.attributes.get(name, True) for name in _DECRYPTION_ATTRIBUTES)
     return is_unmodifiable and can_sign and not can_decrypt
 
 
@@ -241,15 +249,15 @@ def _may_encrypt(key: TokenObject) -> bool:
     return not token_facts.may_sign(key.attributes)
 
 
-def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRow:
+def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.InspectionRow:
     """Describe a key, its successor and its predecessors for the controller."""
-    current = token_facts.facts_of(key.now) if key.now else None
+    current = token_facts.read_facts(key.current) if key.current else None
     successor = None
     next_receipt = None
-    if key.coming:
-        successor = token_facts.facts_of(key.coming)
+    if key.successor:
+        successor = token_facts.read_facts(key.successor)
         next_receipt = _receipts.read_receipt(state_dir, successor.key_id)
-    replacement_times = rotation_notes.read(state_dir, key.text)
+    replacement_times = replaced_keys.read(state_dir, key.location)
 
     key_id = None
     algorithm = None
@@ -258,37 +266,37 @@ def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRo
     if current:
         key_id = current.key_id
         algorithm = current.algorithm
-        modified = max(replacement_times.values(), default=_UNKNOWN)
+        modified = max(replacement_times.values(), default=_UNKNOWN_TIME)
         if current.bound_usage in NONSIGNING:
             usage = current.bound_usage
 
     return {
-        "key": key.text,
-        "next": uri.rename(key.text, rotation_files.next_of(key.label)),
+        "key": key.location,
+        "next": uri.rename(key.location, rotation_files.build_successor_name(key.label)),
         "state": key.state,
         "problem": key.problem,
-        "archived": predecessors.read_sealed_key(current, state_dir),
+        "archived": predecessors.read_sealed_key_digest(current, state_dir),
         "key_id": key_id,
         "algorithm": algorithm,
         "usage": usage,
         "modified": modified,
         **rotation_certificates.describe_current(key.item, key_id, state_dir),
         "foreign": False,
-        "begun": key.begun is not None,
-        "old_key_id": key.begun.old_key_id if key.begun and key.switched else None,
+        "begun": key.pending_switch is not None,
+        "old_key_id": key.pending_switch.old_key_id if key.pending_switch and key.switched else None,
         "next_key_id": successor.key_id if successor else None,
         "next_archived": next_receipt.sealed_key if next_receipt else None,
-        "needs_archive": bool(key.coming and key.item["archive"] and _may_encrypt(key.coming)),
-        "old": [_make_old_row(key, old, replacement_times, state_dir, warnings) for old in key.olds],
+        "needs_archive": bool(key.successor and key.item["archive"] and _may_encrypt(key.successor)),
+        "old": [_build_predecessor_row(key, old, replacement_times, state_dir, warnings) for old in key.old_keys],
     }
 
 
-def _make_old_row(
-    key: _Key, old: TokenObject, replacement_times: dict[str, str], state_dir: str, warnings: list[str]
+def _build_predecessor_row(
+    key: _ObservedKey, old: TokenObject, replacement_times: dict[str, str], state_dir: str, warnings: list[str]
 ) -> protocol.PredecessorRow:
     """Describe an old key for the controller, and warn if no rotation on this host has recorded its replacement."""
-    facts = token_facts.facts_of(old)
-    old_uri = uri.rename(key.text, old.label)
+    facts = token_facts.read_facts(old)
+    old_uri = uri.rename(key.location, old.label)
     if facts.key_id not in replacement_times:
         warnings.append(
             f"{old_uri}: this host has no record that a rotation replaced it, so it is kept. "
@@ -299,88 +307,92 @@ def _make_old_row(
         "key_id": facts.key_id,
         "replaced": replacement_times.get(facts.key_id),
         "signs": _is_signing_key(key.item, old, state_dir),
-        "archived": predecessors.read_sealed_key(facts, state_dir),
-        "modified": _UNKNOWN,
+        "archived": predecessors.read_sealed_key_digest(facts, state_dir),
+        "modified": _UNKNOWN_TIME,
     }
 
 
-def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -> None:
+def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str, str]) -> None:
     """Raise an error if a ready successor has no key to replace, is invalid, or lacks a required archive.
 
     Args:
         confirmed: By key ID, the digests of the sealed keys that the controller has found in the vault.
     """
-    if key.switched or key.coming is None or key.problem:
+    if key.switched or key.successor is None or key.problem:
         return
-    if key.now is None:
+    if key.current is None:
         raise KeyExists(
-            f"{key.text}: a successor exists, but there is no key to replace; generate one with private_key"
+            f"{key.location}: a successor exists, but there is no key to replace; generate one with private_key"
         )
-    token_halves.prove(key.coming)
+    token_key_match.prove_match(key.successor)
 
-    if _may_encrypt(key.coming) and key.item["archive"]:
-        key_id = str(key.coming.key_id)
+    if _may_encrypt(key.successor) and key.item["archive"]:
+        key_id = str(key.successor.key_id)
         receipt = _receipts.read_receipt(state_dir, key_id)
         if receipt is None or confirmed.get(key_id) != receipt.sealed_key:
             raise NotArchivedRefused(
-                f"{key.text}: the new key {key_id[:16]}... is not activated until its archive is confirmed; archive "
-                "it with key_archive, or set archive: false"
+                f"{key.location}: the new key {key_id[:16]}... is not activated until its archive is confirmed; "
+                "archive it with key_archive, or set archive: false"
             )
 
 
-def _switch(key: _Key, state_dir: str) -> protocol.Row:
+def _switch(key: _ObservedKey, state_dir: str) -> protocol.Row:
     """Activate a ready successor key with its certificate and CSR, or resume an interrupted activation."""
-    pending = key.begun
+    pending = key.pending_switch
     if not key.switched:
-        if key.token is None or key.now is None or key.coming is None or key.problem:
-            return _make_row_of_switch(key, key.state, False)
-        pending = rotation_files.Begun(key.text, str(key.coming.key_id), str(key.now.key_id))
-        rotation_certificates.convert_next(key.item, pending.key_id)
-        predecessor_ids = {str(old.key_id) for old in key.olds}
-        rotation_notes.add(state_dir, key.text, pending.old_key_id, predecessor_ids)
-        rotation_files.write_begun(state_dir, pending)
-        rotation_files.keep_public(key.item, pending.old_key_id)
+        if key.token is None or key.current is None or key.successor is None or key.problem:
+            return _build_result_row(key, key.state, False)
+        pending = rotation_files.PendingSwitch(key.location, str(key.successor.key_id), str(key.current.key_id))
+        rotation_certificates.convert_successor(key.item, pending.key_id)
+        predecessor_ids = {str(old.key_id) for old in key.old_keys}
+        replaced_keys.add(state_dir, key.location, pending.old_key_id, predecessor_ids)
+        rotation_files.write_pending_switch(state_dir, pending)
+        rotation_files.preserve_public_files(key.item, pending.old_key_id)
     if pending is None or key.token is None:
         raise AssertionError("a key that is switched has begun, on a token")
 
-    next_label = rotation_files.next_of(key.label)
-    old_label = rotation_files.old_of(key.label, pending.old_key_id)
-    with named(key.text):
-        _give_label(key, key.token, pending.key_id, next_label, key.label, state_dir)
-        _give_label(key, key.token, pending.old_key_id, key.label, old_label, state_dir)
+    next_label = rotation_files.build_successor_name(key.label)
+    old_label = rotation_files.build_predecessor_name(key.label, pending.old_key_id)
+    with key_in_errors(key.location):
+        _relabel_key(key, key.token, pending.key_id, next_label, key.label, state_dir)
+        _relabel_key(key, key.token, pending.old_key_id, key.label, old_label, state_dir)
 
     # If the activated key already has a successor of its own, the files with the suffix .next are that key's.
-    has_further_successor = key.switched and key.coming is not None
+    has_further_successor = key.switched and key.successor is not None
     if not has_further_successor:
-        rotation_files.move_public(key.item)
-    return _make_row_of_switch(key, "switched", True, pending)
+        rotation_files.activate_public_files(key.item)
+    return _build_result_row(key, "switched", True, pending)
 
 
-def _give_label(key: _Key, token: OpenToken, key_id: str, old_label: str, new_label: str, state_dir: str) -> None:
+def _relabel_key(
+    key: _ObservedKey, token: OpenToken, key_id: str, old_label: str, new_label: str, state_dir: str
+) -> None:
     """Relabel a key pair unless that is done already, and remove what a killed run has left under either label.
 
     A signing key that cannot be relabelled is destroyed instead.
     """
     pair = _find_pair(token, key_id, old_label)
     relabelled_pair = _find_pair(token, key_id, new_label)
-    _remove_lone_half(token, key_id, old_label)
-    _remove_lone_half(token, key_id, new_label)
+    _remove_orphaned_public_key(token, key_id, old_label)
+    _remove_orphaned_public_key(token, key_id, new_label)
     if pair is None:
         return
 
     if relabelled_pair is not None:
         key_pairs.destroy(pair)  # the same key stays under its new label
-    elif renaming.find_obstacle(pair.private, token.copies) is None:
-        facts = token_facts.facts_of(pair.private)
-        desired = renaming.Named(pair, str(facts.bound_usage), facts.algorithm, new_label, token_halves.prove)
-        renaming.rename(token.session, token.facts.label, token.copies, desired)
+    elif renaming.find_obstacle(pair.private, token.can_copy_objects) is None:
+        facts = token_facts.read_facts(pair.private)
+        desired = renaming.RenameSpec(
+            pair, str(facts.bound_usage), facts.algorithm, new_label, token_key_match.prove_match
+        )
+        renaming.rename(token.session, token.facts.label, token.can_copy_objects, desired)
     elif _only_signs(pair.private):
         removal = _inspect_replaced(key.item, pair.private, state_dir)
         _destroy(removal, pair)
-    token.survey(in_full=True)
+    token.read_objects(in_full=True)
 
 
-def _remove_lone_half(token: OpenToken, key_id: str, label: str) -> None:
+def _remove_orphaned_public_key(token: OpenToken, key_id: str, label: str) -> None:
     """Remove a public key, complete or partial, that a killed run has left without its private key."""
     if _find_pair(token, key_id, label) is not None:
         return
@@ -402,8 +414,8 @@ def _find_pair(token: OpenToken, key_id: str, label: str) -> Pair | None:
     return Pair(objects_by_kind["private_key"], objects_by_kind.get("public_key"))
 
 
-def _make_row_of_switch(
-    key: _Key, state: str, changed: bool, pending: rotation_files.Begun | None = None
+def _build_result_row(
+    key: _ObservedKey, state: str, changed: bool, pending: rotation_files.PendingSwitch | None = None
 ) -> protocol.Row:
     """Build a key's result row for the steps ``switch`` and ``announced``."""
     key_id = None
@@ -412,14 +424,14 @@ def _make_row_of_switch(
     if pending:
         key_id = pending.key_id
         old_key_id = pending.old_key_id
-        old_label = rotation_files.old_of(key.label, old_key_id)
+        old_label = rotation_files.build_predecessor_name(key.label, old_key_id)
         if key.token is not None and _find_pair(key.token, old_key_id, old_label) is not None:
-            old_uri = uri.rename(key.text, old_label)
-    elif key.now:
-        key_id = key.now.key_id
+            old_uri = uri.rename(key.location, old_label)
+    elif key.current:
+        key_id = key.current.key_id
 
     return {
-        "key": key.text,
+        "key": key.location,
         "state": state,
         "changed": changed,
         "problem": key.problem,
@@ -430,22 +442,22 @@ def _make_row_of_switch(
     }
 
 
-def _finish(key: _Key, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
+def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
     """Finish a rotation after the services have been notified, and destroy the old key if it has only signed."""
-    if key.begun is None or key.token is None or not key.switched:
-        return _make_row_of_switch(key, key.state, False)
+    if key.pending_switch is None or key.token is None or not key.switched:
+        return _build_result_row(key, key.state, False)
 
-    old_id = key.begun.old_key_id
-    old_label = rotation_files.old_of(key.label, old_id)
-    _remove_lone_half(key.token, old_id, old_label)
+    old_id = key.pending_switch.old_key_id
+    old_label = rotation_files.build_predecessor_name(key.label, old_id)
+    _remove_orphaned_public_key(key.token, old_id, old_label)
     pair = _find_pair(key.token, old_id, old_label)
     if pair is not None and not _may_encrypt(pair.private):
         if old_id not in archived_ids and _is_signing_key(key.item, pair.private, state_dir):
             removal = _inspect_replaced(key.item, pair.private, state_dir)
             _destroy(removal, pair)
-            key.token.survey(in_full=True)
+            key.token.read_objects(in_full=True)
         else:
-            warnings.append(f"{key.text}: the old key {old_id[:16]}... is kept, because it may have encrypted data")
+            warnings.append(f"{key.location}: the old key {old_id[:16]}... is kept, because it may have encrypted data")
 
-    rotation_files.forget(state_dir, key.text)
-    return _make_row_of_switch(key, "current", True, key.begun)
+    rotation_files.remove_pending_switch(state_dir, key.location)
+    return _build_result_row(key, "current", True, key.pending_switch)

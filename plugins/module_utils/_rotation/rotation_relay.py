@@ -14,9 +14,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
+    replaced_keys,
     rotation_certificates,
     rotation_files,
-    rotation_notes,
 )
 
 
@@ -35,9 +35,9 @@ def run_step(
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     rotation_files.check_directories(task.params["keys"])
-    if task.step == protocol.LOOK.name:
-        inspection: FlowResult[protocol.LookReply, protocol.LookRow] = step(task, state_dir)
-        return replace(inspection, relay=_describe(task, inspection.results, state_dir))
+    if task.step == protocol.INSPECT.name:
+        inspection: FlowResult[protocol.InspectionReply, protocol.InspectionRow] = step(task, state_dir)
+        return replace(inspection, relay=_build_inspection_reply(task, inspection.results, state_dir))
     if task.step != protocol.SWITCH.name:
         return step(task, state_dir)
 
@@ -55,7 +55,7 @@ def _relocate_receipts(row: protocol.Row, state_dir: str) -> None:
     """Store the locations of the new and the old key in their archive receipts; a changed row has both key IDs."""
     new_receipt = _receipts.read_receipt(state_dir, cast(str, row["key_id"]))
     old_receipt = _receipts.read_receipt(state_dir, cast(str, row["old_key_id"]))
-    _receipts.relocate(state_dir, [(new_receipt, row["key"]), (old_receipt, row["old"] or "")])
+    _receipts.update_locations(state_dir, [(new_receipt, row["key"]), (old_receipt, row["old"] or "")])
 
 
 def _add_verdict(item: protocol.KeyItem, request: protocol.SwitchRequest) -> rotation_certificates.SwitchItem:
@@ -63,9 +63,9 @@ def _add_verdict(item: protocol.KeyItem, request: protocol.SwitchRequest) -> rot
     return {**item, "verdict": request["verdicts"].get(item["key"], {})}
 
 
-def _describe(
-    task: HostTask[protocol.RotationOptions], rows: list[protocol.LookRow], state_dir: str
-) -> protocol.LookReply:
+def _build_inspection_reply(
+    task: HostTask[protocol.RotationOptions], rows: list[protocol.InspectionRow], state_dir: str
+) -> protocol.InspectionReply:
     """Return the successors' certificates, the missing archived keys and the replaced key IDs for the controller."""
     certificates: dict[str, protocol.SuccessorCertificate] = {}
     for item, row in zip(task.params["keys"], rows):
@@ -73,15 +73,15 @@ def _describe(
             next_key_id = cast(str, row["next_key_id"])  # a key that is ready has a successor
             receipt = _receipts.read_receipt(state_dir, next_key_id)
             usage = receipt.usage if receipt else ""
-            description = rotation_certificates.describe_next(item, next_key_id)
+            description = rotation_certificates.describe_successor(item, next_key_id)
             certificates[row["key"]] = {**description, "archived_usage": usage}
 
     missing = [row["key"] for row in rows if row["key_id"] is None]
-    receipted = _receipts.read_expected(state_dir, missing)
+    receipted = _receipts.read_expected_keys(state_dir, missing)
 
     replaced_ids: list[str] = []
     if cast(_InfoOptions, task.params).get("key_ids"):
         for row in rows:
-            location = _receipts.normalize_place(row["key"])
-            replaced_ids.extend(rotation_notes.read(state_dir, location))
+            location = _receipts.normalize_location(row["key"])
+            replaced_ids.extend(replaced_keys.read(state_dir, location))
     return {"certificates": certificates, "receipted": receipted, "replaced": replaced_ids}

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithm
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
@@ -28,38 +28,38 @@ try:
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
-def read_certificate(text: pem.Text, option: str, now: datetime.datetime | None, loads_key: bool = True) -> bytes:
+def read_certificate(text: pem.Text, option: str, now: datetime.datetime | None, load_key: bool = True) -> bytes:
     """Return the only certificate in a PEM text as DER. Surrounding text is allowed, other PEM blocks are not.
 
     Args:
         option: The option's name, for error messages.
         now: The timezone-aware time at which the certificate must be valid. None skips this check.
-        loads_key: False if the installed cryptography need not support the key type.
+        load_key: False if the installed cryptography need not support the key type.
 
     Raises:
         OptionError: The certificate is unusable.
     """
-    if pem.names_private_key(text):
+    if pem.has_private_key_label(text):
         raise OptionError(
             f"{option}: holds a private key; give the certificate alone, and replace that key, because it was disclosed"
         )
     try:
-        content = pem.read_only(text, pem.CERTIFICATE)
+        content = pem.read_single_block(text, pem.CERTIFICATE)
     except FormatError as error:
         raise OptionError(f"{option}: must hold one PEM certificate and no other block; {error}") from error
     try:
         certificate = x509.load_der_x509_certificate(content)
         encoded: bytes = certificate.public_bytes(serialization.Encoding.DER)
-        if loads_key:
-            public_keys.load_of_certificate(encoded)
+        if load_key:
+            public_keys.load_from_certificate(encoded)
     except (ValueError, TypeError, FormatError, x509.InvalidVersion) as error:
         raise OptionError(f"{option}: is not a readable certificate; export it as PEM, with a named curve") from error
-    if now and now < read_moment(certificate, "not_valid_before"):
+    if now and now < get_validity_time(certificate, "not_valid_before"):
         raise OptionError(f"{option}: is not valid yet; check this machine's clock, or wait")
-    if now and now > read_moment(certificate, "not_valid_after"):
+    if now and now > get_validity_time(certificate, "not_valid_after"):
         raise OptionError(f"{option}: has expired; give the current certificate")
     return encoded
 
@@ -85,7 +85,7 @@ def require_unexpired(certificates: Mapping[str, x509.Certificate], now: datetim
     """Raise OptionError, naming every path, if an agent's own certificates have expired."""
     expired = []
     for path, certificate in certificates.items():
-        expiry = read_moment(certificate, "not_valid_after")
+        expiry = get_validity_time(certificate, "not_valid_after")
         if now > expiry:
             expired.append(f"{path} expired on {expiry:%Y-%m-%d}")
 
@@ -97,7 +97,7 @@ def require_unexpired(certificates: Mapping[str, x509.Certificate], now: datetim
         )
 
 
-def check_encrypts(certificate: bytes, option: str) -> None:
+def check_can_encrypt(certificate: bytes, option: str) -> None:
     """Raise OptionError unless the DER certificate's key type and key usage allow encryption to it."""
     try:
         recipient = cms_parts.read_certificate_recipient(certificate)
@@ -114,23 +114,23 @@ def check_usage(certificate: bytes, option: str, name: str) -> None:
         raise OptionError(f"{option}: its key usage does not allow {needed}; give an encryption certificate")
 
 
-def check_encapsulates(certificate: bytes, option: str) -> None:
+def check_can_encapsulate(certificate: bytes, option: str) -> None:
     """Raise OptionError unless the DER certificate's key usage, if it has one, is that of ML-KEM keys (RFC 9935)."""
     key_encipherment_only = x509.KeyUsage(False, False, True, False, False, False, False, False, False)
     if _read_key_usage(certificate, option) not in (None, key_encipherment_only):
         raise OptionError(f"{option}: its key usage must be keyEncipherment alone; give the ML-KEM certificate")
 
 
-def check_wraps(certificate: bytes, option: str) -> None:
+def check_can_wrap(certificate: bytes, option: str) -> None:
     """Raise OptionError unless the DER certificate is an RSA encryption certificate, to which tokens can wrap keys."""
-    check_encrypts(certificate, option)
+    check_can_encrypt(certificate, option)
     if not cms_parts.read_certificate_recipient(certificate).is_rsa:
         raise OptionError(f"{option}: its key must be RSA, because tokens wrap only to RSA keys")
 
 
-def check_signs(certificate: bytes, option: str) -> None:
+def check_can_sign(certificate: bytes, option: str) -> None:
     """Raise OptionError unless the DER certificate's key type and key usage allow signing DSSE statements."""
-    key = public_keys.load_of_certificate(certificate)
+    key = public_keys.load_from_certificate(certificate)
     algorithm = _algorithms.find_by_key(key, "Public")
     can_sign = algorithm is not None and algorithm.for_agents and bool(algorithm.signature_scheme)
     if algorithm is _algorithms.RSA and key.key_size < cms_parts.MINIMUM_RSA_BITS:
@@ -157,7 +157,7 @@ def _read_key_usage(certificate: bytes, option: str) -> x509.KeyUsage | None:
         raise OptionError(f"{option}: its extensions cannot be read; ask its issuer for a valid certificate") from error
 
 
-def read_moment(certificate: Any, name: str) -> datetime.datetime:
+def get_validity_time(certificate: Any, name: str) -> datetime.datetime:
     """Return a certificate's ``not_valid_before`` or ``not_valid_after`` as a timezone-aware time.
 
     Before cryptography 42, these times are naive and in UTC. Later versions warn when the naive ones are read.

@@ -23,7 +23,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OpenError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
@@ -35,7 +35,7 @@ try:
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
     from cryptography.hazmat.primitives.keywrap import InvalidUnwrap, aes_key_unwrap
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 @dataclass(frozen=True)
@@ -48,7 +48,7 @@ class Envelope:
     tag: bytes = field(repr=False)
 
 
-def open_with_kek(message: bytes, kek_id: str, kek: bytes, content_type: bytes = cms_parts.DATA) -> bytes:
+def decrypt_with_kek(message: bytes, kek_id: str, kek: bytes, content_type: bytes = cms_parts.DATA) -> bytes:
     """Decrypt a CMS message with a key-encryption key (KEK), and return the content.
 
     Args:
@@ -60,8 +60,8 @@ def open_with_kek(message: bytes, kek_id: str, kek: bytes, content_type: bytes =
     Raises:
         OpenError: The message has another form, lacks this identifier or was altered, or the KEK is wrong.
     """
-    envelope = take_apart(message, content_type)
-    wrapped_keys = dict(_read_kek_parts(info) for info in envelope.recipients)
+    envelope = parse_envelope(message, content_type)
+    wrapped_keys = dict(_parse_kek_recipient(info) for info in envelope.recipients)
     has_duplicates = len(wrapped_keys) != len(envelope.recipients)
     if has_duplicates or kek_id not in wrapped_keys:
         raise OpenError(f"the sealed key must have exactly one recipient with the KEK identifier {kek_id}")
@@ -70,7 +70,7 @@ def open_with_kek(message: bytes, kek_id: str, kek: bytes, content_type: bytes =
     return decrypt(envelope, content_key)
 
 
-def open_with_key(message: bytes, private_key: Any, recipient: bytes) -> bytes:
+def decrypt_with_key(message: bytes, private_key: Any, recipient: bytes) -> bytes:
     """Decrypt a CMS message with the private key of its only recipient, and return the content.
 
     Args:
@@ -81,22 +81,22 @@ def open_with_key(message: bytes, private_key: Any, recipient: bytes) -> bytes:
     Raises:
         OpenError: The message has another form or recipient or was altered, or the private key is wrong.
     """
-    parsed_recipient = _read_recipient(recipient, private_key)
-    envelope = take_apart(message)
+    parsed_recipient = _read_matching_recipient(recipient, private_key)
+    envelope = parse_envelope(message)
     if len(envelope.recipients) != 1:
         raise OpenError("a sealed share must have exactly one recipient")
 
     if parsed_recipient.is_rsa:
-        content_key = _open_transport(envelope.recipients[0], private_key, parsed_recipient)
+        content_key = _decrypt_transported_key(envelope.recipients[0], private_key, parsed_recipient)
     else:
-        content_key = _open_agreement(envelope.recipients[0], private_key, parsed_recipient)
+        content_key = _unwrap_agreed_key(envelope.recipients[0], private_key, parsed_recipient)
     return decrypt(envelope, content_key)
 
 
 # --- parsing ---------------------------------------------------------------------------------------------------------
 
 
-def take_apart(message: bytes, content_type: bytes = cms_parts.DATA) -> Envelope:
+def parse_envelope(message: bytes, content_type: bytes = cms_parts.DATA) -> Envelope:
     """Parse a CMS AuthEnvelopedData message, and raise OpenError unless it has exactly the required encoding."""
     try:
         _kind, explicit = cms_parts.read_fields(der.read(message).expect(der.SEQUENCE), der.OID, 0xA0)
@@ -110,18 +110,18 @@ def take_apart(message: bytes, content_type: bytes = cms_parts.DATA) -> Envelope
         nonce, _size = cms_parts.read_fields(parameters, der.OCTET_STRING, der.INTEGER)
         recipients = tuple(info.whole for info in infos.children())
     except FormatError as error:
-        raise explain_other_form() from error
+        raise build_form_error() from error
 
     if len(nonce.body) != cms_parts.NONCE_SIZE or len(tag.body) != cms_parts.TAG_SIZE or not recipients:
-        raise explain_other_form()
+        raise build_form_error()
 
     reencoded = cms_parts.encode_message(list(recipients), nonce.body, ciphertext.body, tag.body, content_type)
     if reencoded != message:
-        raise explain_other_form()
+        raise build_form_error()
     return Envelope(recipients, nonce.body, ciphertext.body, tag.body)
 
 
-def _read_kek_parts(info: bytes) -> tuple[str, bytes]:
+def _parse_kek_recipient(info: bytes) -> tuple[str, bytes]:
     """Return the KEK identifier, in hex, and the wrapped content key of a KEKRecipientInfo."""
     try:
         _version, identifier, _algorithm, wrapped = cms_parts.read_fields(
@@ -129,19 +129,19 @@ def _read_kek_parts(info: bytes) -> tuple[str, bytes]:
         )
         (kek_id,) = cms_parts.read_fields(identifier, der.OCTET_STRING)
     except FormatError as error:
-        raise explain_other_form() from error
+        raise build_form_error() from error
 
     if len(kek_id.body) != cms_parts.KEK_ID_SIZE or cms_parts.encode_kek_recipient(kek_id.body, wrapped.body) != info:
-        raise explain_other_form()
+        raise build_form_error()
     return kek_id.body.hex(), wrapped.body
 
 
-def explain_other_form() -> OpenError:
+def build_form_error() -> OpenError:
     """Return the error for a CMS message that is not in the required form."""
     return OpenError("the sealed message is not in the required form: AES-256-GCM, 16-byte tag, no attributes, DER")
 
 
-def _read_recipient(data: bytes, private_key: Any) -> cms_parts.Recipient:
+def _read_matching_recipient(data: bytes, private_key: Any) -> cms_parts.Recipient:
     """Parse a DER certificate or SubjectPublicKeyInfo, and raise OpenError unless it matches the private key."""
     try:
         recipient = cms_parts.read_recipient(data)
@@ -158,27 +158,27 @@ def _read_recipient(data: bytes, private_key: Any) -> cms_parts.Recipient:
 # --- the content key -------------------------------------------------------------------------------------------------
 
 
-def _open_transport(info: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
+def _decrypt_transported_key(info: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
     """Return the content key of a KeyTransRecipientInfo, or a random key if RSA-OAEP decryption fails."""
     try:
         encrypted = der.read_sequence(info)[-1].body
     except (FormatError, IndexError) as error:
-        raise explain_other_form() from error
+        raise build_form_error() from error
 
     accepted_encodings = [
         cms_parts.encode_transport_recipient(recipient, encrypted, algorithm) for algorithm in cms_parts.OAEP_ALGORITHMS
     ]
     if info not in accepted_encodings:
-        raise _explain_not_for(recipient)
+        raise _build_recipient_error(recipient)
 
     try:
-        content_key = private_key.decrypt(encrypted, cms_parts.make_oaep())
+        content_key = private_key.decrypt(encrypted, cms_parts.build_oaep_padding())
     except ValueError:
         content_key = b""
     return _choose_key_or_random(content_key)
 
 
-def _open_agreement(info: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
+def _unwrap_agreed_key(info: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
     """Return the content key of a KeyAgreeRecipientInfo, or a random key if unwrapping fails."""
     try:
         _version, originator, _method, encrypted_keys = cms_parts.read_fields(
@@ -188,33 +188,33 @@ def _open_agreement(info: bytes, private_key: Any, recipient: cms_parts.Recipien
         point = bits.bits()
         wrapped = encrypted_keys.children()[0].children()[-1].body
     except (FormatError, IndexError) as error:
-        raise explain_other_form() from error
+        raise build_form_error() from error
 
     accepted_encodings = [
         cms_parts.encode_agreement_recipient(recipient, point, wrapped, algorithm)
         for algorithm in cms_parts.ORIGINATOR_ALGORITHMS
     ]
     if info not in accepted_encodings:
-        raise _explain_not_for(recipient)
+        raise _build_recipient_error(recipient)
 
-    shared_secret = _agree_on_secret(point, private_key, recipient)
+    shared_secret = _compute_shared_secret(point, private_key, recipient)
     wrapping_key = cms_parts.derive_wrapping_key(shared_secret)
     return unwrap_key(wrapping_key, wrapped)
 
 
-def _agree_on_secret(point: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
+def _compute_shared_secret(point: bytes, private_key: Any, recipient: cms_parts.Recipient) -> bytes:
     """Return the ECDH shared secret for the sender's ephemeral public key, which must be an uncompressed point."""
     try:
         # This rejects points that are not on the curve. The results for such points would reveal the private key.
         ephemeral = ec.EllipticCurvePublicKey.from_encoded_point(recipient.public_key.curve, point)
-        if cms_parts.point_of(ephemeral) != point:
-            raise explain_other_form()
+        if cms_parts.encode_point(ephemeral) != point:
+            raise build_form_error()
         return private_key.exchange(ec.ECDH(), ephemeral)
     except ValueError as error:
-        raise explain_other_form() from error
+        raise build_form_error() from error
 
 
-def _explain_not_for(recipient: cms_parts.Recipient) -> OpenError:
+def _build_recipient_error(recipient: cms_parts.Recipient) -> OpenError:
     """Return the error for a CMS message with another recipient or key encryption algorithm."""
     expected = "RSA-OAEP with SHA-256" if recipient.is_rsa else "ECDH with SHA-256 KDF and AES-256 key wrap"
     return OpenError(f"the sealed message is not for this recipient, or not sealed with {expected}")

@@ -16,7 +16,7 @@ from functools import lru_cache
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, public_keys
 
@@ -25,7 +25,7 @@ try:
     from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
     from cryptography.hazmat.primitives.kdf.x963kdf import X963KDF
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 KEY_SIZE = 32
 NONCE_SIZE = 12
@@ -132,11 +132,11 @@ def read_certificate_recipient(data: bytes) -> Recipient:
     """Return the CMS recipient for a DER certificate, identified by issuer and serial number."""
     issuer, serial, original_spki = read_certificate_parts(data)
     try:
-        public_key = public_keys.load_of_certificate(data)
+        public_key = public_keys.load_from_certificate(data)
     except FormatError as error:
         raise FormatError("the recipient's certificate cannot be read") from error
     identifier = _encode_sequence(issuer, serial)
-    spki = _check(public_key, identity.name_curve(original_spki))
+    spki = _validate_recipient_key(public_key, identity.convert_to_named_curve(original_spki))
     return Recipient(public_key, spki, 0, identifier, identifier)
 
 
@@ -146,14 +146,14 @@ def read_key_recipient(data: bytes) -> Recipient:
         public_key = public_keys.load(data)
     except FormatError as error:
         raise FormatError("the recipient's public key cannot be read") from error
-    spki = _check(public_key, data)
+    spki = _validate_recipient_key(public_key, data)
     key_id = bytes.fromhex(canonical.hash_bytes(spki))
     transport_id = der.write(0x80, key_id)
     agreement_id = der.write(0xA0, _encode_octets(key_id))
     return Recipient(public_key, spki, 2, transport_id, agreement_id)
 
 
-def _check(public_key: Any, original_spki: bytes) -> bytes:
+def _validate_recipient_key(public_key: Any, original_spki: bytes) -> bytes:
     """Return the key's SubjectPublicKeyInfo, or raise FormatError if its type or original encoding is unsupported."""
     if isinstance(public_key, rsa.RSAPublicKey):
         is_supported = public_key.key_size >= MINIMUM_RSA_BITS
@@ -203,7 +203,7 @@ def encode_agreement_recipient(recipient: Recipient, point: bytes, wrapped: byte
     return der.write(0xA1, der.write_integer(3), originator, method, keys)
 
 
-def make_oaep() -> Any:
+def build_oaep_padding() -> Any:
     """Return RSAES-OAEP padding with SHA-256, MGF1 with SHA-256 and no label."""
     return padding.OAEP(mgf=padding.MGF1(hashes.SHA256()), algorithm=hashes.SHA256(), label=None)
 
@@ -215,6 +215,6 @@ def derive_wrapping_key(shared_secret: bytes) -> bytes:
     return X963KDF(algorithm=hashes.SHA256(), length=KEY_SIZE, sharedinfo=info).derive(shared_secret)
 
 
-def point_of(public_key: Any) -> bytes:
+def encode_point(public_key: Any) -> bytes:
     """Encode an EC public key as an uncompressed point."""
     return public_key.public_bytes(serialization.Encoding.X962, serialization.PublicFormat.UncompressedPoint)

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 
 try:
@@ -20,7 +20,7 @@ try:
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
     from cryptography.hazmat.primitives.keywrap import aes_key_wrap
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 def seal_with_keks(content: bytes, keks: list[tuple[str, bytes]], content_type: bytes = cms_parts.DATA) -> bytes:
@@ -44,7 +44,7 @@ def seal_with_keks(content: bytes, keks: list[tuple[str, bytes]], content_type: 
     recipients = []
     for identifier, kek in keks_by_id.items():
         recipients.append(cms_parts.encode_kek_recipient(identifier, aes_key_wrap(kek, content_key)))
-    return _encode_message(content, content_key, recipients, content_type)
+    return _encrypt_content(content, content_key, recipients, content_type)
 
 
 def seal_to_certificate(content: bytes, certificate: bytes) -> bytes:
@@ -53,43 +53,45 @@ def seal_to_certificate(content: bytes, certificate: bytes) -> bytes:
     Raises:
         FormatError: The certificate is malformed, or its key is not RSA of at least 2048 bits, P-256, P-384 or P-521.
     """
-    return _seal_to(content, cms_parts.read_certificate_recipient(certificate))
+    return _seal_to_recipient(content, cms_parts.read_certificate_recipient(certificate))
 
 
 def seal_to_public_key(content: bytes, public_key: bytes) -> bytes:
     """Encrypt content as a DER CMS message to a DER SubjectPublicKeyInfo, or raise FormatError."""
-    return _seal_to(content, cms_parts.read_key_recipient(public_key))
+    return _seal_to_recipient(content, cms_parts.read_key_recipient(public_key))
 
 
 def seal_to(content: bytes, recipient: bytes) -> bytes:
     """Encrypt content as a DER CMS message to a DER certificate or SubjectPublicKeyInfo, or raise FormatError."""
-    return _seal_to(content, cms_parts.read_recipient(recipient))
+    return _seal_to_recipient(content, cms_parts.read_recipient(recipient))
 
 
-def _seal_to(content: bytes, recipient: cms_parts.Recipient) -> bytes:
+def _seal_to_recipient(content: bytes, recipient: cms_parts.Recipient) -> bytes:
     content_key = os.urandom(cms_parts.KEY_SIZE)
-    encode_recipient = _encode_transport if recipient.is_rsa else encode_agreement
+    encode_recipient = _encrypt_key_with_rsa if recipient.is_rsa else wrap_key_with_ecdh
     info = encode_recipient(content_key, recipient)
-    return _encode_message(content, content_key, [info])
+    return _encrypt_content(content, content_key, [info])
 
 
-def _encode_transport(content_key: bytes, recipient: cms_parts.Recipient) -> bytes:
+def _encrypt_key_with_rsa(content_key: bytes, recipient: cms_parts.Recipient) -> bytes:
     """Encrypt a content key to an RSA key, and return the DER KeyTransRecipientInfo."""
-    encrypted = recipient.public_key.encrypt(content_key, cms_parts.make_oaep())
+    encrypted = recipient.public_key.encrypt(content_key, cms_parts.build_oaep_padding())
     return cms_parts.encode_transport_recipient(recipient, encrypted, cms_parts.OAEP_ALGORITHMS[0])
 
 
-def encode_agreement(content_key: bytes, recipient: cms_parts.Recipient) -> bytes:
+def wrap_key_with_ecdh(content_key: bytes, recipient: cms_parts.Recipient) -> bytes:
     """Wrap a content key for an EC key with ephemeral ECDH, and return the DER KeyAgreeRecipientInfo."""
     ephemeral = ec.generate_private_key(recipient.public_key.curve)
     shared_secret = ephemeral.exchange(ec.ECDH(), recipient.public_key)
     wrapping_key = cms_parts.derive_wrapping_key(shared_secret)
-    point = cms_parts.point_of(ephemeral.public_key())
+    point = cms_parts.encode_point(ephemeral.public_key())
     wrapped = aes_key_wrap(wrapping_key, content_key)
     return cms_parts.encode_agreement_recipient(recipient, point, wrapped, cms_parts.ORIGINATOR_ALGORITHMS[0])
 
 
-def _encode_message(content: bytes, key: bytes, recipients: list[bytes], content_type: bytes = cms_parts.DATA) -> bytes:
+def _encrypt_content(
+    content: bytes, key: bytes, recipients: list[bytes], content_type: bytes = cms_parts.DATA
+) -> bytes:
     """Encrypt content with AES-GCM, and return the DER CMS message with these RecipientInfos."""
     nonce = os.urandom(cms_parts.NONCE_SIZE)
     sealed = AESGCM(key).encrypt(nonce, content, None)

@@ -28,9 +28,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption, GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
-    check_encrypts,
-    check_signs,
-    check_wraps,
+    check_can_encrypt,
+    check_can_sign,
+    check_can_wrap,
     read_certificate,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
@@ -54,23 +54,23 @@ def parse_groups(
     if minimum_threshold < 1:
         raise RecoveryGroupError("minimum_threshold: must be 1 or more")
 
-    groups = tuple(_read_group(option, minimum_threshold, now) for option in options)
-    name = _find_first_twice([group.name for group in groups])
+    groups = tuple(_parse_group(option, minimum_threshold, now) for option in options)
+    name = _find_first_duplicate([group.name for group in groups])
     if name is not None:
         raise RecoveryGroupError(f"recovery_groups: the name {name!r} is used twice; give every group a unique name")
     return groups
 
 
-def _read_group(option: GroupOption, minimum_threshold: int, now: datetime.datetime | None) -> RecoveryGroup:
+def _parse_group(option: GroupOption, minimum_threshold: int, now: datetime.datetime | None) -> RecoveryGroup:
     where = f"recovery_groups: group {option['name'][:200]!r}"
     try:
         names.check_name(option["name"], f"{where}: its name")
-        _check_numbers(where, option["threshold"], len(option["agents"]), minimum_threshold)
-        agents = tuple(read_agent(where, agent, now) for agent in option["agents"])
+        _check_size_and_threshold(where, option["threshold"], len(option["agents"]), minimum_threshold)
+        agents = tuple(parse_agent(where, agent, now) for agent in option["agents"])
     except (FormatError, OptionError) as error:
         raise RecoveryGroupError(str(error)) from error
     _check_distinct(where, agents)
-    read_lost(option)  # rejects unknown names
+    get_lost_agents(option)  # rejects unknown names
     return RecoveryGroup(option["name"], option["threshold"], agents)
 
 
@@ -82,7 +82,7 @@ def list_lost_names(option: Mapping[str, Any]) -> frozenset[str]:
     return frozenset(str(name).strip() for name in lost)
 
 
-def read_lost(option: Mapping[str, Any]) -> frozenset[str]:
+def get_lost_agents(option: Mapping[str, Any]) -> frozenset[str]:
     """Return the names of a group's current agents who are declared lost, without those replaced in ``successors``.
 
     Raises:
@@ -106,16 +106,16 @@ def read_lost(option: Mapping[str, Any]) -> frozenset[str]:
 
 def require_quorum(options: Sequence[GroupOption]) -> None:
     """Raise RecoveryGroupError if so many agents are lost that no group could recover a new key."""
-    if all(len(option["agents"]) - len(read_lost(option)) < option["threshold"] for option in options):
+    if all(len(option["agents"]) - len(get_lost_agents(option)) < option["threshold"] for option in options):
         raise RecoveryGroupError(
             "recovery_groups: so many agents are lost that no group has a quorum, and nobody could recover these "
             "keys; enrol new agents to replace the lost ones, and run again"
         )
 
 
-def _check_numbers(where: str, threshold: int, count: int, minimum_threshold: int) -> None:
-    if not 1 <= count <= share_text.MAXIMUM_AGENTS:
-        raise RecoveryGroupError(f"{where}: has {count} agents; it must have 1 to {share_text.MAXIMUM_AGENTS}")
+def _check_size_and_threshold(where: str, threshold: int, count: int, minimum_threshold: int) -> None:
+    if not 1 <= count <= share_text.MAX_AGENTS:
+        raise RecoveryGroupError(f"{where}: has {count} agents; it must have 1 to {share_text.MAX_AGENTS}")
     if threshold < 1:
         raise RecoveryGroupError(f"{where}: threshold is {threshold}; it must be 1 or more")
     if threshold > count:
@@ -130,7 +130,7 @@ def _check_numbers(where: str, threshold: int, count: int, minimum_threshold: in
         )
 
 
-def read_agent(where: str, option: AgentOption, now: datetime.datetime | None) -> RecoveryAgent:
+def parse_agent(where: str, option: AgentOption, now: datetime.datetime | None) -> RecoveryAgent:
     """Validate the name and certificates of a recovery agent, and return the agent. ``where`` prefixes error messages.
 
     Raises:
@@ -142,30 +142,30 @@ def read_agent(where: str, option: AgentOption, now: datetime.datetime | None) -
     signing_option = f"{where}: signing_certificate"
     encryption = read_certificate(option["encryption_certificate"], encryption_option, now)
     signing = read_certificate(option["signing_certificate"], signing_option, now)
-    check_encrypts(encryption, encryption_option)
-    check_signs(signing, signing_option)
+    check_can_encrypt(encryption, encryption_option)
+    check_can_sign(signing, signing_option)
     return RecoveryAgent(
         name=option["name"],
         agent_id=key_id_of_certificate(encryption),
         signer_id=key_id_of_certificate(signing),
         encryption_certificate=encryption,
         signing_certificate=signing,
-        wrapping_certificate=_read_wrapping(where, option, now),
+        wrapping_certificate=_read_wrapping_certificate(where, option, now),
     )
 
 
-def _read_wrapping(where: str, option: AgentOption, now: datetime.datetime | None) -> bytes:
+def _read_wrapping_certificate(where: str, option: AgentOption, now: datetime.datetime | None) -> bytes:
     """Validate and return an agent's DER wrapping certificate, or empty bytes if there is none."""
     pem = option.get("wrapping_certificate")
     where = f"{where}: wrapping_certificate"
     if not pem:
         return b""
     certificate = read_certificate(pem, where, now)
-    check_wraps(certificate, where)
+    check_can_wrap(certificate, where)
     return certificate
 
 
-def require_wrapping(groups: tuple[RecoveryGroup, ...]) -> None:
+def require_wrapping_certificates(groups: tuple[RecoveryGroup, ...]) -> None:
     """Raise RecoveryGroupError unless every agent has a wrapping certificate, which keys on tokens need."""
     for group in groups:
         missing = [agent.name for agent in group.agents if not agent.wrapping_certificate]
@@ -178,12 +178,12 @@ def require_wrapping(groups: tuple[RecoveryGroup, ...]) -> None:
 
 def _check_distinct(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
     """Raise RecoveryGroupError if two agents share a name or a key, or a key has two purposes."""
-    name = _find_first_twice([agent.name for agent in agents])
+    name = _find_first_duplicate([agent.name for agent in agents])
     if name is not None:
         raise RecoveryGroupError(f"{where}: two agents are called {name!r}; give every agent a unique name")
 
     for purpose, id_field in (("encryption", "agent_id"), ("signing", "signer_id")):
-        key_id = _find_first_twice([getattr(agent, id_field) for agent in agents])
+        key_id = _find_first_duplicate([getattr(agent, id_field) for agent in agents])
         if key_id is not None:
             holders = " and ".join(repr(agent.name) for agent in agents if getattr(agent, id_field) == key_id)
             raise RecoveryGroupError(
@@ -198,10 +198,10 @@ def _check_distinct(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
                 f"{where}, agent {agent.name!r}: the encryption key is also the signing key of agent "
                 f"{signers[agent.agent_id]!r}; use a separate key for each purpose"
             )
-    _check_wrapping(where, agents)
+    _check_dedicated_wrapping_keys(where, agents)
 
 
-def _check_wrapping(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
+def _check_dedicated_wrapping_keys(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
     """Raise RecoveryGroupError if a wrapping key has another use, since it decrypts input before authenticating it."""
     used_ids = set()
     for agent in agents:
@@ -219,7 +219,7 @@ def _check_wrapping(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
             used_ids.add(key_id)
 
 
-def _find_first_twice(items: list[str]) -> str | None:
+def _find_first_duplicate(items: list[str]) -> str | None:
     for index, item in enumerate(items):
         if item in items[:index]:
             return item

@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
 
 #: The attributes on which all shares of a quorum must agree.
-_COMMON = (
+_COMMON_FIELDS = (
     "key_id",
     "key_owner",
     "usage",
@@ -47,7 +47,7 @@ _COMMON = (
 )
 
 
-def combine_and_open(message: bytes, sealed_key: str, shares: list[Share]) -> bytes:
+def combine_and_decrypt(message: bytes, sealed_key: str, shares: list[Share]) -> bytes:
     """Combine Shamir shares into a key-encryption key, and decrypt the archived key with it.
 
     Args:
@@ -68,7 +68,7 @@ def combine_and_open(message: bytes, sealed_key: str, shares: list[Share]) -> by
     if canonical.hash_bytes(message) != sealed_key:
         raise DigestMismatch(f"the sealed key does not match its digest {sealed_key}")
     for share in shares:
-        _check(share, shares[0], sealed_key)
+        _check_share(share, shares[0], sealed_key)
 
     # 4. An agent counts once, however many approvals they wrote. So does a share index, whichever agents present it.
     values_by_agent = {share.agent_id: share.values for share in shares}
@@ -81,16 +81,16 @@ def combine_and_open(message: bytes, sealed_key: str, shares: list[Share]) -> by
 
     # 5.
     content_type = cms_parts.TOKEN_KEY if shares[0].wrapped else cms_parts.DATA
-    return cms_open.open_with_kek(message, shares[0].kek_id, kek, content_type)
+    return cms_open.decrypt_with_kek(message, shares[0].kek_id, kek, content_type)
 
 
-def _check(share: Share, first: Share, sealed_key: str) -> None:
+def _check_share(share: Share, first: Share, sealed_key: str) -> None:
     """Raise ShareMismatch unless a share is for this sealed key, agrees with the first share and matches its digest."""
     if share.sealed_key != sealed_key:
         raise ShareMismatch(f"the share of agent {share.agent_id} belongs to another sealed key: {share.sealed_key}")
 
     # 2.
-    differing = [name for name in _COMMON if getattr(share, name) != getattr(first, name)]
+    differing = [name for name in _COMMON_FIELDS if getattr(share, name) != getattr(first, name)]
     if differing:
         raise ShareMismatch(
             f"the shares of agents {share.agent_id} and {first.agent_id} do not agree on {', '.join(differing)}"

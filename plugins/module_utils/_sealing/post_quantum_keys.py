@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyUnreadable,
     MissingLibrary,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs8
@@ -28,7 +28,7 @@ try:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class Kem:
         derivations: The OID and hash name of each accepted HKDF (RFC 8619). The first is used for new messages.
     """
 
-    word: str
+    name: str
     oid: str
     public_key_size: int
     ciphertext_size: int
@@ -54,7 +54,7 @@ KEMS = (
     Kem("ml-kem-1024", "2.16.840.1.101.3.4.4.3", 1568, 1568, (_HKDF_SHA384, _HKDF_SHA256)),
 )
 #: The tag [0], which marks a private key in seed-only form.
-_SEED = 0x80
+_SEED_TAG = 0x80
 _SEED_SIZE = 64
 
 
@@ -77,7 +77,7 @@ def import_library() -> Any:
     return mlkem
 
 
-def make(algorithm: str) -> Any:
+def generate(algorithm: str) -> Any:
     """Generate an ``ml-kem-768`` or ``ml-kem-1024`` private key.
 
     Raises:
@@ -97,17 +97,17 @@ def read_file(content: bytes, passphrase: str | None) -> Any:
         KeyUnreadable: The content is not an ML-KEM key in seed-only form.
         MissingLibrary: The installed cryptography does not support ML-KEM.
     """
-    info = key_file.read_parts(content, passphrase)
-    if info.kind not in [kem.oid for kem in KEMS]:
+    info = key_file.read_pkcs8_fields(content, passphrase)
+    if info.algorithm_oid not in [kem.oid for kem in KEMS]:
         raise KeyUnreadable("it is not an ML-KEM-768 or ML-KEM-1024 key")
 
-    seed_header = bytes((_SEED, _SEED_SIZE))
+    seed_header = bytes((_SEED_TAG, _SEED_SIZE))
     if info.key[:2] != seed_header or len(info.key) != _SEED_SIZE + 2:
         raise KeyUnreadable(
             "the ML-KEM key is not in seed-only form. Convert it with OpenSSL 3.5 or later: openssl pkey -in OLD "
             "-out NEW -aes256 -provparam ml-kem.output_formats=seed-only. If it has no seed, generate a new key"
         )
-    return load(pkcs8.compose(info))
+    return load(pkcs8.encode(info))
 
 
 def load(private_key_info: bytes) -> Any:

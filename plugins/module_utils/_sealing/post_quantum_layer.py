@@ -20,7 +20,7 @@ from functools import lru_cache
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
@@ -32,14 +32,14 @@ try:
     from cryptography.hazmat.primitives.kdf.hkdf import HKDF
     from cryptography.hazmat.primitives.keywrap import aes_key_wrap
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
-_KEM_RECIPIENT = der.oid("1.2.840.113549.1.9.16.13.3")
-_WRAP = der.write(der.SEQUENCE, der.oid("2.16.840.1.101.3.4.1.45"))
+_KEM_RECIPIENT_OID = der.oid("1.2.840.113549.1.9.16.13.3")
+_WRAP_ALGORITHM = der.write(der.SEQUENCE, der.oid("2.16.840.1.101.3.4.1.45"))
 _KEY_SIZE = der.write_integer(cms_parts.KEY_SIZE)
 #: CMSORIforKEMOtherInfo without ukm.
-_INFO = der.write(der.SEQUENCE, _WRAP, _KEY_SIZE)
+_HKDF_INFO = der.write(der.SEQUENCE, _WRAP_ALGORITHM, _KEY_SIZE)
 
 
 @dataclass(frozen=True)
@@ -86,8 +86,8 @@ def read_certificate(text: str, where: str, now: datetime.datetime | None) -> by
     # Imported here, because code that only removes a layer reads no certificates.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 
-    certificate = agent_certificate.read_certificate(text, where, now, loads_key=False)
-    agent_certificate.check_encapsulates(certificate, where)
+    certificate = agent_certificate.read_certificate(text, where, now, load_key=False)
+    agent_certificate.check_can_encapsulate(certificate, where)
     try:
         read_recipient(certificate)
     except FormatError as error:
@@ -121,7 +121,7 @@ def add_layer(message: bytes, recipient: KemRecipient) -> bytes:
 def derive_wrapping_key(hash_name: str, secret: bytes) -> bytes:
     """Derive the AES-256 key that wraps the content key from an ML-KEM shared secret, with HKDF."""
     hash_algorithm = getattr(hashes, hash_name)()
-    return HKDF(algorithm=hash_algorithm, length=cms_parts.KEY_SIZE, salt=None, info=_INFO).derive(secret)
+    return HKDF(algorithm=hash_algorithm, length=cms_parts.KEY_SIZE, salt=None, info=_HKDF_INFO).derive(secret)
 
 
 def _encode_algorithm(dotted: str) -> bytes:
@@ -141,7 +141,7 @@ def encode_recipient(
         der.write(der.OCTET_STRING, ciphertext),
         _encode_algorithm(derivation),
         _KEY_SIZE,
-        _WRAP,
+        _WRAP_ALGORITHM,
         der.write(der.OCTET_STRING, wrapped),
     )
-    return der.write(0xA4, _KEM_RECIPIENT, info)
+    return der.write(0xA4, _KEM_RECIPIENT_OID, info)

@@ -31,9 +31,9 @@ def remove_layer(layered: bytes, private_key: Any, digest: str) -> bytes:
     Raises:
         OpenError: The outer message has another form or is for another key, or the inner one has another digest.
     """
-    envelope = cms_open.take_apart(layered)
+    envelope = cms_open.parse_envelope(layered)
     if len(envelope.recipients) != 1:
-        raise cms_open.explain_other_form()
+        raise cms_open.build_form_error()
 
     hash_name, kem_ciphertext, wrapped = _read_recipient_info(envelope.recipients[0])
     try:
@@ -53,10 +53,10 @@ def remove_layer(layered: bytes, private_key: Any, digest: str) -> bytes:
     return message
 
 
-def is_layer(message: bytes) -> bool:
+def has_layer(message: bytes) -> bool:
     """Return whether a CMS message is well-formed and encrypted to one ML-KEM key. The content is not inspected."""
     try:
-        (info,) = cms_open.take_apart(message).recipients
+        (info,) = cms_open.parse_envelope(message).recipients
         _read_recipient_info(info)
     except (OpenError, ValueError):
         return False
@@ -76,7 +76,7 @@ def _read_recipient_info(info: bytes) -> tuple[str, bytes, bytes]:
         kem_ciphertext = fields[3].body
         wrapped = fields[7].body
     except (FormatError, IndexError) as error:
-        raise cms_open.explain_other_form() from error
+        raise cms_open.build_form_error() from error
 
     for kem in post_quantum_keys.KEMS:
         if kem.ciphertext_size != len(kem_ciphertext):

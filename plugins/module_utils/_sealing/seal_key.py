@@ -20,7 +20,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, usages_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, get_usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
@@ -83,22 +83,22 @@ def seal(private_key: PrivateKey, usage: str, key_owner: str, groups: tuple[Reco
     """
     # 1. A key from elsewhere gets its usage attribute here, so that the recovered key is bound to its usage.
     _check_options(key_owner, groups)
-    info = _read_nonsigning(private_key, usage)
+    info = _parse_nonsigning_key(private_key, usage)
     content = private_key.pkcs8
     if info.usage is None:
-        content = pkcs8.compose(pkcs8.bind_usage(info, usage))
-    return _seal(content, private_key.facts.key_id, usage, key_owner, groups)
+        content = pkcs8.encode(pkcs8.bind_usage(info, usage))
+    return _seal_content(content, private_key.facts.key_id, usage, key_owner, groups)
 
 
 def seal_token_key(key: TokenKey, usage: str, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
     """Encrypt for archiving an eligible key that its token has already wrapped under a session key."""
     _check_options(key_owner, groups)
     _check_usage(f"key {key.facts.key_id}", key.facts.algorithm, key.facts.bound_usage, usage)
-    sealed = _seal(key.blob, key.facts.key_id, usage, key_owner, groups, key.keys)
+    sealed = _seal_content(key.blob, key.facts.key_id, usage, key_owner, groups, key.keys)
     return replace(sealed, wrapping=key.wrapping)
 
 
-def _seal(
+def _seal_content(
     content: bytes,
     key_id: str,
     usage: str,
@@ -124,10 +124,10 @@ def _seal(
     return SealedKey(key_id, key_owner, usage, digest, tuple(sealed_groups), message)
 
 
-def _read_nonsigning(private_key: PrivateKey, usage: str) -> pkcs8.PrivateKeyInfo:
+def _parse_nonsigning_key(private_key: PrivateKey, usage: str) -> pkcs8.PrivateKeyInfo:
     """Parse a key, and check from its own bytes, not its recorded facts, that it may be archived with this usage."""
     info = pkcs8.parse(private_key.pkcs8)
-    algorithm = pkcs8.find_algorithm_word(info, private_key.facts.public_key)
+    algorithm = pkcs8.get_algorithm_name(info, private_key.facts.public_key)
     _check_usage(f"key {private_key.facts.key_id}", algorithm, info.usage, usage)
     return info
 
@@ -138,7 +138,7 @@ def _check_usage(label: str, algorithm: str, bound_usage: str | None, usage: str
         raise SigningUsageRefused(f"{label}: the usage {usage} is never archived")
     if bound_usage not in (None, usage):
         raise UsageConflictRefused(f"{label}: it is bound to {bound_usage}, not to {usage}")
-    if usage not in usages_of(algorithm):
+    if usage not in get_usages(algorithm):
         raise UsageAlgorithmRefused(f"{label}: a key of the type {algorithm} cannot have the usage {usage}")
 
 

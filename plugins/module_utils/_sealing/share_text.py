@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 
 VERSION = "keyops-share/1"
 SECOND_VERSION = "keyops-share/2"
-MAXIMUM_AGENTS = 255
+MAX_AGENTS = 255
 
 _FIELDS = ("key-id", "key-owner", "usage", "group", "threshold", "agents", "agent", "sealed-key", "kek-id")
 _DIGEST = re.compile(r"[0-9a-f]{64}")
@@ -44,8 +44,8 @@ def dump(share: Share) -> bytes:
     Raises:
         FormatError: A field is invalid. The message never shows a value line.
     """
-    _check(share)
-    return _write(share)
+    _validate_share(share)
+    return _serialize(share)
 
 
 def parse(data: bytes) -> Share:
@@ -60,10 +60,10 @@ def parse(data: bytes) -> Share:
         raise UnknownVersion(f"{VERSION} or {SECOND_VERSION} was expected in the first line of a share text")
 
     fields = {name: _read_field(lines, index, name) for index, name in enumerate(_FIELDS)}
-    threshold = _number(fields["threshold"], "threshold")
-    agents = _number(fields["agents"], "agents")
+    threshold = _parse_number(fields["threshold"], "threshold")
+    agents = _parse_number(fields["agents"], "agents")
     digests_end = len(_FIELDS) + agents
-    wrapped, value_lines = _read_wrapped(version, lines[digests_end:])
+    wrapped, value_lines = _parse_wrapped_key(version, lines[digests_end:])
     digests = tuple(_read_field(lines, index, "share-digest") for index in range(len(_FIELDS), digests_end))
 
     share = Share(
@@ -85,7 +85,7 @@ def parse(data: bytes) -> Share:
     return share
 
 
-def _write(share: Share) -> bytes:
+def _serialize(share: Share) -> bytes:
     field_values = (
         share.key_id,
         share.key_owner,
@@ -111,14 +111,14 @@ def _write(share: Share) -> bytes:
     return "".join(f"{line}\n" for line in lines).encode("utf-8")
 
 
-def _read_wrapped(version: str, lines: list[str]) -> tuple[Any, list[str]]:
+def _parse_wrapped_key(version: str, lines: list[str]) -> tuple[Any, list[str]]:
     """Return the wrapped session key at the start of the lines (None in version 1), and the remaining value lines."""
     if version == VERSION:
         return None, lines
     # Imported here, because hosts whose keys are in files load no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key
 
-    return wrapped_key.parse(lines[: wrapped_key.LINES]), lines[wrapped_key.LINES :]
+    return wrapped_key.parse(lines[: wrapped_key.LINE_COUNT]), lines[wrapped_key.LINE_COUNT :]
 
 
 def _split_lines(data: bytes) -> list[str]:
@@ -138,19 +138,19 @@ def _read_field(lines: list[str], index: int, name: str) -> str:
     return lines[index][len(label) :]
 
 
-def _number(text: str, name: str) -> int:
+def _parse_number(text: str, name: str) -> int:
     if not _NUMBER.fullmatch(text):
-        raise FormatError(f"share text: {name} must be a number from 1 to {MAXIMUM_AGENTS}")
+        raise FormatError(f"share text: {name} must be a number from 1 to {MAX_AGENTS}")
     return int(text)
 
 
-def _check(share: Share) -> None:
+def _validate_share(share: Share) -> None:
     check_name(share.key_owner, "the key owner")
     check_name(share.group, "the recovery group's name")
     if share.usage not in NONSIGNING:
         raise FormatError(f"share text: usage must be one of {', '.join(NONSIGNING)}")
-    if not 1 <= share.threshold <= share.agents <= MAXIMUM_AGENTS:
-        raise FormatError(f"share text: threshold and agents must be m <= n <= {MAXIMUM_AGENTS}")
+    if not 1 <= share.threshold <= share.agents <= MAX_AGENTS:
+        raise FormatError(f"share text: threshold and agents must be m <= n <= {MAX_AGENTS}")
     digests = (share.key_id, share.agent_id, share.sealed_key, *share.share_digests)
     if not all(_DIGEST.fullmatch(text) for text in digests) or not _KEK_ID.fullmatch(share.kek_id):
         raise FormatError("share text: an ID or digest is not lower-case hex of the right length")

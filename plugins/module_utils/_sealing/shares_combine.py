@@ -35,12 +35,12 @@ def combine(threshold: int, values: list[tuple[str, ...]]) -> bytes:
         FormatError: A value line is malformed.
     """
     if threshold == 1 and values:
-        return _unhex(values[0][0], 32)
+        return _decode_hex(values[0][0], 32)
 
     # A share has two points with the same index: one for each 16-byte block of the KEK.
     points_by_index = {}
     for lines in values:
-        points = [_read_point(line) for line in lines]
+        points = [_parse_point(line) for line in lines]
         indexes = [index for index, _value in points]
         if len(points) == 2 and indexes[0] == indexes[1]:
             points_by_index[indexes[0]] = points
@@ -60,7 +60,7 @@ def combine(threshold: int, values: list[tuple[str, ...]]) -> bytes:
     return kek
 
 
-def work_out(threshold: int, values: list[tuple[str, ...]], share_index: int) -> tuple[str, ...]:
+def compute_share(threshold: int, values: list[tuple[str, ...]], share_index: int) -> tuple[str, ...]:
     """Compute the value lines of the Shamir share with this index from ``threshold`` other shares.
 
     A share is the value of a polynomial at the share index. Shifting every index by ``share_index`` (addition in
@@ -75,22 +75,22 @@ def work_out(threshold: int, values: list[tuple[str, ...]], share_index: int) ->
 
     shifted = []
     for lines in values:
-        points = [_read_point(line) for line in lines]
+        points = [_parse_point(line) for line in lines]
         shifted.append(tuple(f"{index ^ share_index}-{value.hex()}" for index, value in points))
 
     secret = combine(threshold, shifted)
     return f"{share_index}-{secret[:16].hex()}", f"{share_index}-{secret[16:].hex()}"
 
 
-def _read_point(line: str) -> tuple[int, bytes]:
+def _parse_point(line: str) -> tuple[int, bytes]:
     """Parse a share's ``<index>-<hex>`` line into the share index and the 16-byte value."""
     index, _dash, value = line.partition("-")
     if not index.isascii() or not index.isdigit():
         raise FormatError("a share's value line is malformed")
-    return int(index), _unhex(value, 16)
+    return int(index), _decode_hex(value, 16)
 
 
-def _unhex(text: str, size: int) -> bytes:
+def _decode_hex(text: str, size: int) -> bytes:
     """Decode secret hex text of exactly ``size`` bytes, or raise a FormatError that does not reveal the text."""
     try:
         data = bytes.fromhex(text)

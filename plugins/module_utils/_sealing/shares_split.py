@@ -19,7 +19,7 @@ except ImportError:
     # Groups with m = 1 do not need Cryptodome, so split() reports it as missing only when it is needed.
     Shamir = None
 
-HALF = 16
+BLOCK_SIZE = 16
 
 
 def split(kek: bytes, threshold: int, agents: int) -> tuple[tuple[str, ...], ...]:
@@ -29,15 +29,15 @@ def split(kek: bytes, threshold: int, agents: int) -> tuple[tuple[str, ...], ...
         MissingLibrary: The threshold is 2 or more, and Cryptodome is missing.
         FormatError: The key has another size, or 1 <= threshold <= agents <= 255 does not hold.
     """
-    if len(kek) != 2 * HALF or not 1 <= threshold <= agents <= 255:
+    if len(kek) != 2 * BLOCK_SIZE or not 1 <= threshold <= agents <= 255:
         raise FormatError("a KEK of 32 bytes is split with 1 <= m <= n <= 255")
     if threshold == 1:
         return ((kek.hex(),),) * agents
     if Shamir is None:
         raise MissingLibrary(["Cryptodome"])
 
-    first = dict(Shamir.split(threshold, agents, kek[:HALF], ssss=True))
-    second = dict(Shamir.split(threshold, agents, kek[HALF:], ssss=True))
+    first = dict(Shamir.split(threshold, agents, kek[:BLOCK_SIZE], ssss=True))
+    second = dict(Shamir.split(threshold, agents, kek[BLOCK_SIZE:], ssss=True))
     shares = []
     for index in range(1, agents + 1):
         shares.append((f"{index}-{first[index].hex()}", f"{index}-{second[index].hex()}"))

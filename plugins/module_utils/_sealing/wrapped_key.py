@@ -28,8 +28,8 @@ HASHES = ("sha256", "sha1")
 #: K is an AES-256 key.
 SIZE = 32
 
-_STATEMENT = "keyops-wrapped-key/1"
-_LINES = ("wrapping", "wrapping-key", "oaep-hash", "wrapped-key", "wrapped-key-mac")
+_MAC_PREFIX = "keyops-wrapped-key/1"
+_FIELDS = ("wrapping", "wrapping-key", "oaep-hash", "wrapped-key", "wrapped-key-mac")
 _DIGEST = re.compile(r"[0-9a-f]{64}")
 _MAC = re.compile(r"[0-9a-f]{32}")
 
@@ -43,7 +43,7 @@ class WrappedKey:
         wrapping_key: The key ID of the agent's wrapping certificate.
         oaep_hash: The best of ``HASHES`` that the token supports.
         ciphertext: K, encrypted to that certificate with RSA-OAEP.
-        mac: The AES-CMAC under K of the result of ``write_statement``, in lower-case hex.
+        mac: The AES-CMAC under K of the result of ``build_mac_input``, in lower-case hex.
     """
 
     wrapping: str
@@ -69,37 +69,37 @@ class TokenKey:
     keys: Mapping[tuple[str, str], WrappedKey] = field(repr=False)
 
 
-def write_statement(key_id: str, key_owner: str, group: str, agent_id: str) -> bytes:
+def build_mac_input(key_id: str, key_owner: str, group: str, agent_id: str) -> bytes:
     """Return the text that the session key's CMAC covers. It is unambiguous, because names contain no line breaks."""
-    return "\n".join((_STATEMENT, key_id, key_owner, group, agent_id)).encode("utf-8")
+    return "\n".join((_MAC_PREFIX, key_id, key_owner, group, agent_id)).encode("utf-8")
 
 
 def dump(wrapped: WrappedKey) -> list[str]:
     """Return the lines of a wrapped session key in a share text, or raise FormatError if a field is invalid."""
-    _check(wrapped)
-    ciphertext = canonical.encode(wrapped.ciphertext)
+    _validate_fields(wrapped)
+    ciphertext = canonical.encode_base64(wrapped.ciphertext)
     values = (wrapped.wrapping, wrapped.wrapping_key, wrapped.oaep_hash, ciphertext, wrapped.mac)
-    return [f"{name}: {value}" for name, value in zip(_LINES, values)]
+    return [f"{name}: {value}" for name, value in zip(_FIELDS, values)]
 
 
 def parse(lines: Sequence[str]) -> WrappedKey:
     """Parse the lines of a wrapped session key, or raise FormatError. share_text.parse checks their canonical form."""
-    if len(lines) != len(_LINES):
+    if len(lines) != len(_FIELDS):
         raise FormatError("share text: the lines of the wrapped key are not complete")
-    for line, name in zip(lines, _LINES):
+    for line, name in zip(lines, _FIELDS):
         if not line.startswith(f"{name}: "):
             raise FormatError(f"share text: a line must be {name}")
 
     values = [line.split(": ", 1)[1] for line in lines]
     wrapping, wrapping_key, oaep_hash, ciphertext, mac = values
-    return WrappedKey(wrapping, wrapping_key, oaep_hash, canonical.decode(ciphertext), mac)
+    return WrappedKey(wrapping, wrapping_key, oaep_hash, canonical.decode_base64(ciphertext), mac)
 
 
 #: The number of lines that a wrapped key takes in a share text.
-LINES = len(_LINES)
+LINE_COUNT = len(_FIELDS)
 
 
-def _check(wrapped: WrappedKey) -> None:
+def _validate_fields(wrapped: WrappedKey) -> None:
     if wrapped.wrapping not in WRAPPINGS or wrapped.oaep_hash not in HASHES:
         raise FormatError("share text: the key wrap mechanism is unsupported")
     if not _DIGEST.fullmatch(wrapped.wrapping_key) or not _MAC.fullmatch(wrapped.mac):

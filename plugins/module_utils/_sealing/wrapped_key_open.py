@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OpenError,
     WrappedKeyNotProven,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
@@ -48,20 +48,20 @@ try:
         aes_key_wrap_with_padding,
     )
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: The mechanisms that wrap() supports, in order of preference.
-WRITABLE = ("aes-kwp", "aes-kw-pkcs7", "aes-cbc-pad")
+SUPPORTED_WRAPPINGS = ("aes-kwp", "aes-kw-pkcs7", "aes-cbc-pad")
 
 
-def make_oaep(name: str) -> Any:
+def build_oaep_padding(name: str) -> Any:
     """Return RSAES-OAEP padding without a label, with this hash (``sha256`` or ``sha1``) for both OAEP and MGF1."""
     # SHA-1 is safe in OAEP, which does not rely on collision resistance.
     hash_class = {"sha256": hashes.SHA256, "sha1": hashes.SHA1}[name]
     return rsa_padding.OAEP(mgf=rsa_padding.MGF1(hash_class()), algorithm=hash_class(), label=None)
 
 
-def open_proven(share: Share, wrapping_key: Any) -> bytes:
+def decrypt_session_key(share: Share, wrapping_key: Any) -> bytes:
     """Decrypt the 32-byte token session key in a share, and return it only if the share's CMAC verifies under it.
 
     Args:
@@ -84,14 +84,14 @@ def open_proven(share: Share, wrapping_key: Any) -> bytes:
         )
 
     try:
-        session_key = wrapping_key.decrypt(wrapped.ciphertext, make_oaep(wrapped.oaep_hash))
+        session_key = wrapping_key.decrypt(wrapped.ciphertext, build_oaep_padding(wrapped.oaep_hash))
     except ValueError:
         session_key = b""
     if len(session_key) != wrapped_key.SIZE:  # 2
         session_key = os.urandom(wrapped_key.SIZE)
 
     cmac = CMAC(algorithms.AES(session_key))
-    cmac.update(wrapped_key.write_statement(share.key_id, share.key_owner, share.group, share.agent_id))
+    cmac.update(wrapped_key.build_mac_input(share.key_id, share.key_owner, share.group, share.agent_id))
     try:
         cmac.verify(bytes.fromhex(wrapped.mac))  # 3
     except InvalidSignature:
@@ -102,11 +102,11 @@ def open_proven(share: Share, wrapping_key: Any) -> bytes:
     return session_key
 
 
-def readdress(share: Share, session_key: bytes, agent_id: str, wrapping_certificate: bytes) -> Share:
+def rewrap_for_agent(share: Share, session_key: bytes, agent_id: str, wrapping_certificate: bytes) -> Share:
     """Return a copy of a share for another agent, with the token session key encrypted to that agent's certificate.
 
     Args:
-        session_key: The result of ``open_proven`` for this share.
+        session_key: The result of ``decrypt_session_key`` for this share.
         wrapping_certificate: The agent's DER RSA certificate; empty if the agent has none.
 
     Raises:
@@ -120,12 +120,12 @@ def readdress(share: Share, session_key: bytes, agent_id: str, wrapping_certific
         raise FormatError("the successor's wrapping certificate is not RSA")
 
     cmac = CMAC(algorithms.AES(session_key))
-    cmac.update(wrapped_key.write_statement(share.key_id, share.key_owner, share.group, agent_id))
+    cmac.update(wrapped_key.build_mac_input(share.key_id, share.key_owner, share.group, agent_id))
     wrapped = wrapped_key.WrappedKey(
         wrapping=share.wrapped.wrapping,
         wrapping_key=key_id_of_certificate(wrapping_certificate),
         oaep_hash=share.wrapped.oaep_hash,
-        ciphertext=bytes(recipient.public_key.encrypt(session_key, make_oaep(share.wrapped.oaep_hash))),
+        ciphertext=bytes(recipient.public_key.encrypt(session_key, build_oaep_padding(share.wrapped.oaep_hash))),
         mac=cmac.finalize().hex(),
     )
     return replace(share, agent_id=agent_id, wrapped=wrapped)
@@ -144,7 +144,7 @@ def encrypt_to_token(session_key: bytes, token_key: bytes, oaep_hash: str) -> by
     recipient = cms_parts.read_key_recipient(token_key)
     if not recipient.is_rsa:
         raise FormatError("the request's ephemeral key for the token is not RSA")
-    return bytes(recipient.public_key.encrypt(session_key, make_oaep(oaep_hash)))
+    return bytes(recipient.public_key.encrypt(session_key, build_oaep_padding(oaep_hash)))
 
 
 def unwrap(key: bytes, wrapping: str, blob: bytes) -> bytes:
@@ -155,30 +155,30 @@ def unwrap(key: bytes, wrapping: str, blob: bytes) -> bytes:
     """
     try:
         content = _UNWRAP[wrapping](key, blob)
-        return _cut(content)
+        return _strip_trailing_zeros(content)
     except (InvalidUnwrap, ValueError, FormatError, KeyError) as error:
         raise OpenError("the token's wrapped key cannot be unwrapped with this key, or is not a private key") from error
 
 
 def wrap(key: bytes, wrapping: str, content: bytes) -> bytes:
-    """Wrap a DER PrivateKeyInfo under an AES key for import into a token, with a mechanism from ``WRITABLE``."""
+    """Wrap a DER PrivateKeyInfo under an AES key for import into a token, with one of ``SUPPORTED_WRAPPINGS``."""
     if wrapping == "aes-kwp":
         return bytes(aes_key_wrap_with_padding(key, content))
     if wrapping == "aes-kw-pkcs7":
-        return bytes(aes_key_wrap(key, _pad(content, 64)))
+        return bytes(aes_key_wrap(key, _add_pkcs7_padding(content, 64)))
 
     iv = os.urandom(16)
     encryptor = Cipher(algorithms.AES(key), modes.CBC(iv)).encryptor()
-    ciphertext = encryptor.update(_pad(content, 128)) + encryptor.finalize()
+    ciphertext = encryptor.update(_add_pkcs7_padding(content, 128)) + encryptor.finalize()
     return iv + bytes(ciphertext)
 
 
-def _pad(content: bytes, bits: int) -> bytes:
+def _add_pkcs7_padding(content: bytes, bits: int) -> bytes:
     padder = padding.PKCS7(bits).padder()
     return bytes(padder.update(content) + padder.finalize())
 
 
-def _cut(content: bytes) -> bytes:
+def _strip_trailing_zeros(content: bytes) -> bytes:
     """Remove the zeros that SoftHSM appends to a DER private key before wrapping it."""
     private_key_info = der.read_first(content).whole
     trailer = content[len(private_key_info) :]
@@ -187,33 +187,33 @@ def _cut(content: bytes) -> bytes:
     return private_key_info
 
 
-def _unpad(content: bytes, bits: int) -> bytes:
+def _remove_pkcs7_padding(content: bytes, bits: int) -> bytes:
     unpadder = padding.PKCS7(bits).unpadder()
     return bytes(unpadder.update(content) + unpadder.finalize())
 
 
-def _open_cbc(key: bytes, blob: bytes) -> bytes:
+def _unwrap_aes_cbc(key: bytes, blob: bytes) -> bytes:
     iv = blob[:16]
     decryptor = Cipher(algorithms.AES(key), modes.CBC(iv)).decryptor()
     padded = decryptor.update(blob[16:]) + decryptor.finalize()
-    return _unpad(padded, 128)
+    return _remove_pkcs7_padding(padded, 128)
 
 
-def _open_kwp(key: bytes, blob: bytes) -> bytes:
+def _unwrap_aes_kwp(key: bytes, blob: bytes) -> bytes:
     return aes_key_unwrap_with_padding(key, blob)
 
 
-def _open_kw(key: bytes, blob: bytes) -> bytes:
+def _unwrap_aes_kw(key: bytes, blob: bytes) -> bytes:
     return aes_key_unwrap(key, blob)
 
 
 def _unwrap_aes_kw_pkcs7(key: bytes, blob: bytes) -> bytes:
-    return _unpad(aes_key_unwrap(key, blob), 64)
+    return _remove_pkcs7_padding(aes_key_unwrap(key, blob), 64)
 
 
 _UNWRAP = {
-    "aes-kwp": _open_kwp,
-    "aes-kw": _open_kw,
+    "aes-kwp": _unwrap_aes_kwp,
+    "aes-kw": _unwrap_aes_kw,
     "aes-kw-pkcs7": _unwrap_aes_kw_pkcs7,
-    "aes-cbc-pad": _open_cbc,
+    "aes-cbc-pad": _unwrap_aes_cbc,
 }

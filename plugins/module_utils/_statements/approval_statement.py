@@ -85,7 +85,9 @@ class Approval(Statement):
                 raise FormatError("released share: a wrapped key and its digest must both be present or both be absent")
 
 
-def make_poll(request_id: str, request: RecoveryRequest, key_id: str, approvals: Mapping[str, Sequence[bytes]]) -> Poll:
+def build_poll(
+    request_id: str, request: RecoveryRequest, key_id: str, approvals: Mapping[str, Sequence[bytes]]
+) -> Poll:
     """Build the input for counting the agents' approvals to recover one key. The requester has no vote."""
     requester_id = key_id_of_certificate(request.requester_certificate)
     purpose = {"request_id": request_id, "key_id": key_id}

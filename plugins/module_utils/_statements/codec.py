@@ -34,7 +34,7 @@ _Self = TypeVar("_Self", bound="Statement")
 
 def check_reason(reason: str) -> None:
     """Raise FormatError, naming the option, unless the reason is one line that is safe to display."""
-    check_name(reason, "reason", longest=500)
+    check_name(reason, "reason", max_length=500)
 
 
 def _check_optional_digest(text: str) -> None:
@@ -79,10 +79,10 @@ class Document:
     def dump(self) -> bytes:
         """Serialize the document as canonical JSON."""
         version = self.choose_version()
-        members = make_codec(type(self), version).dump(self)
+        members = get_codec(type(self), version).dump(self)
         return canonical.dumps({"format": f"keyops-{self.FORMAT}/{version}", **members})
 
-    def make_id(self) -> str:
+    def compute_id(self) -> str:
         """Return the document's ID: the SHA-256 of its canonical JSON."""
         return canonical.hash_bytes(self.dump())
 
@@ -99,7 +99,7 @@ class Document:
             raise UnknownVersion(f"{' or '.join(known)} was expected, but the object's format is {str(stated)[:40]!r}")
 
         version = known.index(stated) + 1
-        document = make_codec(cls, version).load(members)
+        document = get_codec(cls, version).load(members)
         document.validate(version)
         return document
 
@@ -137,7 +137,7 @@ class Statement(Document):
         return statement
 
     @classmethod
-    def list_verified(cls: type[_Self], envelopes: Iterable[bytes], signer: Any, **expected: object) -> Iterator[_Self]:
+    def iter_verified(cls: type[_Self], envelopes: Iterable[bytes], signer: Any, **expected: object) -> Iterator[_Self]:
         """Yield the statements that verify. A vault has many writers, so an invalid one must not hide the others."""
         for envelope in envelopes:
             with contextlib.suppress(FormatError, RecoveryError):
@@ -146,10 +146,10 @@ class Statement(Document):
     @classmethod
     def read_unverified(cls: type[_Self], envelope: bytes) -> _Self:
         """Parse a DSSE envelope without verifying it, to find the signer or report progress; raise FormatError."""
-        return cls.parse(dsse.payload_of(envelope, cls.PAYLOAD_TYPE))
+        return cls.parse(dsse.read_unverified_payload(envelope, cls.PAYLOAD_TYPE))
 
     @classmethod
-    def list_unverified(cls: type[_Self], envelopes: Iterable[bytes]) -> Iterator[_Self]:
+    def iter_unverified(cls: type[_Self], envelopes: Iterable[bytes]) -> Iterator[_Self]:
         """Yield the statements in the well-formed DSSE envelopes, without verifying them."""
         for envelope in envelopes:
             with contextlib.suppress(FormatError):
@@ -164,39 +164,39 @@ class Codec(NamedTuple):
     dump: Callable[[Any], Any]
 
 
-def _make_codec(hint: Any, version: int) -> Codec:
+def _build_codec(hint: Any, version: int) -> Codec:
     """Build the JSON converter for a type annotation in one version of a format."""
     if get_origin(hint) is Annotated:
         plain, rule = get_args(hint)
-        return rule if isinstance(rule, Codec) else _make_validating_codec(plain, rule)
+        return rule if isinstance(rule, Codec) else _build_validating_codec(plain, rule)
     if get_origin(hint) is tuple:
-        return _make_list_codec(_make_codec(get_args(hint)[0], version))
+        return _build_list_codec(_build_codec(get_args(hint)[0], version))
     if is_dataclass(hint):
-        return _make_object_codec(hint, version)
+        return _build_object_codec(hint, version)
     if hint is bytes:
-        return Codec(str, canonical.decode, canonical.encode)
+        return Codec(str, canonical.decode_base64, canonical.encode_base64)
     # The items of a ``list[...]`` or ``dict[...]`` are stored as they are, and are not validated.
     json_type = get_origin(hint) or hint
-    return Codec(json_type, _keep, _keep)
+    return Codec(json_type, _return_unchanged, _return_unchanged)
 
 
 #: Return the cached codec for a type annotation and a format version.
-make_codec: Callable[[Any, int], Codec] = functools.cache(_make_codec)
+get_codec: Callable[[Any, int], Codec] = functools.cache(_build_codec)
 
 
-def _keep(value: Any) -> Any:
+def _return_unchanged(value: Any) -> Any:
     return value
 
 
-def _make_validating_codec(json_type: type, validate: Callable[[Any], object]) -> Codec:
+def _build_validating_codec(json_type: type, validate: Callable[[Any], object]) -> Codec:
     def load(value: Any) -> Any:
         validate(value)
         return value
 
-    return Codec(json_type, load, _keep)
+    return Codec(json_type, load, _return_unchanged)
 
 
-def _make_list_codec(item: Codec) -> Codec:
+def _build_list_codec(item: Codec) -> Codec:
     def load(values: list[Any]) -> tuple[Any, ...]:
         if any(value.__class__ is not item.json_type for value in values):
             raise FormatError("an item of a list has the wrong type")
@@ -208,13 +208,13 @@ def _make_list_codec(item: Codec) -> Codec:
     return Codec(list, load, dump)
 
 
-def _make_object_codec(kind: Any, version: int) -> Codec:
+def _build_object_codec(kind: Any, version: int) -> Codec:
     """Build the JSON converter for a dataclass, with the fields that this format version stores."""
     hints = get_type_hints(kind, include_extras=True)
     members = {}
     for member in fields(kind):
         if member.metadata.get("stored", True) and member.metadata.get("since", 1) <= version:
-            members[member.name] = _make_codec(hints[member.name], version)
+            members[member.name] = _build_codec(hints[member.name], version)
     json_types = {name: codec.json_type for name, codec in members.items()}
 
     def load(value: Any) -> Any:

@@ -40,8 +40,8 @@ PURPOSES = ("destroy", "lift_hold", "protect", "retire", RETIRE_REVISION)
 #: The purposes that destroy only shares that are no longer needed, and no key.
 SHARE_PURPOSES = ("protect", "retire")
 #: The limits for one page of targets, which keep it small enough for any vault.
-_KEYS = 1000
-_DIGESTS = 5000
+_MAX_KEYS_PER_PAGE = 1000
+_MAX_DIGESTS_PER_PAGE = 5000
 
 
 @dataclass(frozen=True)
@@ -111,26 +111,26 @@ class DecisionApproval(Statement):
     created: str
 
 
-def make_poll(decision_id: str, decision: Decision, approvals: Mapping[str, Sequence[bytes]]) -> Poll:
+def build_poll(decision_id: str, decision: Decision, approvals: Mapping[str, Sequence[bytes]]) -> Poll:
     """Build the input for counting the agents' approvals of a decision. The requester has no vote."""
     purpose = {"decision_id": decision_id, "purpose": decision.purpose}
     requester_id = key_id_of_certificate(decision.requester_certificate)
     return Poll(DecisionApproval, purpose, excluded={requester_id}, envelopes=approvals)
 
 
-def write_pages(targets: Sequence[Target]) -> list[bytes]:
+def dump_pages(targets: Sequence[Target]) -> list[bytes]:
     """Serialize a decision's target keys, sorted by key ID, as JSON pages of limited size."""
     sorted_targets = sorted(targets, key=lambda target: target.key_id)
-    return [_Page(tuple(page)).dump() for page in _split(sorted_targets)]
+    return [_Page(tuple(page)).dump() for page in _split_into_pages(sorted_targets)]
 
 
-def _split(targets: Iterable[Target]) -> Iterator[list[Target]]:
+def _split_into_pages(targets: Iterable[Target]) -> Iterator[list[Target]]:
     """Yield the target keys in pages that respect the limits on the numbers of keys and digests."""
     page: list[Target] = []
     digest_count = 0
     for target in targets:
         digest_count += len(target.sealed_keys)
-        if len(page) == _KEYS or (page and digest_count > _DIGESTS):
+        if len(page) == _MAX_KEYS_PER_PAGE or (page and digest_count > _MAX_DIGESTS_PER_PAGE):
             yield page
             page = []
             digest_count = len(target.sealed_keys)
@@ -151,11 +151,11 @@ def read_page(data: bytes, digest: str) -> list[Target]:
     return list(_Page.parse(data).targets)
 
 
-def make(purpose: str, targets: Sequence[Target], reason: str, expires: str, certificate: bytes) -> Decision:
+def build(purpose: str, targets: Sequence[Target], reason: str, expires: str, certificate: bytes) -> Decision:
     """Build an unsigned proposal about these archived keys, for the requester with this DER certificate."""
     check_reason(reason)
-    page_digests = tuple(canonical.hash_bytes(page) for page in write_pages(targets))
-    created = times.write_time(times.now())
+    page_digests = tuple(canonical.hash_bytes(page) for page in dump_pages(targets))
+    created = times.format_time(times.now())
     return Decision(
         purpose=purpose,
         nonce=os.urandom(16).hex(),
@@ -176,7 +176,7 @@ def verify(envelope: bytes, decision_id: str) -> Decision:
         SignatureInvalid: The signature does not verify with the requester's certificate.
         FormatError: The envelope or the decision is malformed.
     """
-    payload = dsse.payload_of(envelope, Decision.PAYLOAD_TYPE)
+    payload = dsse.read_unverified_payload(envelope, Decision.PAYLOAD_TYPE)
     if canonical.hash_bytes(payload) != decision_id:
         raise RequestMismatch(
             f"the decision in the vault does not have the ID {decision_id}: ask the requester for the ID"
@@ -186,7 +186,7 @@ def verify(envelope: bytes, decision_id: str) -> Decision:
     return Decision.verify(envelope, certificate)
 
 
-def require_open(decision: Decision) -> None:
+def require_unexpired(decision: Decision) -> None:
     """Raise RequestExpired if the decision has expired."""
     if times.now() >= times.parse(decision.expires):
         raise RequestExpired(f"the decision expired at {decision.expires}: create a new one")

@@ -38,7 +38,7 @@ def _dump_keys(pairs: Iterable[tuple[str, str]]) -> list[dict[str, str]]:
     return [{"key_id": key_id, "detail": detail} for key_id, detail in pairs]
 
 
-_KEYS = Codec(list, _load_keys, _dump_keys)
+_KEYS_CODEC = Codec(list, _load_keys, _dump_keys)
 
 
 @dataclass(frozen=True)
@@ -62,7 +62,7 @@ class Event(Statement):
     host: str
     action: str
     outcome: str
-    keys: Annotated[tuple[tuple[str, str], ...], _KEYS]
+    keys: Annotated[tuple[tuple[str, str], ...], _KEYS_CODEC]
     detail: str
     signed_by: str = field(default="", metadata={"stored": False})
 
@@ -87,7 +87,7 @@ def parse(content: bytes, signing_certificates: Sequence[bytes] = ()) -> Event:
             raise SignatureInvalid("it is not signed")
         return Event.parse(content)
 
-    payload = dsse.payload_of(content, Event.PAYLOAD_TYPE)
+    payload = dsse.read_unverified_payload(content, Event.PAYLOAD_TYPE)
     event = _verify(content, signing_certificates) if signing_certificates else Event.parse(payload)
     signature = canonical.loads(content)["signatures"][0]
     return replace(event, signed_by=check_digest(signature["keyid"]))

@@ -19,20 +19,20 @@ from typing import Annotated, Any, Union
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import MOST_AGENTS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import MAX_AGENTS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
     Codec,
     Digest,
     DigestOrEmpty,
     Statement,
     Time,
-    make_codec,
+    get_codec,
     since,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
 
 #: The maximum size of the shares in one statement, in bytes. Any vault accepts it, even after two rounds of base64.
-_LARGEST = 300_000
+_MAX_BATCH_SIZE = 300_000
 #: The allowance for the members of a share other than its message, in bytes.
 _SHARE_OVERHEAD = 400
 
@@ -40,15 +40,15 @@ _SHARE_OVERHEAD = 400
 def _load_successor(value: dict[str, Any]) -> Successor | NewGroup:
     """Convert a handover's JSON member ``successor`` to a single agent or a new recovery group."""
     kind = NewGroup if "agents" in value else Successor
-    return make_codec(kind, 1).load(value)
+    return get_codec(kind, 1).load(value)
 
 
 def _dump_successor(successor: Successor | NewGroup) -> dict[str, Any]:
     """Convert a single agent or a new recovery group to a handover's JSON member ``successor``."""
-    return make_codec(type(successor), 1).dump(successor)
+    return get_codec(type(successor), 1).dump(successor)
 
 
-_SUCCESSOR = Codec(dict, load=_load_successor, dump=_dump_successor)
+_SUCCESSOR_CODEC = Codec(dict, load=_load_successor, dump=_dump_successor)
 
 
 @dataclass(frozen=True)
@@ -73,7 +73,7 @@ class HandedShare:
         return self.message_digest or canonical.hash_bytes(self.message)
 
     @property
-    def place(self) -> tuple[str, int, str]:
+    def group_ref(self) -> tuple[str, int, str]:
         """The key ID, revision number and name of the recovery group that the share belongs to."""
         return self.key_id, self.record, self.group
 
@@ -95,7 +95,7 @@ class Handover(Statement):
     PAYLOAD_TYPE = "application/vnd.keyops.handover.v1+json"
 
     agent_id: Digest
-    successor: Annotated[Union[Successor, NewGroup], _SUCCESSOR]
+    successor: Annotated[Union[Successor, NewGroup], _SUCCESSOR_CODEC]
     recipient_id: DigestOrEmpty
     created: Time
     shares: tuple[HandedShare, ...]
@@ -120,7 +120,7 @@ class Handover(Statement):
         group = self.successor
         agent_ids = {agent.agent_id for agent in group.agents}
         has_duplicates = len(agent_ids) != len(group.agents)
-        if has_duplicates or not 1 <= group.threshold <= len(group.agents) <= MOST_AGENTS:
+        if has_duplicates or not 1 <= group.threshold <= len(group.agents) <= MAX_AGENTS:
             raise FormatError(
                 "new group: the threshold is invalid for the number of agents, or an agent is listed twice"
             )
@@ -142,24 +142,24 @@ def sign_handover(
     The first envelope is a header without shares. The others hold the shares, in batches of limited size.
     """
     is_layered = any(share.message_digest for share in shares)
-    created = times.write_time(times.now())
+    created = times.format_time(times.now())
     header = Handover(agent_id, successor, recipient_id, created, (), is_layered)
     if not shares:
         return []
 
     envelopes = [header.sign(signing_key)]
-    for batch in _split(shares):
+    for batch in _split_into_batches(shares):
         handover = replace(header, shares=tuple(batch))
         envelopes.append(handover.sign(signing_key))
     return envelopes
 
 
-def _split(shares: Sequence[HandedShare]) -> Iterator[list[HandedShare]]:
+def _split_into_batches(shares: Sequence[HandedShare]) -> Iterator[list[HandedShare]]:
     """Yield the shares in batches that are small enough for one signed statement."""
     batch: list[HandedShare] = []
     size = 0
     for share in shares:
-        if batch and size + len(share.message) > _LARGEST:
+        if batch and size + len(share.message) > _MAX_BATCH_SIZE:
             yield batch
             batch = []
             size = 0

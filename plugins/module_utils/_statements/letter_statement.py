@@ -120,10 +120,10 @@ class Letter(Document):
     nonce: Nonce
     contents: DigestOrEmpty
 
-    def make_file_name(self) -> str:
+    def build_file_name(self) -> str:
         """Return a file name without an extension, from the agent's name, the requested action and the message's ID."""
         agent_name = re.sub(r"\W+", "-", self.to.name).strip("-")
-        return f"{agent_name[:40]}-{self.step.name}-{self.make_id()[:12]}"
+        return f"{agent_name[:40]}-{self.step.name}-{self.compute_id()[:12]}"
 
     def validate(self, version: int) -> None:
         if self.step.name not in STEPS:
@@ -171,7 +171,7 @@ def verify_answer(envelope: bytes, letter: Letter) -> LetterAnswer:
     certificate = LetterAnswer.read_unverified(envelope).signing_certificate
     if key_id_of_certificate(certificate) != letter.to.signer_id:
         raise SignatureInvalid(f"it is not signed by {letter.to.name}")
-    return LetterAnswer.verify(envelope, certificate, letter_id=letter.make_id())
+    return LetterAnswer.verify(envelope, certificate, letter_id=letter.compute_id())
 
 
 def hash_contents(objects: Mapping[str, bytes]) -> str:

@@ -39,7 +39,7 @@ class Lift(Statement):
     log_head: Head
 
 
-def make_poll(key_id: str, freeze_id: str, lifts: Mapping[str, Sequence[bytes]]) -> Poll:
+def build_poll(key_id: str, freeze_id: str, lifts: Mapping[str, Sequence[bytes]]) -> Poll:
     """Build the input for counting the agents' approvals to unblock a key's recovery. No agent is excluded.
 
     Unlike a recovery, unfreezing has no requester.

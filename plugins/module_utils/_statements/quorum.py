@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Statement
 
-_read_signer = functools.lru_cache(maxsize=1024)(key_id_of_certificate)  # every record has the same few agents
+_get_signer_id = functools.lru_cache(maxsize=1024)(key_id_of_certificate)  # every record has the same few agents
 
 
 @dataclass(frozen=True)
@@ -98,7 +98,7 @@ def count_votes(
     votes: dict[str, tuple[RecordedAgent, Any]] = {}
     awaited = []
     for agent in group.agents:
-        signer = _read_signer(agent.signing_certificate)
+        signer = _get_signer_id(agent.signing_certificate)
         if signer in poll.excluded or agent.agent_id in poll.excluded:  # 3
             continue
         if signer in votes:  # 4
@@ -120,7 +120,7 @@ def has_voted(agent: RecordedAgent, poll: Poll) -> bool:
     return bool(count_votes(group_of_one, poll).votes)
 
 
-def could_agree(group: RecordedGroup, agents: Collection[RecordedAgent]) -> bool:
+def would_reach_quorum(group: RecordedGroup, agents: Collection[RecordedAgent]) -> bool:
     """Return whether the votes of these agents would reach the group's threshold."""
     empty_poll = Poll(Statement, purpose={}, excluded=(), envelopes={})
     return count_votes(group, empty_poll, granted=agents).has_quorum
@@ -128,7 +128,7 @@ def could_agree(group: RecordedGroup, agents: Collection[RecordedAgent]) -> bool
 
 def _verify(kind: Any, envelope: bytes, certificate: bytes) -> Statement:
     """Verify a DSSE envelope through the cache, and return the statement or raise the cached error."""
-    outcome = _verify_once(kind, envelope, certificate)
+    outcome = _verify_cached(kind, envelope, certificate)
     if isinstance(outcome, Statement):
         return outcome
     error_class, message = outcome
@@ -136,7 +136,7 @@ def _verify(kind: Any, envelope: bytes, certificate: bytes) -> Statement:
 
 
 @functools.lru_cache(maxsize=1024)  # one envelope, valid or not, may be about thousands of keys
-def _verify_once(kind: Any, envelope: bytes, certificate: bytes) -> Statement | tuple[type[KeyopsError], str]:
+def _verify_cached(kind: Any, envelope: bytes, certificate: bytes) -> Statement | tuple[type[KeyopsError], str]:
     """Verify a DSSE envelope, and return the statement, or the error's class and message so that both are cached."""
     try:
         return kind.verify(envelope, certificate)

@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     SignatureInvalid,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name, show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name, escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
@@ -80,14 +80,14 @@ class RecoveryRequest(Statement):
     token_key_hash: str = since(2, "")
     post_quantum_key: bytes = since(3, b"")
 
-    def place_of(self, key_id: str) -> str:
+    def get_destination(self, key_id: str) -> str:
         """Return the path or PKCS#11 URI to which a key is to be recovered, or an empty string if none was given."""
         locations = dict(zip(self.key_ids, self.places))
         return locations.get(key_id, "")
 
-    def into_token(self, key_id: str) -> bool:
+    def is_for_token(self, key_id: str) -> bool:
         """Return whether a key is to be recovered to a PKCS#11 token rather than to a file."""
-        return self.place_of(key_id).startswith("pkcs11:")
+        return self.get_destination(key_id).startswith("pkcs11:")
 
     def choose_version(self) -> int:
         if self.post_quantum_key:
@@ -112,7 +112,7 @@ class RecoveryRequest(Statement):
     def validate(self, version: int) -> None:
         if not self.key_ids or list(self.key_ids) != sorted(set(self.key_ids)):
             raise FormatError("request: the key IDs are not sorted and unique, or there are none")
-        check_shown(self.reason, self.host)
+        check_displayable(self.reason, self.host)
         if times.parse(self.created) >= times.parse(self.expires):
             raise FormatError("request: it expires before it was created")
 
@@ -120,7 +120,7 @@ class RecoveryRequest(Statement):
             raise FormatError("request: there must be a key location, or an empty string, for every key ID")
         for location in self.places:
             if location:
-                check_name(location, "a key location", longest=1000)
+                check_name(location, "a key location", max_length=1000)
 
         uses_token = any(location.startswith("pkcs11:") for location in self.places)
         if uses_token != bool(self.token_key):
@@ -135,7 +135,7 @@ class RecoveryRequest(Statement):
             raise FormatError("request: its version requires an ML-KEM key, but the key is empty")
 
 
-def check_shown(reason: str, host: str) -> None:
+def check_displayable(reason: str, host: str) -> None:
     """Raise FormatError, naming the option, unless the reason and the host name are safe to display to an agent."""
     check_reason(reason)
     check_name(host, "host")
@@ -147,8 +147,8 @@ def describe_requester(certificate: bytes) -> dict[str, str]:
     Raises:
         FormatError: The certificate cannot be read.
     """
-    subject = public_keys.subject_of(certificate)
-    return {"subject": show(subject), "key_id": key_id_of_certificate(certificate)}
+    subject = public_keys.read_subject(certificate)
+    return {"subject": escape_controls(subject), "key_id": key_id_of_certificate(certificate)}
 
 
 def verify(envelope: bytes, request_id: str) -> RecoveryRequest:
@@ -159,7 +159,7 @@ def verify(envelope: bytes, request_id: str) -> RecoveryRequest:
         SignatureInvalid: The signature does not verify with the requester's certificate.
         FormatError: The envelope or the request is malformed.
     """
-    payload = dsse.payload_of(envelope, RecoveryRequest.PAYLOAD_TYPE)
+    payload = dsse.read_unverified_payload(envelope, RecoveryRequest.PAYLOAD_TYPE)
     actual_id = canonical.hash_bytes(payload)
     if actual_id != request_id:
         raise RequestMismatch(
@@ -174,7 +174,7 @@ def verify(envelope: bytes, request_id: str) -> RecoveryRequest:
         raise SignatureInvalid(f"the request {request_id} is not signed by its requester ({error})") from error
 
 
-def require_open(request: RecoveryRequest, now: datetime.datetime) -> None:
+def require_current(request: RecoveryRequest, now: datetime.datetime) -> None:
     """Raise RequestExpired if the recovery request has expired, or was created more than five minutes after ``now``."""
     if now >= times.parse(request.expires):
         raise RequestExpired(f"the request expired at {request.expires}: create a new one")

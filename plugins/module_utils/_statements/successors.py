@@ -30,7 +30,7 @@ class Successor:
         """The successor's agent ID: the key ID of the encryption certificate."""
         return key_id_of_certificate(self.encryption_certificate)
 
-    def is_agent(self, agent: RecordedAgent) -> bool:
+    def matches_agent(self, agent: RecordedAgent) -> bool:
         """Return whether an agent in an archive record has this successor's name and certificates.
 
         The record may omit the wrapping certificate.
@@ -63,14 +63,14 @@ class NewGroup:
     @cached_property
     def agent_id(self) -> str:
         """The group ID, which statements use where they would otherwise have a single successor's agent ID."""
-        return make_group_id(self.name, self.threshold, (agent.agent_id for agent in self.agents))
+        return compute_group_id(self.name, self.threshold, (agent.agent_id for agent in self.agents))
 
     @cached_property
     def prover(self) -> Successor:
         """The agent whose machine verifies the new shares."""
         return next(agent for agent in self.agents if agent.agent_id == self.prover_id)
 
-    def is_group(self, group: RecordedGroup) -> bool:
+    def matches_group(self, group: RecordedGroup) -> bool:
         """Return whether a group in an archive record has this group's name, threshold and agents, in any order."""
         if group.name != self.name or group.threshold != self.threshold or len(group.agents) != len(self.agents):
             return False
@@ -78,12 +78,12 @@ class NewGroup:
         successors = {agent.name: agent for agent in self.agents}
         for agent in group.agents:
             successor = successors.get(agent.name)
-            if successor is None or not successor.is_agent(agent):
+            if successor is None or not successor.matches_agent(agent):
                 return False
         return True
 
 
-def make_group_id(name: str, threshold: int, agent_ids: Iterable[str]) -> str:
+def compute_group_id(name: str, threshold: int, agent_ids: Iterable[str]) -> str:
     """Return the digest that identifies a recovery group. People compare it, and statements are looked up by it."""
     value = {"name": name, "threshold": threshold, "agents": sorted(agent_ids)}
     return canonical.hash_bytes(canonical.dumps(value))

@@ -38,7 +38,7 @@ class TakenShare:
     share_digests: Digest = since(2, "")
 
     @property
-    def place(self) -> tuple[str, int, str]:
+    def group_ref(self) -> tuple[str, int, str]:
         """The key ID, revision number and name of the recovery group that the share belongs to."""
         return self.key_id, self.record, self.group
 
@@ -62,13 +62,13 @@ class Takeover(Statement):
 
 def sign_takeover(agent_id: str, predecessor_id: str, shares: Sequence[TakenShare], signing_key: Any) -> bytes:
     """Sign a new agent's confirmation of the shares received from a predecessor, and return the DSSE envelope."""
-    created = times.write_time(times.now())
+    created = times.format_time(times.now())
     return Takeover(agent_id, predecessor_id, created, tuple(shares)).sign(signing_key)
 
 
-def list_verified_shares(
+def iter_verified_shares(
     envelopes: Iterable[bytes], certificate: bytes, agent_id: str, predecessor_id: str
 ) -> Iterator[TakenShare]:
     """Yield the shares whose receipt from a predecessor the agent has confirmed with a valid signature."""
-    for takeover in Takeover.list_verified(envelopes, certificate, agent_id=agent_id, predecessor_id=predecessor_id):
+    for takeover in Takeover.iter_verified(envelopes, certificate, agent_id=agent_id, predecessor_id=predecessor_id):
         yield from takeover.shares

@@ -9,8 +9,8 @@ An expired one is an error.
 
 Every CSR must verify, the signing CSR must belong to the signing key, and no two CSRs may be for the same key. A
 signing key on a token (a smart card) signs there. The keys in the options ``encryption_key`` and ``wrapping_key`` are
-tested before anything is written (agent_trial.py): a key that only decrypts has not signed its CSR, so the test is its
-proof of possession.
+tested before anything is written (agent_key_checks.py): a key that only decrypts has not signed its CSR, so the test is
+its proof of possession.
 """
 
 from __future__ import annotations
@@ -19,18 +19,18 @@ import datetime
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import agent_trial
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import agent_key_checks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyNotFound,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import KEY_FILE_LIMIT
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import MAX_KEY_FILE_SIZE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     certificate_signature,
     identity,
@@ -39,28 +39,31 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
 
 try:
     from cryptography import x509
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 #: The decryption test for each option that names a key.
-_TRIALS = {"encryption_key": agent_trial.try_share, "wrapping_key": agent_trial.try_session_key}
+_DECRYPTION_CHECKS = {
+    "encryption_key": agent_key_checks.check_share_decryption,
+    "wrapping_key": agent_key_checks.check_session_key_decryption,
+}
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """Check a recovery agent's existing certificates, issue the missing ones, and test the decryption keys."""
     params = task.params
     paths = _list_paths(params)
-    options = [f"{purpose}_certificate" for purpose in _choose_purposes(params)]
-    missing = [option for option in options if safe_files.read_existing(paths[option], KEY_FILE_LIMIT) is None]
+    options = [f"{purpose}_certificate" for purpose in _list_key_purposes(params)]
+    missing = [option for option in options if safe_files.read_existing(paths[option], MAX_KEY_FILE_SIZE) is None]
 
-    _check_kept(params, missing)
+    _check_existing_certificates(params, missing)
     existing = {}
     for option in options:
         if option not in missing:
@@ -68,19 +71,19 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     agent_certificate.require_unexpired(existing, times.now())
 
     keys_to_test = _list_keys_to_test(params)
-    if (missing or keys_to_test) and not _to_come(task):
+    if (missing or keys_to_test) and not _lacks_inputs_in_check_mode(task):
         files = _issue_and_test(params, missing, keys_to_test)
         if files and not task.check_mode:
             safe_files.write_new(files)
 
-    rows = [_describe(paths[option], option in missing, task.check_mode) for option in options]
+    rows = [_build_row(paths[option], option in missing, task.check_mode) for option in options]
     return FlowResult(bool(missing), rows)
 
 
 def _list_keys_to_test(params: protocol.Options) -> list[str]:
     """Return the names of the options in which the task gives a decryption key."""
     locations = {"encryption_key": params.get("encryption_key"), "wrapping_key": params.get("wrapping_key")}
-    return [option for option in _TRIALS if locations[option] is not None]
+    return [option for option in _DECRYPTION_CHECKS if locations[option] is not None]
 
 
 def _issue_and_test(params: protocol.Options, missing: list[str], keys_to_test: list[str]) -> list[safe_files.NewFile]:
@@ -91,17 +94,17 @@ def _issue_and_test(params: protocol.Options, missing: list[str], keys_to_test: 
     key_options.extend(keys_to_test)
 
     files = []
-    with personal_keys.opened(params, key_options) as private_keys:
+    with personal_keys.open_keys(params, key_options) as private_keys:
         keys = dict(zip(key_options, private_keys))
         if missing:
-            files = _issue(params, missing, keys["signing_key"])
+            files = _issue_missing_certificates(params, missing, keys["signing_key"])
         for option in keys_to_test:
             certificate = _find_certificate(params, files, option.replace("_key", "_certificate"))
-            _TRIALS[option](option, certificate, keys[option])
+            _DECRYPTION_CHECKS[option](option, certificate, keys[option])
     return files
 
 
-def _describe(path: str, is_new: bool, check_mode: bool) -> protocol.Row:
+def _build_row(path: str, is_new: bool, check_mode: bool) -> protocol.Row:
     """Return the result row of a certificate file. It has only the certificate, though a CA's file may contain more."""
     if is_new and check_mode:
         return {"path": path, "changed": True, "certificate": None}
@@ -134,7 +137,7 @@ def _list_paths(params: protocol.Options) -> dict[str, str]:
     return {option: path for option, path in paths.items() if path is not None}
 
 
-def _choose_purposes(params: protocol.Options) -> list[str]:
+def _list_key_purposes(params: protocol.Options) -> list[str]:
     """Return the purposes of the agent's keys: signing, encryption and, if its options are set, wrapping."""
     has_wrapping_csr = params.get("wrapping_request") is not None
     has_wrapping_certificate = params.get("wrapping_certificate") is not None
@@ -147,16 +150,16 @@ def _choose_purposes(params: protocol.Options) -> list[str]:
     return purposes
 
 
-def _check_kept(params: protocol.Options, missing: list[str]) -> None:
+def _check_existing_certificates(params: protocol.Options, missing: list[str]) -> None:
     """Raise OptionError if an existing certificate is for another key than its CSR."""
     paths = _list_paths(params)
-    for purpose in _choose_purposes(params):
+    for purpose in _list_key_purposes(params):
         option = f"{purpose}_certificate"
-        csr_file = safe_files.read_existing(paths[f"{purpose}_request"], KEY_FILE_LIMIT)
+        csr_file = safe_files.read_existing(paths[f"{purpose}_request"], MAX_KEY_FILE_SIZE)
         if option in missing or csr_file is None:
             continue
 
-        csr = _request_in(csr_file.content, f"{purpose}_request")
+        csr = _load_csr(csr_file.content, f"{purpose}_request")
         certificate = _read_certificate_file(paths[option], option)
         requested_key_id = identity.key_id_of_public_key(csr.public_key())
         certified_key_id = identity.key_id_of_public_key(certificate.public_key())
@@ -167,23 +170,25 @@ def _check_kept(params: protocol.Options, missing: list[str]) -> None:
             )
 
 
-def _to_come(task: HostTask[protocol.Options]) -> bool:
+def _lacks_inputs_in_check_mode(task: HostTask[protocol.Options]) -> bool:
     """Return whether this is check mode and the signing key or a CSR is missing, which a real run would create."""
     params = task.params
     paths = _list_paths(params)
-    inputs = [paths[f"{purpose}_request"] for purpose in _choose_purposes(params)]
+    inputs = [paths[f"{purpose}_request"] for purpose in _list_key_purposes(params)]
     if not reference.is_token(params["signing_key"]):
         inputs.append(reference.parse_path(params["signing_key"]).path)
-    return task.check_mode and any(safe_files.read_existing(path, KEY_FILE_LIMIT) is None for path in inputs)
+    return task.check_mode and any(safe_files.read_existing(path, MAX_KEY_FILE_SIZE) is None for path in inputs)
 
 
-def _issue(params: protocol.Options, missing: list[str], signing_key: Any) -> list[safe_files.NewFile]:
+def _issue_missing_certificates(
+    params: protocol.Options, missing: list[str], signing_key: Any
+) -> list[safe_files.NewFile]:
     """Check the agent's CSRs, sign the missing certificates, and return their files without writing them."""
     paths = _list_paths(params)
     csrs = {}
-    for purpose in _choose_purposes(params):
+    for purpose in _list_key_purposes(params):
         option = f"{purpose}_request"
-        csrs[purpose] = _request(paths[option], option)
+        csrs[purpose] = _read_verified_csr(paths[option], option)
     _check_csr_keys(csrs, signing_key)
 
     if "signing_certificate" in missing:
@@ -192,12 +197,14 @@ def _issue(params: protocol.Options, missing: list[str], signing_key: Any) -> li
     else:
         signing_certificate = _find_certificate(params, [], "signing_certificate")
         issuer = signing_certificate.subject
-    issuer_key_identifier = certificate_signature.identify_issuer(signing_key.public_key(), signing_certificate)
+    issuer_key_identifier = certificate_signature.build_authority_key_identifier(
+        signing_key.public_key(), signing_certificate
+    )
 
     files = []
     for option in missing:
         csr = csrs[option.removesuffix("_certificate")]
-        content = _make_certificate(csr, issuer, issuer_key_identifier, signing_key, params["days"])
+        content = _sign_certificate(csr, issuer, issuer_key_identifier, signing_key, params["days"])
         files.append(safe_files.NewFile(paths[option], content, 0o644))
     return files
 
@@ -218,30 +225,30 @@ def _check_csr_keys(csrs: dict[str, x509.CertificateSigningRequest], signing_key
         used_key_ids.add(key_id)
 
 
-def _request(path: str, option: str) -> x509.CertificateSigningRequest:
+def _read_verified_csr(path: str, option: str) -> x509.CertificateSigningRequest:
     """Read a CSR file and verify its signature."""
-    existing = safe_files.read_existing(path, KEY_FILE_LIMIT)
+    existing = safe_files.read_existing(path, MAX_KEY_FILE_SIZE)
     if existing is None:
         raise KeyNotFound(f"{option}: there is no CSR at {path}; create it with csr first")
-    csr = _request_in(existing.content, option)
-    if not request_profiles.is_sound(csr):
+    csr = _load_csr(existing.content, option)
+    if not csr_profiles.is_valid(csr):
         raise OptionError(f"{option}: its signature does not verify; create it again with csr")
     return csr
 
 
 def _read_certificate_file(path: str, option: str) -> Any:
-    return _load_certificate(safe_files.read_file(path, KEY_FILE_LIMIT), option)
+    return _load_certificate(safe_files.read_file(path, MAX_KEY_FILE_SIZE), option)
 
 
-def _request_in(content: bytes, option: str) -> Any:
-    return _parse(x509.load_der_x509_csr, content, pem.REQUEST, option)
+def _load_csr(content: bytes, option: str) -> Any:
+    return _parse_pem(x509.load_der_x509_csr, content, pem.CSR, option)
 
 
 def _load_certificate(content: bytes, option: str) -> Any:
-    return _parse(x509.load_der_x509_certificate, content, pem.CERTIFICATE, option)
+    return _parse_pem(x509.load_der_x509_certificate, content, pem.CERTIFICATE, option)
 
 
-def _parse(parser: Callable[[bytes], Any], content: bytes, labels: tuple[str, ...], option: str) -> Any:
+def _parse_pem(parser: Callable[[bytes], Any], content: bytes, labels: tuple[str, ...], option: str) -> Any:
     """Parse the first PEM block with one of these labels. Raise FormatError if it or its public key is unreadable."""
     try:
         parsed = parser(pem.read_contents(content, labels)[0])
@@ -255,7 +262,7 @@ def _parse(parser: Callable[[bytes], Any], content: bytes, labels: tuple[str, ..
     return parsed
 
 
-def _make_certificate(
+def _sign_certificate(
     csr: x509.CertificateSigningRequest,
     issuer: x509.Name,
     issuer_key_identifier: x509.AuthorityKeyIdentifier,

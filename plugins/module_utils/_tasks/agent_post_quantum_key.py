@@ -19,14 +19,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     MissingLibrary,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    KEY_FILE_LIMIT,
+    MAX_KEY_FILE_SIZE,
     check_new_passphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
@@ -42,7 +42,7 @@ try:
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
@@ -52,13 +52,13 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     if not 1 <= params["days"] <= 36500:
         raise OptionError("days: it must be 1 to 36500")
 
-    existing_key = safe_files.read_key_file(params["key"], KEY_FILE_LIMIT)
-    existing_certificate = safe_files.read_existing(params["certificate"], KEY_FILE_LIMIT)
+    existing_key = safe_files.read_key_file(params["key"], MAX_KEY_FILE_SIZE)
+    existing_certificate = safe_files.read_existing(params["certificate"], MAX_KEY_FILE_SIZE)
     key_row = protocol.Row(path=params["key"], changed=existing_key is None)
     certificate_row = protocol.Row(path=params["certificate"], changed=existing_certificate is None, certificate=None)
     rows = [key_row, certificate_row]
     if existing_certificate:
-        certificate_row["certificate"] = _read_kept(params["certificate"], existing_certificate.content)
+        certificate_row["certificate"] = _read_existing_certificate(params["certificate"], existing_certificate.content)
         if not existing_key:
             raise OptionError(
                 f"certificate: {params['certificate']} exists without its key, {params['key']}. Restore the key. If "
@@ -69,16 +69,18 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     new_files: list[safe_files.NewFile] = []
     try:
         if existing_key:
-            key = _read_key(existing_key.content, params)
+            key = _load_private_key(existing_key.content, params)
         else:
-            key = post_quantum_keys.make(params["algorithm"])
-            _mistaken_secrets.refuse_new("passphrase", params["passphrase"])
-            new_files.append(safe_files.NewFile(params["key"], _serialize(key, params["passphrase"]), 0o600))
+            key = post_quantum_keys.generate(params["algorithm"])
+            _mistaken_secrets.check_new_secret("passphrase", params["passphrase"])
+            new_files.append(
+                safe_files.NewFile(params["key"], _serialize_private_key(key, params["passphrase"]), 0o600)
+            )
 
         if existing_certificate:
             _require_same_key(existing_certificate.content, key)
         elif not task.check_mode:
-            certificate = _certify(params, key)
+            certificate = _issue_certificate(params, key)
             new_files.append(safe_files.NewFile(params["certificate"], certificate, 0o644))
             certificate_row["certificate"] = certificate.decode("ascii")
     except MissingLibrary as error:
@@ -93,28 +95,28 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     return FlowResult(key_row["changed"] or certificate_row["changed"], rows)
 
 
-def _read_kept(path: str, content: bytes) -> str:
+def _read_existing_certificate(path: str, content: bytes) -> str:
     """Return the PEM of the certificate alone, since a CA's file may contain more. Raise OptionError if it expired."""
-    encoded = agent_certificate.read_certificate(content, "certificate", None, loads_key=False)
+    encoded = agent_certificate.read_certificate(content, "certificate", None, load_key=False)
     certificate = x509.load_der_x509_certificate(encoded)
     agent_certificate.require_unexpired({path: certificate}, times.now())
     return certificate.public_bytes(serialization.Encoding.PEM).decode("ascii")
 
 
-def _read_key(content: bytes, params: protocol.Options) -> Any:
+def _load_private_key(content: bytes, params: protocol.Options) -> Any:
     try:
         return post_quantum_keys.read_file(content, params["passphrase"])
     except KeyopsError as error:
         raise type(error)(f"key: {params['key']}: {error}") from error
 
 
-def _serialize(key: Any, passphrase: str | None) -> bytes:
+def _serialize_private_key(key: Any, passphrase: str | None) -> bytes:
     return key_file.serialize_pkcs8(post_quantum_keys.dump(key), passphrase)
 
 
 def _require_same_key(content: bytes, key: Any) -> None:
     """Raise OptionError unless the certificate is for the key."""
-    certificate = agent_certificate.read_certificate(content, "certificate", None, loads_key=False)
+    certificate = agent_certificate.read_certificate(content, "certificate", None, load_key=False)
     try:
         recipient = post_quantum_layer.read_recipient(certificate)
     except FormatError as error:
@@ -126,9 +128,9 @@ def _require_same_key(content: bytes, key: Any) -> None:
         )
 
 
-def _certify(params: protocol.Options, key: Any) -> bytes:
+def _issue_certificate(params: protocol.Options, key: Any) -> bytes:
     """Issue a certificate for the ML-KEM key that allows only keyEncipherment, and return it as PEM."""
-    issuer_file = safe_files.read_file(params["signing_certificate"], KEY_FILE_LIMIT)
+    issuer_file = safe_files.read_file(params["signing_certificate"], MAX_KEY_FILE_SIZE)
     issuer_der = agent_certificate.read_certificate(issuer_file, "signing_certificate", None)
     issuer = x509.load_der_x509_certificate(issuer_der)
     name = issuer.subject
@@ -151,7 +153,9 @@ def _certify(params: protocol.Options, key: Any) -> bytes:
         decipher_only=False,
     )
     builder = builder.add_extension(usage, critical=True)
-    builder = builder.add_extension(certificate_signature.identify_issuer(issuer.public_key(), issuer), critical=False)
+    builder = builder.add_extension(
+        certificate_signature.build_authority_key_identifier(issuer.public_key(), issuer), critical=False
+    )
 
-    with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
+    with personal_keys.open_keys(params, ["signing_key"]) as (signing_key,):
         return certificate_signature.sign(builder, signing_key).public_bytes(serialization.Encoding.PEM)

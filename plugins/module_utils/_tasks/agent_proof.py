@@ -36,7 +36,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _prove(task: HostTask[protocol.Options]) -> FlowResult[protocol.SignedProof | protocol.MissingKey, protocol.Row]:
     """Answer the challenge for the agent's encryption key, decrypt a sample of their shares, and sign the result."""
     relay = task.read_relay(protocol.PROVE)
-    with keys_of_agent.opened(task.params) as keys:
+    with keys_of_agent.open_keys(task.params) as keys:
         if keys.agent_id not in relay["challenges"]:
             raise AgentUnknown(f"no record names the agent {keys.name!r} with this encryption key ({keys.agent_id})")
         answer = possession.answer_challenge(keys.encryption_key, keys.agent_id, relay["challenges"][keys.agent_id])
@@ -44,7 +44,7 @@ def _prove(task: HostTask[protocol.Options]) -> FlowResult[protocol.SignedProof 
         results: list[protocol.Row] = []
         try:
             for key_id, relayed in relay["keys"].items():
-                results += open_own_shares(key_id, relayed, keys)
+                results += check_own_shares(key_id, relayed, keys)
         except OptionError as error:
             # The other keys are already loaded, so post_quantum_key is the only option that can be missing here.
             if keys.load_post_quantum_key is not None:
@@ -56,14 +56,14 @@ def _prove(task: HostTask[protocol.Options]) -> FlowResult[protocol.SignedProof 
         failed = sum(row["problem"] is not None for row in results)
         proof = proof_statement.Proof(
             agent_id=keys.agent_id,
-            created=times.write_time(times.now()),
+            created=times.format_time(times.now()),
             shares=relay["shares"],
             opened=len(results) - failed,
             failed=failed,
         )
         envelope = proof.sign(keys.signing_key)
 
-    signed = protocol.SignedProof(agent_id=keys.agent_id, answer=answer, proof=canonical.encode(envelope))
+    signed = protocol.SignedProof(agent_id=keys.agent_id, answer=answer, proof=canonical.encode_base64(envelope))
     return FlowResult(True, results, relay=signed)
 
 
@@ -71,27 +71,27 @@ def _sign_failure(task: HostTask[protocol.Options]) -> FlowResult[dict[str, str]
     """Sign a statement that the agent cannot decrypt their shares. Only the signing key is loaded for this."""
     relay = task.read_relay(protocol.FAIL)
     signed = {}
-    with personal_keys.opened(task.params, ["signing_key"]) as (signing_key,):
+    with personal_keys.open_keys(task.params, ["signing_key"]) as (signing_key,):
         for agent_id, signer_ids in relay["signers"].items():
             if identity.key_id_of_private_key(signing_key) in signer_ids:
-                now = times.write_time(times.now())
+                now = times.format_time(times.now())
                 proof = proof_statement.Proof(agent_id, now, relay["shares"], opened=0, failed=1)
-                signed[agent_id] = canonical.encode(proof.sign(signing_key))
+                signed[agent_id] = canonical.encode_base64(proof.sign(signing_key))
     return FlowResult(bool(signed), [], relay=signed)
 
 
-def open_own_shares(key_id: str, relayed: RecordsAndShares, keys: release.AgentKeys) -> list[protocol.Row]:
+def check_own_shares(key_id: str, relayed: RecordsAndShares, keys: release.AgentKeys) -> list[protocol.Row]:
     """Try to decrypt the agent's shares of one key, and return a result row with any problem for each share."""
-    messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
+    messages = {digest: canonical.decode_base64(text) for digest, text in relayed["shares"].items()}
     rows = []
     for text in relayed["records"]:
-        revision = revisions.read(canonical.decode(text), key_id)
-        for group, agent in release.places_of(revision, keys):
+        revision = revisions.read(canonical.decode_base64(text), key_id)
+        for group, agent in release.find_memberships(revision, keys):
             problem = None
             try:
-                share = release.open_share(revision, group, agent, messages, keys)
+                share = release.decrypt_share(revision, group, agent, messages, keys)
                 if share.wrapped:
-                    wrapped_key_open.open_proven(share, keys.wrapping_key)
+                    wrapped_key_open.decrypt_session_key(share, keys.wrapping_key)
             except (RecoveryError, FormatError) as error:
                 problem = str(error)
             rows.append(protocol.Row(key_id=key_id, record=revision.number, group=group.name, problem=problem))

@@ -8,7 +8,7 @@
 2. Keep a CSR that has the desired content and verifies; otherwise sign a new one.
 3. Write each file atomically. Only a CSR is ever replaced; any other file at its path is an error.
 
-The CSR of a nonsigning key on a token was signed when the key was generated (kept_requests.py), and is copied here.
+The CSR of a nonsigning key on a token was signed when the key was generated (stored_csrs.py), and is copied here.
 A nonsigning key is certified only if this host's receipt shows that it is archived: otherwise messages would be
 encrypted to a key that can still be lost. A controller with a vault uses the step ``ask`` to confirm those archives
 before anything changes.
@@ -23,7 +23,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import requested_keys as keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import csr_keys as keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FormatError,
@@ -38,10 +38,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
 
 #: Even a CSR with thousands of names is smaller.
-_LIMIT = 1024 * 1024
+_MAX_CSR_SIZE = 1024 * 1024
 #: The default and widest mode. A user who can write a CSR can have another key certified under its name.
 _MODE = 0o644
 #: The default and the widest mode for a CSR with a challenge password.
@@ -50,7 +50,7 @@ _WIDEST_SECRET_MODE = 0o640
 
 
 @dataclass(frozen=True)
-class _Planned:
+class _CsrPlan:
     """The checked plan for one item of ``keys``.
 
     Attributes:
@@ -66,23 +66,23 @@ class _Planned:
     mode: int | None
     key: Any = None
     usage: str | None = None
-    content: request_profiles.Content | None = None
+    content: csr_profiles.Content | None = None
     existing: safe_files.ExistingFile | None = field(default=None, repr=False)
-    before: request_profiles.Content | None = None
+    existing_content: csr_profiles.Content | None = None
     warning: str | None = None
     statement: Any = field(default=None, repr=False)
 
     @property
-    def rewrites(self) -> bool:
+    def needs_signing(self) -> bool:
         """Whether a new CSR is signed."""
-        return self.content is None or self.before != self.content
+        return self.content is None or self.existing_content != self.content
 
     @property
-    def adjusts(self) -> bool:
+    def needs_attribute_change(self) -> bool:
         """Whether a CSR file that is kept needs another mode, owner or group."""
-        if self.rewrites or self.existing is None:
+        if self.needs_signing or self.existing is None:
             return False
-        return safe_files.needs_attributes(self.existing, self.mode, self.item["owner"], self.item["group"])
+        return safe_files.needs_attribute_change(self.existing, self.mode, self.item["owner"], self.item["group"])
 
     @property
     def protection(self) -> safe_files.Protection:
@@ -90,18 +90,18 @@ class _Planned:
         return choose_next_protection(self.existing, self.mode, self.item["owner"], self.item["group"], _MODE, _MODE)
 
 
-def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.AskReply, protocol.Row]:
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.WriteIfConfirmedReply, protocol.Row]:
     """Write the CSRs of the task's keys, or return the archives that the vault must confirm first."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     _check_paths(task.params["keys"])
     with contextlib.ExitStack() as stack:
         tokens = _open_tokens(task, state_dir, stack)
-        plans = [_plan(item, state_dir, task.check_mode, tokens) for item in task.params["keys"]]  # 1
-        if task.step == protocol.ASK.name:
-            unconfirmed = _list_unconfirmed(plans, state_dir, task.read_relay(protocol.ASK))
+        plans = [_plan_item(item, state_dir, task.check_mode, tokens) for item in task.params["keys"]]  # 1
+        if task.step == protocol.WRITE_IF_CONFIRMED.name:
+            unconfirmed = _list_unconfirmed_archives(plans, state_dir, task.read_relay(protocol.WRITE_IF_CONFIRMED))
             if unconfirmed:
-                return FlowResult(False, [], relay=protocol.AskReply(unconfirmed=unconfirmed))
-        return _request(task, plans)
+                return FlowResult(False, [], relay=protocol.WriteIfConfirmedReply(unconfirmed=unconfirmed))
+        return _apply_plans(task, plans)
 
 
 def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contextlib.ExitStack) -> Any:
@@ -122,19 +122,24 @@ def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contex
     if not token_keys:
         return None
     # Not at the top: key files do not need the token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.requests_by_tokens import TokenKeys
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.token_csrs import TokenKeys
 
     return stack.enter_context(TokenKeys(token_keys, state_dir, task.check_mode))
 
 
-def _list_unconfirmed(
-    plans: Sequence[_Planned], state_dir: str, relay: protocol.AskRequest | None
+def _list_unconfirmed_archives(
+    plans: Sequence[_CsrPlan], state_dir: str, relay: protocol.WriteIfConfirmedRequest | None
 ) -> list[protocol.UnconfirmedKey]:
     """Return the nonsigning keys whose new CSR relies on an archive receipt that the vault has not confirmed."""
     confirmed = relay["confirmed"] if relay else {}
     unconfirmed: list[protocol.UnconfirmedKey] = []
     for plan in plans:
-        if plan.key is None or not plan.rewrites or plan.usage in usages.SIGNING or not plan.item["require_receipt"]:
+        if (
+            plan.key is None
+            or not plan.needs_signing
+            or plan.usage in usages.SIGNING
+            or not plan.item["require_receipt"]
+        ):
             continue
         key_id = plan.key.facts.key_id
         receipt = _receipts.read_receipt(state_dir, key_id)
@@ -144,21 +149,21 @@ def _list_unconfirmed(
     return unconfirmed
 
 
-def _request(
-    task: HostTask[protocol.Options], plans: Sequence[_Planned]
-) -> FlowResult[protocol.AskReply, protocol.Row]:
+def _apply_plans(
+    task: HostTask[protocol.Options], plans: Sequence[_CsrPlan]
+) -> FlowResult[protocol.WriteIfConfirmedReply, protocol.Row]:
     """Write the planned CSRs, except in check mode, and return the module's result."""
-    changes = [plan.rewrites or plan.adjusts for plan in plans]
+    changes = [plan.needs_signing or plan.needs_attribute_change for plan in plans]
     written: dict[str, bytes] = {}
     if not task.check_mode:
-        written = _carry_out(plans)
+        written = _sign_and_write_csrs(plans)
 
     rows = []
     diff = []
     for plan, changed in zip(plans, changes):
-        rows.append(_make_row(plan, changed, written.get(plan.path)))
+        rows.append(_build_row(plan, changed, written.get(plan.path)))
         if changed:
-            diff.append(_compare(plan))
+            diff.append(_build_diff(plan))
     warnings = [plan.warning for plan in plans if plan.warning]
     return FlowResult(any(changes), rows, diff=diff, warnings=warnings)
 
@@ -180,35 +185,35 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
         conflicts[real_path] = "is named twice"
 
 
-def _plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _Planned:
+def _plan_item(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _CsrPlan:
     """Plan one key's CSR, and name the key in any error."""
     try:
-        return _plan_readable(item, state_dir, check_mode, tokens)
+        return _build_plan(item, state_dir, check_mode, tokens)
     except KeyopsError as error:
         raise type(error)(f"{item['key']}: {error}") from error
 
 
-def _plan_readable(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _Planned:
+def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _CsrPlan:
     """Check one key and its options, and return the plan for its CSR."""
     path = os.path.normpath(item["path"])
-    mode = _read_mode(item["mode"])
+    mode = _parse_mode(item["mode"])
     key = keys.read_key(item, check_mode, tokens)
     if key is None:
-        request_profiles.names(item)  # validates the names
-        return _Planned(item, path, mode)
+        csr_profiles.parse_names(item)  # validates the names
+        return _CsrPlan(item, path, mode)
 
-    usage = keys.usage_of(item, key)
+    usage = keys.determine_usage(item, key)
     warning = keys.check_archived(item, key, usage, state_dir, check_mode)
-    statement = keys.statement_of(item, key, tokens)
-    content = keys.content_of(item, key, usage, statement)
+    statement = keys.read_possession_statement(item, key, tokens)
+    content = keys.build_csr_content(item, key, usage, statement)
 
-    parse = statement.read if statement else request_profiles.read
-    existing, existing_content = _read_existing(path, parse)
+    parse = statement.read if statement else csr_profiles.read
+    existing, existing_content = _read_existing_csr(path, parse)
     if existing_content != content:
         safe_files.check_target(path, item["owner"], item["group"])
     if content.challenge_password:
         mode = _choose_secret_mode(mode, existing)
-    return _Planned(
+    return _CsrPlan(
         item,
         path,
         mode,
@@ -216,13 +221,13 @@ def _plan_readable(item: protocol.KeyItem, state_dir: str, check_mode: bool, tok
         usage=usage,
         content=content,
         existing=existing,
-        before=existing_content,
+        existing_content=existing_content,
         warning=warning,
         statement=statement,
     )
 
 
-def _read_mode(text: str | None) -> int | None:
+def _parse_mode(text: str | None) -> int | None:
     if text is None:
         return None
     try:
@@ -247,11 +252,11 @@ def _choose_secret_mode(mode: int | None, existing: safe_files.ExistingFile | No
     return _SECRET_MODE
 
 
-def _read_existing(
-    path: str, parse: Callable[[bytes], request_profiles.Content | None]
-) -> tuple[safe_files.ExistingFile | None, request_profiles.Content | None]:
+def _read_existing_csr(
+    path: str, parse: Callable[[bytes], csr_profiles.Content | None]
+) -> tuple[safe_files.ExistingFile | None, csr_profiles.Content | None]:
     """Return the existing CSR file and its parsed content. Raise FileError if the file is not a CSR."""
-    existing = safe_files.read_existing(path, _LIMIT)
+    existing = safe_files.read_existing(path, _MAX_CSR_SIZE)
     if existing is None:
         return None, None
     try:
@@ -262,44 +267,46 @@ def _read_existing(
         ) from error
 
 
-def _carry_out(plans: Sequence[_Planned]) -> dict[str, bytes]:
+def _sign_and_write_csrs(plans: Sequence[_CsrPlan]) -> dict[str, bytes]:
     """Sign all new CSRs, then write them and adjust the other files. Return the new CSRs by path."""
-    to_sign = [plan for plan in plans if plan.rewrites]
-    csrs = {plan.path: _sign(plan) for plan in to_sign}  # 2
-    files = [safe_files.NewFile(plan.path, csrs[plan.path], **plan.protection, inherits=True) for plan in to_sign]
+    to_sign = [plan for plan in plans if plan.needs_signing]
+    csrs = {plan.path: _sign_csr(plan) for plan in to_sign}  # 2
+    files = [
+        safe_files.NewFile(plan.path, csrs[plan.path], **plan.protection, inherit_attributes=True) for plan in to_sign
+    ]
     if files:
         safe_files.replace_all(files, [plan.existing for plan in to_sign])  # 3
 
     for plan in plans:
-        if plan.adjusts and plan.existing is not None:
+        if plan.needs_attribute_change and plan.existing is not None:
             safe_files.set_attributes(plan.existing, plan.mode, plan.item["owner"], plan.item["group"])
     return csrs
 
 
-def _sign(plan: _Planned) -> bytes:
+def _sign_csr(plan: _CsrPlan) -> bytes:
     """Sign the planned CSR and return it as PEM."""
     if plan.key is None or plan.content is None:
         raise AssertionError("only items that are signed come here")
     if plan.statement is not None:
         return bytes(plan.statement.write(plan.content, plan.key.facts.public_key))
     if not isinstance(plan.key, PrivateKey):
-        return bytes(plan.key.request(plan.content))
+        return bytes(plan.key.build_csr(plan.content))
 
     content = plan.content
     facts = plan.key.facts
-    key = key_file.check_fully(plan.key)
+    key = key_file.validate_and_load(plan.key)
     if not content.challenge_password:
-        return request_profiles.write(content, key)
+        return csr_profiles.write(content, key)
     # cryptography has no public way to choose the string type of an attribute. Not at the top: few CSRs have one.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import foreign_request, possession_statement
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import external_csr, possession_statement
 
-    signer = possession_statement.signer_of(key)
-    return foreign_request.write(
+    signer = possession_statement.build_signer(key)
+    return external_csr.write(
         content, facts.public_key, facts.algorithm, lambda info: signer.sign(info, content.signature_hash)
     )
 
 
-def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> protocol.Row:
+def _build_row(plan: _CsrPlan, changed: bool, written: bytes | None) -> protocol.Row:
     """Return the result row of one CSR. It omits a CSR with a challenge password."""
     row: protocol.Row = {
         "key": plan.item["key"],
@@ -319,7 +326,7 @@ def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> protocol.
     if plan.content is None:  # the key does not exist yet
         return row
 
-    facts = plan.content.facts()
+    facts = plan.content.describe()
     row["algorithm"] = plan.key.facts.algorithm
     row["key_id"] = facts["key_id"]
     row["subject"] = facts["subject"]
@@ -330,18 +337,18 @@ def _make_row(plan: _Planned, changed: bool, written: bytes | None) -> protocol.
     row["extensions"] = facts["extensions"]
 
     csr = written
-    if plan.existing and not plan.rewrites:
+    if plan.existing and not plan.needs_signing:
         csr = plan.existing.content
     if csr and not plan.content.challenge_password:
         row["request"] = csr.decode("ascii", "replace")
     return row
 
 
-def _compare(plan: _Planned) -> Diff:
+def _build_diff(plan: _CsrPlan) -> Diff:
     """Return the diff of a CSR's content and file attributes."""
     before: dict[str, object] = {}
-    if plan.before:
-        before.update(plan.before.facts())
+    if plan.existing_content:
+        before.update(plan.existing_content.describe())
     if plan.existing:
         before["mode"] = f"{plan.existing.mode:04o}"
         before["owner"] = plan.existing.owner
@@ -349,8 +356,8 @@ def _compare(plan: _Planned) -> Diff:
 
     after: dict[str, object] = {"key_id": "of a key that is not generated yet"}
     if plan.content:
-        after = dict(plan.content.facts())
-    if plan.rewrites or plan.existing is None:
+        after = dict(plan.content.describe())
+    if plan.needs_signing or plan.existing is None:
         mode = plan.protection["mode"]
     elif plan.mode:
         mode = plan.mode

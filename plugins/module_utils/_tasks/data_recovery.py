@@ -22,68 +22,68 @@ Check mode also decrypts everything, but writes nothing, so it shows what can be
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import data_places
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.source_work import Work
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import data_paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.source_work import DecryptionRun
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, LAYER_KEY
 
 #: The seconds to wait for another run. That run may take hours, so the waiting run then fails.
-PATIENCE = 60.0
+LOCK_TIMEOUT = 60.0
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Validate the task's paths, lock its outputs against other runs, and decrypt its sources."""
-    task_paths = data_places.read(task.params)  # 1
+    task_paths = data_paths.read_task_paths(task.params)  # 1
     if task.check_mode or task.step in (CLOSE.name, LAYER_KEY.name):  # these write nothing, or only remove a file
-        return _run(task, task_paths)
+        return _decrypt_sources(task, task_paths)
 
-    lock_names = _list_outputs(task, task_paths)
-    with file_locks.hold(task_paths.state_dir, lock_names, PATIENCE, _explain_blocked, "data-"):  # 2
-        return _run(task, task_paths)
+    lock_names = _list_lock_names(task, task_paths)
+    with file_locks.hold(task_paths.state_dir, lock_names, LOCK_TIMEOUT, _build_locked_error, "data-"):  # 2
+        return _decrypt_sources(task, task_paths)
 
 
-def _run(task: HostTask[protocol.Options], task_paths: data_places.Places) -> AnyFlowResult:
+def _decrypt_sources(task: HostTask[protocol.Options], task_paths: data_paths.TaskPaths) -> AnyFlowResult:
     """Decrypt the task's sources with the option ``keys``, or delegate a task with the option ``seal``."""
-    if task_paths.folder is not None:
+    if task_paths.sealed_directory is not None:
         # Imported lazily, so that a task that supplies its keys does not load the code that recovers archived keys.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import recovery_case
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import sealed_recovery
 
-        return recovery_case.run(task, task_paths)
+        return sealed_recovery.run(task, task_paths)
 
-    work = Work(task, task_paths)
+    work = DecryptionRun(task, task_paths)
     if work.is_done():  # 3
-        return work.result()
+        return work.finish()
     if not task.params["keys"]:
         raise OptionError("keys: name the keys to decrypt with, or a request_id with vault and seal")
-    work.look()
+    work.inspect_sources()
 
     # Imported lazily, because keys from a recovery request need no code for key files and tokens.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import decryption_keys
 
-    lock_directory = lock_folder(task_paths.state_dir, task.check_mode)
-    with decryption_keys.opened(task.params["keys"], lock_directory) as keys:  # 4
+    lock_directory = choose_lock_directory(task_paths.state_dir, task.check_mode)
+    with decryption_keys.load_decryptors(task.params["keys"], lock_directory) as keys:  # 4
         work.decrypt(keys)
-        return work.result()
+        return work.finish()
 
 
-def _list_outputs(task: HostTask[protocol.Options], task_paths: data_places.Places) -> list[str]:
+def _list_lock_names(task: HostTask[protocol.Options], task_paths: data_paths.TaskPaths) -> list[str]:
     """Return the names to lock: the directory to seal and its recovery request, or else the set of output paths."""
-    if task_paths.folder is None:
+    if task_paths.sealed_directory is None:
         output_paths = sorted(source.dest for source in task_paths.sources)
         return ["\0".join(output_paths)]
 
-    names = [f"directory {task_paths.folder}"]
+    names = [f"directory {task_paths.sealed_directory}"]
     request_id = task.params["request_id"]
     if request_id:
         names.append(f"request {request_id}")
     return names
 
 
-def _explain_blocked(_lock_name: str, holder: str) -> StateError:
+def _build_locked_error(_lock_name: str, holder: str) -> StateError:
     """Build the error for outputs that another run, described by ``holder``, has locked."""
     return StateError(
         f"another run is working on the same data ({holder}; its controller may be gone). Wait for it to finish, or "

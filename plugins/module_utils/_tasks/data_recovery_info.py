@@ -13,33 +13,33 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_option import read_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import open_requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import pending_requests
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """Verify each directory of recovered data against its signed summary, and return one row per directory."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    rows = [_look(item, state_dir) for item in task.params["folders"]]
+    rows = [_inspect_directory(item, state_dir) for item in task.params["folders"]]
     return FlowResult(False, rows)
 
 
-def _look(item: protocol.FolderItem, state_dir: str) -> protocol.Row:
+def _inspect_directory(item: protocol.FolderItem, state_dir: str) -> protocol.Row:
     """Verify one directory of recovered data against its signed summary, and return its result row."""
     directory = item["folder"]
     if not directory.startswith("/"):
         raise OptionError(f"folders: {directory!r} is not an absolute path; begin it with /")
-    row = _make_unsealed_row(directory)
-    if not sealed_folder.is_sealed(directory):
+    row = _build_unsealed_row(directory)
+    if not sealed_directory.is_sealed(directory):
         return row
 
     certificate = read_certificate(item["signing_certificate"], "signing_certificate")
     try:
-        verified = sealed_folder.verify(directory, certificate)
+        verified = sealed_directory.verify(directory, certificate)
     except KeyopsError as error:
         return {**row, "sealed": True, "problems": [str(error)]}
 
@@ -63,11 +63,11 @@ def _look(item: protocol.FolderItem, state_dir: str) -> protocol.Row:
         "inputs": summary["inputs"]["files"],
         "signed_by": key_id_of_certificate(verified.signer),
         "summary": verified.digest,
-        "request_open": bool(summary["request_id"]) and open_requests.is_open(state_dir, summary["request_id"]),
+        "request_open": bool(summary["request_id"]) and pending_requests.is_pending(state_dir, summary["request_id"]),
     }
 
 
-def _make_unsealed_row(directory: str) -> protocol.Row:
+def _build_unsealed_row(directory: str) -> protocol.Row:
     """Build the result row for a directory that has no signed summary."""
     return {
         "folder": directory,

@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import DecisionApproval
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_proof import open_own_shares
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_proof import check_own_shares
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -55,10 +55,10 @@ def _approve(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveRep
     """Verify the decision, and sign an approval under each of this agent's IDs that has none yet."""
     params = task.params
     relay = task.read_relay(protocol.APPROVE)
-    decision = decision_statement.verify(canonical.decode(relay["envelope"]), params["decision_id"])  # 1
-    decision_statement.require_open(decision)
+    decision = decision_statement.verify(canonical.decode_base64(relay["envelope"]), params["decision_id"])  # 1
+    decision_statement.require_unexpired(decision)
 
-    with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
+    with personal_keys.open_keys(params, ["signing_key"]) as (signing_key,):
         own_signer_id = key_id_of_private_key(signing_key)
         if key_id_of_certificate(decision.requester_certificate) == own_signer_id:  # 2
             raise RequesterApproves(f"agent {params['agent']!r} requested this decision and cannot approve it")
@@ -66,12 +66,12 @@ def _approve(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveRep
         if not own_ids:
             raise AgentUnknown(f"no record of these keys names an agent {params['agent']!r} with this signing key")
 
-        now = times.write_time(times.now())
+        now = times.format_time(times.now())
         signed = {}
         for agent_id in own_ids:
             if not relay["approvals"].get(agent_id):
                 approval = DecisionApproval(params["decision_id"], decision.purpose, agent_id, now)
-                signed[agent_id] = canonical.encode(approval.sign(signing_key))  # 3
+                signed[agent_id] = canonical.encode_base64(approval.sign(signing_key))  # 3
     return FlowResult(bool(signed), [], relay=protocol.ApproveReply(approvals=signed))
 
 
@@ -82,7 +82,7 @@ def _check_layers(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
         OptionError: The agent has no ML-KEM key on this machine.
         OpenError: A layer cannot be decrypted, or contains something other than the recorded share.
     """
-    load_key = keys_of_agent.choose_post_quantum_key(task.params, "signing_key")
+    load_key = keys_of_agent.get_post_quantum_loader(task.params, "signing_key")
     if load_key is None:
         raise OptionError(
             "post_quantum_key: is missing; this decision concerns shares with a post-quantum layer that only this "
@@ -91,7 +91,7 @@ def _check_layers(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
     key = load_key()
 
     for digest, encoded_share in task.read_relay(protocol.CHECK)["shares"].items():
-        post_quantum_layer_open.remove_layer(canonical.decode(encoded_share), key, digest)
+        post_quantum_layer_open.remove_layer(canonical.decode_base64(encoded_share), key, digest)
     return FlowResult(False, [])
 
 
@@ -107,9 +107,9 @@ def _decrypt_new_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol
     relay = task.read_relay(protocol.DECRYPT)
 
     rows: list[protocol.ShareRow] = []
-    with keys_of_agent.opened(cast(AgentKeyOptions, task.params)) as keys:
+    with keys_of_agent.open_keys(cast(AgentKeyOptions, task.params)) as keys:
         for key_id, relayed in relay["keys"].items():
-            rows.extend(open_own_shares(key_id, relayed, keys))
+            rows.extend(check_own_shares(key_id, relayed, keys))
 
     failed = [row for row in rows if row["problem"]]
     if failed:

@@ -35,34 +35,34 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
 
 
-def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.LiftReply, protocol.LiftRow]:
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UnfreezeReply, protocol.UnfreezeRow]:
     """Sign the agent's approval to unfreeze a key, under each of their agent IDs that has no valid one yet."""
     params = task.params
-    relay = task.read_relay(protocol.LIFT)
+    relay = task.read_relay(protocol.UNFREEZE)
     key_id = params["key_id"]
     freeze_id = params["freeze_id"]
     check_reason(params["reason"])
 
-    stored_freezes = [canonical.decode(text) for text in relay["freezes"]]
+    stored_freezes = [canonical.decode_base64(text) for text in relay["freezes"]]
     _require_expected_freezes(key_id, freeze_id, stored_freezes)  # 1
-    records = _read_records(relay["records"], key_id)
+    records = _parse_records(relay["records"], key_id)
     approvals_by_agent = {}
     for agent_id, encoded_approvals in relay["lifts"].items():
-        approvals_by_agent[agent_id] = [canonical.decode(text) for text in encoded_approvals]
-    poll = lifts.make_poll(key_id, freeze_id, approvals_by_agent)
+        approvals_by_agent[agent_id] = [canonical.decode_base64(text) for text in encoded_approvals]
+    poll = lifts.build_poll(key_id, freeze_id, approvals_by_agent)
 
     signed = {}
-    with personal_keys.opened(params, ["signing_key"]) as (signing_key,):
-        own_entries = _find_agent(records, params["agent"], key_id_of_private_key(signing_key))  # 2
+    with personal_keys.open_keys(params, ["signing_key"]) as (signing_key,):
+        own_entries = _find_agent_entries(records, params["agent"], key_id_of_private_key(signing_key))  # 2
         unsigned_ids = [agent_id for agent_id, agent in own_entries.items() if not has_voted(agent, poll)]
         for agent_id in unsigned_ids:
-            envelope = _sign(params, agent_id, relay["head"], signing_key)  # 3
-            signed[agent_id] = canonical.encode(envelope)
+            envelope = _sign_approval(params, agent_id, relay["head"], signing_key)  # 3
+            signed[agent_id] = canonical.encode_base64(envelope)
 
     freeze_rows = []
     for number, content in enumerate(stored_freezes, start=1):
-        freeze_rows.append(_freeze_row(freeze.parse(key_id, number, content)))
-    row: protocol.LiftRow = {
+        freeze_rows.append(_build_freeze_row(freeze.parse(key_id, number, content)))
+    row: protocol.UnfreezeRow = {
         "key_id": key_id,
         "freeze_id": freeze_id,
         "agent": params["agent"],
@@ -70,12 +70,12 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.LiftReply, prot
         "freezes": freeze_rows,
         **_describe_key(records),
     }
-    return FlowResult(bool(signed), [row], relay=protocol.LiftReply(lifts=signed))
+    return FlowResult(bool(signed), [row], relay=protocol.UnfreezeReply(lifts=signed))
 
 
 def _require_expected_freezes(key_id: str, freeze_id: str, contents: list[bytes]) -> None:
     """Raise ApprovalMismatch unless ``freeze_id`` is the digest of exactly the key's stored freezes."""
-    current_id = freeze.freeze_id(key_id, contents)
+    current_id = freeze.compute_freeze_id(key_id, contents)
     if current_id != freeze_id:
         raise ApprovalMismatch(
             f"the freezes of key {key_id[:16]}... have the ID {current_id}, not {freeze_id}: a freeze was added, or "
@@ -83,16 +83,16 @@ def _require_expected_freezes(key_id: str, freeze_id: str, contents: list[bytes]
         )
 
 
-def _read_records(texts: list[str], key_id: str) -> list[record.Record]:
+def _parse_records(texts: list[str], key_id: str) -> list[record.Record]:
     """Parse a key's base64-encoded archive records, and skip the invalid ones; key_archive_info reports those."""
     records = []
     for text in texts:
         with contextlib.suppress(FormatError):
-            records.append(revisions.read(canonical.decode(text), key_id))
+            records.append(revisions.read(canonical.decode_base64(text), key_id))
     return records
 
 
-def _find_agent(records: list[record.Record], name: str, signer_id: str) -> dict[str, record.RecordedAgent]:
+def _find_agent_entries(records: list[record.Record], name: str, signer_id: str) -> dict[str, record.RecordedAgent]:
     """Return the records' entries for the agent with this name and signing key, by agent ID, newest first.
 
     An agent whose encryption key was renewed has several agent IDs.
@@ -108,26 +108,26 @@ def _find_agent(records: list[record.Record], name: str, signer_id: str) -> dict
     return entries
 
 
-def _sign(params: protocol.Options, agent_id: str, head: LogHead, signing_key: object) -> bytes:
+def _sign_approval(params: protocol.Options, agent_id: str, head: LogHead, signing_key: object) -> bytes:
     """Return the agent's signed approval to unfreeze the key."""
     approval = lifts.Lift(
         key_id=params["key_id"],
         freeze_id=params["freeze_id"],
         agent_id=agent_id,
         reason=params["reason"],
-        created=times.write_time(times.now()),
+        created=times.format_time(times.now()),
         log_head=Head(**head),
     )
     return approval.sign(signing_key)
 
 
-def _freeze_row(entry: freeze.Freeze) -> protocol.FreezeRow:
+def _build_freeze_row(entry: freeze.Freeze) -> protocol.FreezeRow:
     """Return the result row for one freeze of a key. Its texts are untrusted, so they are sanitized for display."""
     return {
         "number": entry.number,
-        "reason": names.show(entry.reason),
+        "reason": names.escape_controls(entry.reason),
         "created": entry.created,
-        "evidence": [names.show(text) for text in entry.evidence],
+        "evidence": [names.escape_controls(text) for text in entry.evidence],
     }
 
 
@@ -135,11 +135,11 @@ def _describe_key(records: list[record.Record]) -> protocol.KeyDescription:
     """Return a key's owners, usages and original locations, as its unauthenticated archive records state them."""
     locations = []
     for revision in records:
-        location = KeyLocation(host=names.show(revision.host), place=names.show(revision.place))
+        location = KeyLocation(host=names.escape_controls(revision.host), place=names.escape_controls(revision.place))
         if location not in locations:
             locations.append(location)
     return {
-        "key_owners": sorted({names.show(revision.key_owner) for revision in records}),
+        "key_owners": sorted({names.escape_controls(revision.key_owner) for revision in records}),
         "usages": sorted({revision.usage for revision in records}),
         "places": locations,
     }

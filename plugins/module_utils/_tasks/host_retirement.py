@@ -29,8 +29,8 @@ _DIRECTORIES = (
     "rotations",
     "served",
 )
-_OWN = re.compile(r"[0-9a-f]{16,64}(\.[a-z]+)?|[0-9a-f]+-[0-9a-f]{8}\.pem")
-_REQUESTER = ("requester.key", "requester.pem")
+_STATE_FILE_NAME = re.compile(r"[0-9a-f]{16,64}(\.[a-z]+)?|[0-9a-f]+-[0-9a-f]{8}\.pem")
+_REQUESTER_FILES = ("requester.key", "requester.pem")
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
@@ -64,9 +64,9 @@ def _list_state_files(state_dir: str, directories: list[str]) -> list[str]:
     files = []
     for directory in directories:
         for name in os.listdir(directory):
-            if _OWN.fullmatch(name):
+            if _STATE_FILE_NAME.fullmatch(name):
                 files.append(os.path.join(directory, name))
-    for name in _REQUESTER:
+    for name in _REQUESTER_FILES:
         path = os.path.join(state_dir, name)
         if os.path.lexists(path):
             files.append(path)

@@ -24,29 +24,29 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyNotFound,
     OptionError,
     TokenError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    Asked,
     OpenToken,
     OpenTokens,
-    named,
+    RequestedKey,
+    key_in_errors,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, reference, token_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_certificate as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_moment
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import get_validity_time
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import importing, key_pairs, objects, session
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import explain_unwritten
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_write_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
 try:
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 try:
     from pkcs11 import PKCS11Error
@@ -55,7 +55,7 @@ except ImportError:
 
 
 @dataclass(frozen=True)
-class _Pair:
+class _KeyAndCertificate:
     """A key and its certificate. In check mode, ``token`` and ``key`` are None if the key does not exist yet."""
 
     item: protocol.KeyItem = field(repr=False)
@@ -68,21 +68,23 @@ class _Pair:
         """The certificate in DER."""
         return bytes(self.certificate.public_bytes(Encoding.DER))
 
-    def list_beside(self) -> Iterator[tuple[TokenObject, bool]]:
+    def list_stored_certificates(self) -> Iterator[tuple[TokenObject, bool]]:
         """Yield each stored certificate of this key or its removed predecessor, and whether it is the desired one."""
         if self.token is None or self.key is None:
             return
-        private_ids = {private.object_id for private in self.token.private(None)}
+        private_ids = {private.object_id for private in self.token.list_private_keys(None)}
         for item in self.token.objects:
             if item.kind != "certificate":
                 continue
             der = bytes(objects.read_attributes(item.handle, ("VALUE",)).get("VALUE") or b"")
-            key_was_replaced = item.label == self.key.label and item.object_id not in private_ids and _is_own(item, der)
+            key_was_replaced = (
+                item.label == self.key.label and item.object_id not in private_ids and _has_derived_id(item, der)
+            )
             if item.object_id == self.key.object_id or key_was_replaced:
                 yield item, der == self.content
 
 
-def _is_own(item: TokenObject, der: bytes) -> bool:
+def _has_derived_id(item: TokenObject, der: bytes) -> bool:
     """Return whether a certificate object's ID is a prefix of its key ID, as for the keys of this collection.
 
     Other certificates on the token, such as a CA's, have other IDs.
@@ -102,10 +104,13 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     requested = [_read_item(item) for item in task.params["keys"]]
-    with OpenTokens(requested, lock_folder(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
+    with OpenTokens(requested, choose_lock_directory(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
         for token in tokens.all:
-            token.survey(in_full=True)
-        pairs = [_look(item, tokens.of(item["key"]), task.check_mode) for item in task.params["keys"]]  # 1
+            token.read_objects(in_full=True)
+        pairs = [
+            _find_key_and_certificate(item, tokens.get_token(item["key"]), task.check_mode)
+            for item in task.params["keys"]
+        ]  # 1
 
         warnings: list[str] = []
         if not task.check_mode:
@@ -114,37 +119,37 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
         rows = []
         for pair in pairs:
-            with named(pair.item["key"]):
-                changed = _write(pair, task.check_mode)  # 2
-                rows.append(_make_row(pair, changed, state_dir))
+            with key_in_errors(pair.item["key"]):
+                changed = _store_certificate(pair, task.check_mode)  # 2
+                rows.append(_build_result_row(pair, changed, state_dir))
     return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
 
 
-def _read_item(item: protocol.KeyItem) -> Asked:
+def _read_item(item: protocol.KeyItem) -> RequestedKey:
     """Return the PKCS#11 URI and the PIN of one item of ``keys``."""
-    with named(item["key"]):
+    with key_in_errors(item["key"]):
         uri = reference.parse(item["key"]).uri
         if uri is None:
             raise OptionError("key: is a file; this module stores certificates only for keys on a token")
-        return Asked(item["key"], uri, session.choose_pin(item["pin"], uri))
+        return RequestedKey(item["key"], uri, session.choose_pin(item["pin"], uri))
 
 
-def _look(item: protocol.KeyItem, token: OpenToken | None, check_mode: bool) -> _Pair:
+def _find_key_and_certificate(item: protocol.KeyItem, token: OpenToken | None, check_mode: bool) -> _KeyAndCertificate:
     """Read the item's certificate, find its key on the token, and check that they match."""
-    with named(item["key"]):
+    with key_in_errors(item["key"]):
         certificate = _read_certificate(item["certificate"])
         key_pair = None
         if token:
-            key_pair = token.key(reference.parse(item["key"]).uri)
+            key_pair = token.find_key(reference.parse(item["key"]).uri)
         if key_pair is None:
             if check_mode:
-                return _Pair(item, certificate)
+                return _KeyAndCertificate(item, certificate)
             raise KeyNotFound("there is no such private key on the token; generate it with private_key first")
 
-        key_id = token_facts.facts_of(key_pair.private).key_id
+        key_id = token_facts.read_facts(key_pair.private).key_id
         if key_id != identity.key_id_of_public_key(certificate.public_key()):
             raise OptionError(f"certificate: {item['certificate']} belongs to another key")
-        return _Pair(item, certificate, token, key_pair.private)
+        return _KeyAndCertificate(item, certificate, token, key_pair.private)
 
 
 def _read_certificate(path: str) -> Any:
@@ -158,7 +163,7 @@ def _read_certificate(path: str) -> Any:
         raise OptionError(f"certificate: {path} holds no certificate in PEM or DER") from error
 
 
-def _write(pair: _Pair, check_mode: bool) -> bool:
+def _store_certificate(pair: _KeyAndCertificate, check_mode: bool) -> bool:
     """Store the certificate unless the token has it, and remove those that it replaces.
 
     Returns:
@@ -166,7 +171,7 @@ def _write(pair: _Pair, check_mode: bool) -> bool:
     """
     is_stored = False
     obsolete = []
-    for item, is_desired in pair.list_beside():
+    for item, is_desired in pair.list_stored_certificates():
         if is_desired and not is_stored:
             is_stored = True
         else:
@@ -175,26 +180,26 @@ def _write(pair: _Pair, check_mode: bool) -> bool:
     if check_mode or pair.token is None or pair.key is None:
         return changed
 
-    if not pair.token.copies:  # A card refuses a second certificate with the same ID.
-        _remove(obsolete)
+    if not pair.token.can_copy_objects:  # A card refuses a second certificate with the same ID.
+        _remove_certificates(obsolete)
     if not is_stored:
         key = pair.key
-        template = importing.make_certificate_template(pair.content, key.label, bytes.fromhex(key.object_id))
+        template = importing.build_certificate_template(pair.content, key.label, bytes.fromhex(key.object_id))
         try:
             pair.token.session.create_object(template)
         except PKCS11Error as error:
-            raise TokenError(f"writing the certificate: the token returned {explain_unwritten(error)}") from error
-    if pair.token.copies:
-        _remove(obsolete)
+            raise TokenError(f"writing the certificate: the token returned {describe_write_error(error)}") from error
+    if pair.token.can_copy_objects:
+        _remove_certificates(obsolete)
     return changed
 
 
-def _remove(certificates: list[TokenObject]) -> None:
+def _remove_certificates(certificates: list[TokenObject]) -> None:
     for certificate in certificates:
         key_pairs.destroy_object(certificate)
 
 
-def _make_row(pair: _Pair, changed: bool, state_dir: str) -> protocol.Row:
+def _build_result_row(pair: _KeyAndCertificate, changed: bool, state_dir: str) -> protocol.Row:
     token = pair.token
     key = pair.key
     key_id = identity.key_id_of_public_key(pair.certificate.public_key())
@@ -211,5 +216,5 @@ def _make_row(pair: _Pair, changed: bool, state_dir: str) -> protocol.Row:
         "signs": token_facts.may_sign(key.attributes) if key else None,
         "subject": pair.certificate.subject.rfc4514_string(),
         "serial_number": f"{pair.certificate.serial_number:x}",
-        "not_after": times.write_time(read_moment(pair.certificate, "not_valid_after")),
+        "not_after": times.format_time(get_validity_time(pair.certificate, "not_valid_after")),
     }

@@ -20,7 +20,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import TOKEN_PARTS, read_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
@@ -47,7 +47,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
     logins = [(item["uri"], item["pin"]) for item in task.params["tokens"]]
     with locked_for_logins(logins, task):
-        rows = [_look_at(item, token_uri, pin) for item, token_uri, pin in requested]
+        rows = [_inspect_item(item, token_uri, pin) for item, token_uri, pin in requested]
     return FlowResult(False, rows)
 
 
@@ -72,11 +72,11 @@ def locked_for_logins(logins: Sequence[tuple[str, str | None]], task: HostTask[S
             if token_uri.module_path and (pin or token_uri.pin_file):
                 paths.add(token_uri.module_path)
 
-    with libraries.locked(lock_folder(state_dir, task.check_mode), paths):
+    with libraries.locked(choose_lock_directory(state_dir, task.check_mode), paths):
         yield
 
 
-def _look_at(item: protocol.TokenItem, token_uri: TokenUri, pin: str | None) -> protocol.Row:
+def _inspect_item(item: protocol.TokenItem, token_uri: TokenUri, pin: str | None) -> protocol.Row:
     """Inspect the token that the URI names, or all tokens of its library if it names none."""
     library = libraries.load(str(token_uri.module_path))
     parts = {part: getattr(token_uri, part) for part in TOKEN_PARTS}
@@ -84,14 +84,14 @@ def _look_at(item: protocol.TokenItem, token_uri: TokenUri, pin: str | None) -> 
     return {
         "uri": item["uri"],
         "library": str(token_uri.module_path),
-        "tokens": [_make_row(facts, token, item, pin) for facts, token in tokens],
+        "tokens": [_inspect_token(facts, token, item, pin) for facts, token in tokens],
     }
 
 
-def _make_row(facts: TokenFacts, token: Any, item: protocol.TokenItem, pin: str | None) -> protocol.TokenRow:
+def _inspect_token(facts: TokenFacts, token: Any, item: protocol.TokenItem, pin: str | None) -> protocol.TokenRow:
     """Return a token's mechanisms and objects and, if requested, test which key attributes it enforces."""
     row: protocol.TokenRow = {
-        **make_row_of_facts(facts),
+        **build_token_facts_row(facts),
         "mechanisms": _list_mechanisms(token),
         "objects": [],
         "probe": [],
@@ -108,7 +108,7 @@ def _make_row(facts: TokenFacts, token: Any, item: protocol.TokenItem, pin: str 
     return row
 
 
-def make_row_of_facts(facts: TokenFacts) -> protocol.TokenFactsRow:
+def build_token_facts_row(facts: TokenFacts) -> protocol.TokenFactsRow:
     """Return a token's public information in the form in which the modules report it."""
     return {
         "slot_id": facts.slot_id,

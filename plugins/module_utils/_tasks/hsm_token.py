@@ -29,10 +29,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPin,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_token as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.hsm_info import make_row_of_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.hsm_info import build_token_facts_row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, objects, session, uri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
@@ -40,14 +40,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library i
 _PinName = Literal["pin", "so_pin", "old_pin", "old_so_pin"]
 #: The PINs that each action sets.
 _NEW_PINS: dict[str, tuple[_PinName, ...]] = {"initialize": ("so_pin", "pin"), "set_pin": ("pin",)}
-_CHANGE_OFFICERS = "SO_PIN_TO_BE_CHANGED"
-_CHANGE_USERS = "USER_PIN_TO_BE_CHANGED"
+_SO_PIN_TO_BE_CHANGED = "SO_PIN_TO_BE_CHANGED"
+_USER_PIN_TO_BE_CHANGED = "USER_PIN_TO_BE_CHANGED"
 #: The name of each action in the result.
-_DONE = {"initialize": "initialized", "set_pin": "pin_set", "change_pin": "pin_changed", "keep": "kept"}
+_REPORTED_ACTIONS = {"initialize": "initialized", "set_pin": "pin_set", "change_pin": "pin_changed", "keep": "kept"}
 
 
 @dataclass(frozen=True)
-class _Wish:
+class _TokenSpec:
     """One validated item of the option ``tokens``; ``text`` is its URI as given."""
 
     text: str
@@ -63,7 +63,7 @@ class _Wish:
 class _Decision:
     """The action for one token: ``keep``, ``initialize`` or ``set_pin``. ``facts`` is its state before the action."""
 
-    wish: _Wish
+    spec: _TokenSpec
     action: str
     facts: TokenFacts
     token: Any = field(repr=False)
@@ -78,7 +78,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     specs = []
     for number, item in enumerate(task.params["tokens"]):  # 1
         try:
-            specs.append(_read(item))
+            specs.append(_read_token_spec(item))
         except KeyopsError as error:
             raise type(error)(f"tokens[{number}]: {error}") from error
     distinct_tokens = {(spec.library, spec.label) for spec in specs}
@@ -88,7 +88,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     rows = []
     diffs = []
-    with libraries.locked(lock_folder(state_dir, task.check_mode), [spec.library for spec in specs]):
+    with libraries.locked(choose_lock_directory(state_dir, task.check_mode), [spec.library for spec in specs]):
         decisions = [_decide(spec) for spec in specs]  # 2
         for decision in decisions:
             _refuse_mistaken_secrets(decision)
@@ -97,14 +97,14 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
             if task.check_mode:
                 row, diff = _predict(decision)
             else:
-                row, diff = _carry_out(_find_new_again(decision))
+                row, diff = _apply_decision(_reselect_new_token(decision))
             rows.append(row)
             if diff:
                 diffs.append(diff)
     return FlowResult(any(row["changed"] for row in rows), rows, diff=diffs)
 
 
-def _read(item: protocol.TokenItem) -> _Wish:
+def _read_token_spec(item: protocol.TokenItem) -> _TokenSpec:
     """Validate one item of ``tokens``, and read its PIN file if it has one."""
     token_uri = uri.parse(item["uri"])
     if token_uri.module_path is None or token_uri.token is None:
@@ -129,7 +129,7 @@ def _read(item: protocol.TokenItem) -> _Wish:
     if item["destroy_objects"] is not None and not item["reinitialize"]:
         raise OptionError("destroy_objects: it has no effect without reinitialize: true")
 
-    return _Wish(
+    return _TokenSpec(
         text=item["uri"],
         library=token_uri.module_path,
         label=token_uri.token,
@@ -140,7 +140,7 @@ def _read(item: protocol.TokenItem) -> _Wish:
     )
 
 
-def _decide(spec: _Wish) -> _Decision:
+def _decide(spec: _TokenSpec) -> _Decision:
     """Find the token, and decide whether to initialize it, set its user PIN, or keep it."""
     tokens = libraries.list_tokens(libraries.load(spec.library))
     matches = []
@@ -153,20 +153,20 @@ def _decide(spec: _Wish) -> _Decision:
             f"uri: {len(matches)} tokens have the label {spec.label!r}; name one by serial=: {serials}"
         )
     if not matches:
-        return _decide_new(spec, tokens)
+        return _decide_for_new_token(spec, tokens)
 
     facts, token = matches[0]
     if spec.reinitialize:
-        _require(spec, "so_pin", "to initialise the token again")
+        _require_pin(spec, "so_pin", "to initialise the token again")
         session.refuse_last_try(facts, session.SECURITY_OFFICER)
-        _check_may_go(spec, facts, token)
+        _check_may_erase(spec, facts, token)
         return _Decision(spec, "initialize", facts, token)
 
     lacks_pin = "USER_PIN_INITIALIZED" not in facts.flags
     # Only the security officer can reset a locked user PIN, and giving so_pin requests that.
     resets_pin = "USER_PIN_LOCKED" in facts.flags and spec.pins["so_pin"] is not None
     if (lacks_pin or resets_pin) and spec.pins["pin"] is not None:
-        _require(spec, "so_pin", "to set the user PIN")
+        _require_pin(spec, "so_pin", "to set the user PIN")
         return _Decision(spec, "set_pin", facts, token)
     return _Decision(spec, "keep", facts, token)
 
@@ -174,10 +174,10 @@ def _decide(spec: _Wish) -> _Decision:
 def _refuse_mistaken_secrets(decision: _Decision) -> None:
     """Refuse to set a PIN with an evident mistake, such as a line break. A token's existing PINs are not checked."""
     for name in _NEW_PINS.get(decision.action, ()):
-        _mistaken_secrets.refuse_new(name, decision.wish.pins[name])
+        _mistaken_secrets.check_new_secret(name, decision.spec.pins[name])
 
 
-def _decide_new(spec: _Wish, tokens: list[tuple[TokenFacts, Any]]) -> _Decision:
+def _decide_for_new_token(spec: _TokenSpec, tokens: list[tuple[TokenFacts, Any]]) -> _Decision:
     """Return the decision to initialize the only uninitialized token that matches the serial number, if given."""
     candidates = []
     for facts, token in tokens:
@@ -193,18 +193,18 @@ def _decide_new(spec: _Wish, tokens: list[tuple[TokenFacts, Any]]) -> _Decision:
         )
 
     for name in _NEW_PINS["initialize"]:
-        _require(spec, name, "to initialise the token")
+        _require_pin(spec, name, "to initialise the token")
     facts, token = candidates[0]
     return _Decision(spec, "initialize", facts, token)
 
 
-def _require(spec: _Wish, name: _PinName, purpose: str) -> None:
+def _require_pin(spec: _TokenSpec, name: _PinName, purpose: str) -> None:
     """Raise OptionError unless the PIN option with this name is given."""
     if spec.pins[name] is None:
         raise OptionError(f"{name}: is needed {purpose} {spec.label!r}")
 
 
-def _check_may_go(spec: _Wish, facts: TokenFacts, token: Any) -> None:
+def _check_may_erase(spec: _TokenSpec, facts: TokenFacts, token: Any) -> None:
     """Refuse to erase a token unless it is known to be empty, or ``destroy_objects`` has its serial number."""
     if spec.destroy_objects == facts.serial:
         return
@@ -232,30 +232,30 @@ def _predict(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
 
     A change of PIN is not predicted: that needs a login, and the token would count a wrong PIN.
     """
-    return _make_row(decision, decision.action, decision.facts)
+    return _build_row_and_diff(decision, decision.action, decision.facts)
 
 
-def _find_new_again(decision: _Decision) -> _Decision:
+def _reselect_new_token(decision: _Decision) -> _Decision:
     """Select an uninitialized token again, because an earlier item may have initialized the one that was chosen.
 
     Initializing that token a second time would erase it. SoftHSM offers only one uninitialized token at a time.
     """
     if decision.action != "initialize" or decision.facts.initialized:
         return decision
-    tokens = libraries.list_tokens(libraries.load(decision.wish.library))
-    return _decide_new(decision.wish, tokens)
+    tokens = libraries.list_tokens(libraries.load(decision.spec.library))
+    return _decide_for_new_token(decision.spec, tokens)
 
 
-def _carry_out(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
+def _apply_decision(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
     """Initialize the token, or set or change its PINs, and return the result row and diff."""
     action = decision.action
-    spec = decision.wish
+    spec = decision.spec
     token = decision.token
     if action == "initialize":
-        so_pin = _choose_first_officer_pin(decision)
+        so_pin = _choose_initial_so_pin(decision)
         return_value = calls.init_token(spec.library, decision.facts.slot_id, so_pin, spec.label)
         if return_value:
-            raise _init_failed(decision, return_value)
+            raise _build_init_error(decision, return_value)
 
         # The token may have moved to another slot.
         serial = spec.serial if spec.serial and not spec.reinitialize else None
@@ -265,27 +265,27 @@ def _carry_out(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
         _set_user_pin(spec, token)
     elif action == "keep":
         action = _change_pins(spec, token)
-    return _make_row(decision, action, libraries.facts_of(token.slot.get_token()))
+    return _build_row_and_diff(decision, action, libraries.get_token_facts(token.slot.get_token()))
 
 
-def _choose_first_officer_pin(decision: _Decision) -> str:
+def _choose_initial_so_pin(decision: _Decision) -> str:
     """Return the security officer's PIN for C_InitToken.
 
     A new token may have a factory PIN, as with openCryptoki, which is changed afterwards.
     """
-    pins = decision.wish.pins
+    pins = decision.spec.pins
     facts = decision.facts
-    has_factory_pin = not facts.initialized and _CHANGE_OFFICERS in facts.flags
+    has_factory_pin = not facts.initialized and _SO_PIN_TO_BE_CHANGED in facts.flags
     if has_factory_pin and pins["old_so_pin"] is not None:
         return str(pins["old_so_pin"])
     return str(pins["so_pin"])
 
 
-def _init_failed(decision: _Decision, return_value: int) -> TokenError:
+def _build_init_error(decision: _Decision, return_value: int) -> TokenError:
     """Return the error for a failed C_InitToken."""
-    label = decision.wish.label
+    label = decision.spec.label
     if return_value in (0xA0, 0xA1, 0xA2):  # CKR_PIN_INCORRECT, CKR_PIN_INVALID, CKR_PIN_LEN_RANGE
-        if _CHANGE_OFFICERS in decision.facts.flags:
+        if _SO_PIN_TO_BE_CHANGED in decision.facts.flags:
             hint = "and this one has a factory PIN: give that as old_so_pin"
         else:
             hint = "and a new one a PIN of a length that it supports"
@@ -296,10 +296,10 @@ def _init_failed(decision: _Decision, return_value: int) -> TokenError:
     return TokenError(f"initialising the token {label!r}: it returned {return_value:#x} (PKCS#11 section 3.6)")
 
 
-def _set_user_pin(spec: _Wish, token: Any) -> None:
+def _set_user_pin(spec: _TokenSpec, token: Any) -> None:
     """Set the user PIN as the security officer, after replacing the security officer's factory PIN if required."""
-    if _CHANGE_OFFICERS in libraries.facts_of(token.slot.get_token()).flags:
-        _require(spec, "old_so_pin", "to change the security officer's PIN that came with the token")
+    if _SO_PIN_TO_BE_CHANGED in libraries.get_token_facts(token.slot.get_token()).flags:
+        _require_pin(spec, "old_so_pin", "to change the security officer's PIN that came with the token")
         with session.opened(token, spec.pins["old_so_pin"], session.SECURITY_OFFICER) as opened:
             opened.set_pin(spec.pins["old_so_pin"], spec.pins["so_pin"])
 
@@ -308,11 +308,11 @@ def _set_user_pin(spec: _Wish, token: Any) -> None:
 
     # The session is writable, because some tokens accept a user PIN only after the user has set it.
     with session.opened(token, spec.pins["pin"], writable=True) as opened:
-        if _CHANGE_USERS in libraries.facts_of(token.slot.get_token()).flags:
+        if _USER_PIN_TO_BE_CHANGED in libraries.get_token_facts(token.slot.get_token()).flags:
             opened.set_pin(spec.pins["pin"], spec.pins["pin"])
 
 
-def _change_pins(spec: _Wish, token: Any) -> str:
+def _change_pins(spec: _TokenSpec, token: Any) -> str:
     """Change each PIN that is still the old one, and return the action: ``change_pin`` or ``keep``."""
     changed = False
     changes = (
@@ -335,7 +335,7 @@ def _change_pins(spec: _Wish, token: Any) -> str:
                 raise
             first_error = error
 
-        _mistaken_secrets.refuse_new(option, new_pin)
+        _mistaken_secrets.check_new_secret(option, new_pin)
         try:
             # This login is not tried if only one try is left: two wrong PINs of one task must not lock the token.
             with session.opened(token, old_pin, user_type, writable=True) as opened:
@@ -346,14 +346,14 @@ def _change_pins(spec: _Wish, token: Any) -> str:
     return "change_pin" if changed else "keep"
 
 
-def _make_row(decision: _Decision, action: str, after: TokenFacts) -> tuple[protocol.Row, Diff | None]:
+def _build_row_and_diff(decision: _Decision, action: str, after: TokenFacts) -> tuple[protocol.Row, Diff | None]:
     """Return a token's result row, and its diff if it changes."""
-    spec = decision.wish
+    spec = decision.spec
     row: protocol.Row = {
         "uri": spec.text,
-        "action": _DONE[action],
+        "action": _REPORTED_ACTIONS[action],
         "changed": action != "keep",
-        **make_row_of_facts(after),
+        **build_token_facts_row(after),
     }
     if action == "keep":
         return row, None
@@ -363,6 +363,6 @@ def _make_row(decision: _Decision, action: str, after: TokenFacts) -> tuple[prot
         "before_header": title,
         "after_header": title,
         "before": {"initialized": decision.facts.initialized, "label": decision.facts.label},
-        "after": {"initialized": True, "label": spec.label, "action": _DONE[action]},
+        "after": {"initialized": True, "label": spec.label, "action": _REPORTED_ACTIONS[action]},
     }
     return row, diff

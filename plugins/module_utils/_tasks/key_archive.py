@@ -19,9 +19,9 @@ import os
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
-    Examined,
-    examine,
-    open_tokens,
+    ExaminedKey,
+    examine_keys,
+    open_task_tokens,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
@@ -71,16 +71,16 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     request = task.read_relay(protocol.FACTS)
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     without_file = [item["key"] for item in task.params["keys"] if not os.path.exists(item["key"])]
-    expected_by_receipts = _receipts.read_expected(state_dir, without_file)
+    expected_by_receipts = _receipts.read_expected_keys(state_dir, without_file)
     expected = [*request.get("belongs", ()), *expected_by_receipts]
 
     reader = KeyReader()
-    with open_tokens(task) as token_keys:
-        examined, warnings = examine(task, reader, token_keys, expected=expected)
+    with open_task_tokens(task) as token_keys:
+        examined, warnings = examine_keys(task, reader, token_keys, expected=expected)
     if not task.check_mode:
         _relocate_receipts(state_dir, examined)
 
-    predecessors: list[tuple[int, Examined]] = []
+    predecessors: list[tuple[int, ExaminedKey]] = []
     if task.params["predecessors"]:
         key_ids = {key.evidence.facts.key_id for key in examined if key.evidence}
         predecessors, problems = rotated_keys.examine_predecessors(task, key_ids)
@@ -88,25 +88,25 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
 
     old_keys = [key for _index, key in predecessors]
     relay = describe_evidence(examined + old_keys)
-    relay["opened"] = sorted(reader.opened)
+    relay["opened"] = sorted(reader.decrypted_digests)
     relay["receipted"] = expected_by_receipts
     relay["predecessors"] = [
-        protocol.Predecessor(index=index, certificate=key.item["certificate"], row=make_row(key))
+        protocol.Predecessor(index=index, certificate=key.item["certificate"], row=build_facts_row(key))
         for index, key in predecessors
     ]
-    return FlowResult(False, [make_row(key) for key in examined], relay=relay, warnings=warnings)
+    return FlowResult(False, [build_facts_row(key) for key in examined], relay=relay, warnings=warnings)
 
 
-def _relocate_receipts(state_dir: str, examined: list[Examined]) -> None:
+def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:
     """Update the location in the receipts of eligible keys that have moved. A PKCS#12 file is only a copy."""
     locations = []
     for key in examined:
         if key.evidence and not key.refusal and key.evidence.facts.container != "pkcs12":
             locations.append((key.receipt, key.item["key"]))
-    _receipts.relocate(state_dir, locations)
+    _receipts.update_locations(state_dir, locations)
 
 
-def describe_evidence(examined: list[Examined]) -> protocol.FactsReply:
+def describe_evidence(examined: list[ExaminedKey]) -> protocol.FactsReply:
     """Return the keys' certificates, and the event log heads that their receipts name."""
     certificates = {}
     heads = set()
@@ -124,10 +124,10 @@ def _list_certificates(evidence: Evidence) -> list[str]:
     for facts in (*evidence.named, *evidence.nearby):
         if facts.key_id == evidence.facts.key_id and facts.kind == certificate_parts.CERTIFICATE:
             certificates.add(facts.der)
-    return [canonical.encode(der) for der in sorted(certificates)]
+    return [canonical.encode_base64(der) for der in sorted(certificates)]
 
 
-def make_row(key: Examined) -> protocol.FactsRow:
+def build_facts_row(key: ExaminedKey) -> protocol.FactsRow:
     """Return the facts about a key from which the controller decides whether to archive it."""
     row: protocol.FactsRow = {
         "key": key.item["key"],
@@ -138,7 +138,7 @@ def make_row(key: Examined) -> protocol.FactsRow:
         "container": None,
         "public_key": None,
         "receipt": key.receipt.sealed_key if key.receipt else None,
-        "stays_inside": str(key.stays_inside) if key.stays_inside else None,
+        "stays_inside": str(key.wrap_error) if key.wrap_error else None,
         "lost": key.lost,
         "signing_usage": None,
     }
@@ -149,10 +149,10 @@ def make_row(key: Examined) -> protocol.FactsRow:
     row["key_id"] = facts.key_id
     row["algorithm"] = facts.algorithm
     row["container"] = facts.container
-    row["public_key"] = canonical.encode(facts.public_key)
+    row["public_key"] = canonical.encode_base64(facts.public_key)
     if key.refusal:
         row["signing_usage"] = signing_evidence.find_explicit_usage(key.evidence)
-    return {**row, **_describe_mark(key)}
+    return {**row, **_describe_remaining_refusal(key)}
 
 
 def describe_error(error: KeyopsError | None) -> protocol.Refusal | None:
@@ -162,9 +162,9 @@ def describe_error(error: KeyopsError | None) -> protocol.Refusal | None:
     return {"class": type(error).__name__, "message": str(error)}
 
 
-def _describe_mark(key: Examined) -> protocol.UnmarkedRefusal:
+def _describe_remaining_refusal(key: ExaminedKey) -> protocol.UnmarkedRefusal:
     """If a key is refused because its token permits every operation, return the refusal that would remain otherwise."""
     if not (isinstance(key.refusal, SigningAttributeRefused) and key.evidence and key.evidence.facts.allows_everything):
         return {}
-    refusal = eligibility.judge_without_mark(key.evidence)
+    refusal = eligibility.find_refusal_ignoring_stored_usage(key.evidence)
     return {"without_mark": type(refusal).__name__ if refusal else ""}

@@ -7,7 +7,7 @@
 Step ``look``: only certificates and CSRs leave the host, whatever the paths point to.
 
 Step ``write``: a file is replaced atomically, and only if it is unchanged since the inspection. Its old certificate is
-backed up first (installed_certificates.py). Refused certificates are stored, too (refused_replies.py).
+backed up first (installed_certificates.py). Refused certificates are stored, too (refused_certificates.py).
 
 Steps ``publish`` and ``withdraw``: see webroot_challenges.py.
 """
@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
     certificate_files,
     installed_certificates,
-    refused_replies,
+    refused_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, OptionError
@@ -56,21 +56,21 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     items = task.params["keys"]
     if task.step != protocol.WRITE.name:
         _check_paths(items)
-        return FlowResult(False, [_look_at(item, state_dir) for item in items])
+        return FlowResult(False, [_inspect_item(item, state_dir) for item in items])
 
     request = task.read_relay(protocol.WRITE)
     for refused in request["refused"]:
-        refused_replies.keep(state_dir, refused)
+        refused_certificates.store(state_dir, refused)
     items_by_path = {item["certificate"]: item for item in items}
-    rows = _write(request["write"], items_by_path, state_dir)
+    rows = _install_certificates(request["write"], items_by_path, state_dir)
     for path in request["remove"]:
         safe_files.remove(path)
     for row in rows:
-        refused_replies.forget(state_dir, row["path"])
+        refused_certificates.remove_note(state_dir, row["path"])
 
     notes: protocol.WriteReply = {}
     for refused in request["refused"]:
-        notes[refused["path"]] = refused_replies.read_note(state_dir, refused["path"])
+        notes[refused["path"]] = refused_certificates.read_note(state_dir, refused["path"])
     return FlowResult(True, rows, relay=notes)
 
 
@@ -99,15 +99,15 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
             taken.add(real_path)
 
 
-def _look_at(item: protocol.KeyItem, state_dir: str) -> protocol.LookRow:
+def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.InspectionRow:
     """Return the item's existing CSR and certificates, and what the state directory records about them."""
-    csr_file = _read(item["path"], certificate_parts.REQUEST)
+    csr_file = _read_file_of_kind(item["path"], certificate_parts.CSR)
     certificate_file = _read_certificate(item)
     csr_text = csr_file.text if csr_file else ""
     certificate_text = certificate_file.text if certificate_file else ""
     issued = ""
     if not item["issued"]:
-        issued = _read_handed_over(item["certificate"] + protocol.HANDED_OVER)
+        issued = _read_issued_file(item["certificate"] + protocol.ISSUED_SUFFIX)
 
     has_both = bool(csr_text and certificate_text)
     note = installed_certificates.read_note(state_dir, certificate_file)
@@ -119,10 +119,10 @@ def _look_at(item: protocol.KeyItem, state_dir: str) -> protocol.LookRow:
         "certificate": certificate_text,
         "issued": issued,
         "digest": certificate_file.digest if certificate_file else "",
-        "newer": has_both and _read_time_of_change(item["path"]) > _read_time_of_change(item["certificate"]),
+        "newer": has_both and _read_modification_time(item["path"]) > _read_modification_time(item["certificate"]),
         "asked": note.asked if note else "",
         "issuer_id": note.issuer_id if note else "",
-        "refused": refused_replies.read_note(state_dir, item["certificate"]),
+        "refused": refused_certificates.read_note(state_dir, item["certificate"]),
         "key_id": facts.key_id if facts else "",
         "foreign_key": note is None and facts is not None and facts.bound_usage is None,
     }
@@ -141,7 +141,7 @@ def _read_key_facts(item: protocol.KeyItem) -> KeyFacts | None:
 def _read_certificate(item: protocol.KeyItem) -> CertificateFile | None:
     """Return the item's existing certificates, which may be stored in the key file."""
     path = item["certificate"]
-    if key_bundles.is_wanted(item):
+    if key_bundles.is_requested(item):
         bundle = certificate_files.read(path, item["passphrase"])
         if bundle is None:
             return None
@@ -149,42 +149,42 @@ def _read_certificate(item: protocol.KeyItem) -> CertificateFile | None:
             read_facts(item["key"], item["passphrase"])  # reports a missing password
         return replace(bundle, parts=tuple(bundle.certificates))
     if not path.endswith(".next"):
-        return _read(path, certificate_parts.CERTIFICATE)
+        return _read_file_of_kind(path, certificate_parts.CERTIFICATE)
 
     # The certificate of a successor key may still be as the CA sent it.
-    reply = _read_reply(path)
-    csr_file = _read(item["path"], certificate_parts.REQUEST)
+    reply = _read_ca_reply(path)
+    csr_file = _read_file_of_kind(item["path"], certificate_parts.CSR)
     if reply and csr_file and csr_file.parts:
-        return reply.keep_path(csr_file.parts[0].key_id)
+        return reply.select_chain(csr_file.parts[0].key_id)
     return reply
 
 
-def _read_time_of_change(path: str) -> int:
+def _read_modification_time(path: str) -> int:
     try:
         return os.stat(path).st_mtime_ns
     except OSError as error:
         raise explain_error(error, path) from error
 
 
-def _read(path: str, kind: str) -> CertificateFile | None:
+def _read_file_of_kind(path: str, kind: str) -> CertificateFile | None:
     """Read a file of certificates or of CSRs, if it exists. Raise FileError if it contains anything else."""
     return _check_kind(certificate_files.read(path), path, kind)
 
 
-def _read_reply(path: str) -> CertificateFile | None:
+def _read_ca_reply(path: str) -> CertificateFile | None:
     """Read a CA's certificate file, if it exists. Raise FileError if it contains anything else."""
-    return _check_kind(certificate_files.read_reply(path), path, certificate_parts.CERTIFICATE)
+    return _check_kind(certificate_files.read_ca_reply(path), path, certificate_parts.CERTIFICATE)
 
 
-def _read_handed_over(path: str) -> str:
+def _read_issued_file(path: str) -> str:
     """Return the PEM of the certificates that the user's own issuer tasks have stored at this path.
 
     An error page becomes a text that the controller refuses, so that only this key fails.
     """
-    reply = certificate_files.read_reply(path)
+    reply = certificate_files.read_ca_reply(path)
     if reply is None:
         return ""
-    if reply.problem and reply.file.content.strip() and not pem.names_private_key(reply.file.content):
+    if reply.problem and reply.file.content.strip() and not pem.has_private_key_label(reply.file.content):
         return "unreadable"
     _check_kind(reply, path, certificate_parts.CERTIFICATE)
     return reply.text
@@ -198,12 +198,12 @@ def _check_kind(file: CertificateFile | None, path: str, kind: str) -> Certifica
     # A certificate that a killed program has truncated counts as missing.
     if file.problem and content.strip() and not content.lstrip().startswith(b"-----BEGIN CERTIFICATE"):
         raise FileError(f"{path}: it contains no {kind}, so it is not overwritten; give another path")
-    if pem.names_private_key(content) or any(part.kind != kind for part in file.parts):
+    if pem.has_private_key_label(content) or any(part.kind != kind for part in file.parts):
         raise FileError(f"{path}: it contains more than a {kind}, so it is not overwritten; give another path")
     return file
 
 
-def _write(
+def _install_certificates(
     new_certificates: Sequence[protocol.NewCertificate], items: Mapping[str, protocol.KeyItem], state_dir: str
 ) -> list[protocol.WriteRow]:
     """Install new certificates, after storing their installation notes and backups of the old ones."""
@@ -220,13 +220,13 @@ def _write(
             raise FileError(f"{path}: another process changed it meanwhile; run again")
 
         certificates = certificate_reading.parse(new["content"].encode(), path)
-        backups = installed_certificates.make_copy(state_dir, _read_certificate(item))
+        backups = installed_certificates.build_backup_files(state_dir, _read_certificate(item))
         backup_path = backups[0].path if backups else ""
-        note = installed_certificates.Note(new["asked"], item["issuer_id"] or "", backup_path)
+        note = installed_certificates.InstallationNote(new["asked"], item["issuer_id"] or "", backup_path)
         state_files.extend(backups)
-        state_files.append(installed_certificates.make_note(state_dir, certificates[0].der, note))
+        state_files.append(installed_certificates.build_note_file(state_dir, certificates[0].der, note))
 
-        new_files.append(_make_file(item, existing, certificates))
+        new_files.append(_build_certificate_file(item, existing, certificates))
         old_files.append(existing)
         rows.append({"path": path, "replaced": backup_path})
 
@@ -235,21 +235,21 @@ def _write(
     return rows
 
 
-def _make_file(
+def _build_certificate_file(
     item: protocol.KeyItem, existing: safe_files.ExistingFile | None, certificates: Sequence[CertificateFacts]
 ) -> safe_files.NewFile:
     """Return the new certificate file in the existing file's format: PEM, DER, or together with the private key."""
     path = item["certificate"]
     ders = [certificate.der for certificate in certificates]
-    if key_bundles.is_wanted(item):
+    if key_bundles.is_requested(item):
         with path_in_errors(path):
             facts = key_bundles.read_facts(existing.content, item["passphrase"]) if existing else None
             if existing is None or facts is None or facts.key_id != certificates[0].key_id:
                 raise FileError(f"{path}: it no longer holds the key of the CSR; run again")
-            content = key_bundles.compose(existing.content, existing.content, ders, item["passphrase"])
-        protection = safe_files.choose_next_protection(existing, None, None, None)
+            content = key_bundles.replace_contents(existing.content, existing.content, ders, item["passphrase"])
+        protection = safe_files.choose_replacement_protection(existing, None, None, None)
     else:
         is_der = existing is not None and existing.content[:1] == b"\x30" and not pem.looks_like_pem(existing.content)
         content = ders[0] if is_der else b"".join(pem.write("CERTIFICATE", der) for der in ders)
         protection = choose_next_protection(existing, None, None, None, _MODE, _MODE)
-    return safe_files.NewFile(path, content, **protection, inherits=True)
+    return safe_files.NewFile(path, content, **protection, inherit_attributes=True)

@@ -43,17 +43,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._export import (
     export_plan,
     export_sources,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import Wish
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import ExportSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_plan import Plan
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import ExportFacts, Source
-from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import Made
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import ExportFacts, SourceKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import ExportVersion
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import ExistingFile, NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     choose_next_protection,
-    load_sound,
+    load_validated,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
@@ -68,9 +68,9 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Export private keys to files or tokens, or run the step that the controller needs before or after that."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     if task.step == protocol.CLOSE.name:
-        return _close(state_dir, task.read_relay(protocol.CLOSE)["told"])
+        return _mark_recorded(state_dir, task.read_relay(protocol.CLOSE)["told"])
 
-    specs = export_options.read_wishes(task.params["exports"])
+    specs = export_options.read_specs(task.params["exports"])
     histories = [_exports.read(state_dir, spec.dest) for spec in specs]
     request = task.read_relay(protocol.EXPORT)  # FACTS has the same relay
     signing_usages = request.get("signing", []) if request else []
@@ -84,39 +84,39 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     rows = []
     with _open_tokens(task, specs, state_dir) as tokens:
         for spec, sources, history in zip(specs, sources_by_export, histories):
-            plans.append(export_plan.plan(spec, sources, history, tokens))
+            plans.append(export_plan.build_plan(spec, sources, history, tokens))
         for plan in plans:
             version = None
             if not task.check_mode:
-                version = _carry_out(plan, state_dir, tokens)
-            rows.append(_make_row(plan, version))
+                version = _apply_plan(plan, state_dir, tokens)
+            rows.append(_build_row(plan, version))
             warnings.extend(plan.warnings)
 
     unrecorded = [] if task.check_mode else _find_unrecorded(specs, state_dir)
     changed = any(row["changed"] for row in rows)
     reply = protocol.ExportReply(untold=unrecorded)
-    return FlowResult(changed, rows, diff=_diff(plans), relay=reply, warnings=warnings)
+    return FlowResult(changed, rows, diff=_build_diffs(plans), relay=reply, warnings=warnings)
 
 
 def _list_facts(
-    specs: Sequence[Wish], sources_by_export: Sequence[Sequence[Source]]
+    specs: Sequence[ExportSpec], sources_by_export: Sequence[Sequence[SourceKey]]
 ) -> FlowResult[None, protocol.FactsRow]:
     """Return the key ID, usage and destination of each key to export that exists on this host."""
     rows = []
     for spec, sources in zip(specs, sources_by_export):
         for source in sources:
             if source.facts:
-                rows.append(_find_known_key(spec, source))
+                rows.append(_build_facts_row(spec, source))
     return FlowResult(False, rows)
 
 
-def _find_known_key(spec: Wish, source: Source) -> protocol.FactsRow:
+def _build_facts_row(spec: ExportSpec, source: SourceKey) -> protocol.FactsRow:
     """Return the destination, format, key ID and usage of one key to export."""
     return {"dest": spec.dest, "format": spec.format, "key_id": str(source.key_id), "usage": source.usage}
 
 
 def _open_tokens(
-    task: HostTask[protocol.Options], specs: Sequence[Wish], state_dir: str
+    task: HostTask[protocol.Options], specs: Sequence[ExportSpec], state_dir: str
 ) -> contextlib.AbstractContextManager[Any]:
     """Return a context manager that yields the open destination tokens, or None if all exports are files."""
     token_specs = [spec for spec in specs if spec.format == "token"]
@@ -126,10 +126,10 @@ def _open_tokens(
     # Imported lazily, so that a host that only writes files loads no PKCS#11 code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_tokens
 
-    return export_tokens.opened(token_specs, None if task.check_mode else state_dir)
+    return export_tokens.open_destinations(token_specs, None if task.check_mode else state_dir)
 
 
-def _close(state_dir: str, destinations: Sequence[str]) -> FlowResult[None, None]:
+def _mark_recorded(state_dir: str, destinations: Sequence[str]) -> FlowResult[None, None]:
     """Mark the exports to these destinations as recorded in the vault, and drop their pending password messages."""
     for dest in destinations:
         history = _exports.read(state_dir, dest)
@@ -138,7 +138,7 @@ def _close(state_dir: str, destinations: Sequence[str]) -> FlowResult[None, None
     return FlowResult(False, [])
 
 
-def _find_unrecorded(specs: Sequence[Wish], state_dir: str) -> list[protocol.UnrecordedExport]:
+def _find_unrecorded(specs: Sequence[ExportSpec], state_dir: str) -> list[protocol.UnrecordedExport]:
     """Return the exports to these destinations that are not in the vault's event log yet."""
     unrecorded = []
     for spec in specs:
@@ -155,59 +155,59 @@ def _find_unrecorded(specs: Sequence[Wish], state_dir: str) -> list[protocol.Unr
 # --- Writing -----------------------------------------------------------------------------------------------------
 
 
-def _carry_out(plan: Plan, state_dir: str, tokens: Any) -> Made | None:
+def _apply_plan(plan: Plan, state_dir: str, tokens: Any) -> ExportVersion | None:
     """Apply the plan for one export, and return the newest entry of its export history, if there is one."""
-    spec = plan.wish
+    spec = plan.spec
     if plan.action == "adjusted" and plan.existing:
         safe_files.set_attributes(plan.existing, spec.mode, spec.item["owner"], spec.item["group"])
     if not plan.writes:
-        return plan.known[-1] if plan.known else None
+        return plan.history[-1] if plan.history else None
 
-    keys = [_load(source) for source in plan.sources]
+    keys = [_load_key(source) for source in plan.sources]
     if spec.format == "token":
-        version = _describe(plan, "")
-        _exports.write(state_dir, spec.dest, (*plan.known, version))
+        version = _build_history_entry(plan, "")
+        _exports.write(state_dir, spec.dest, (*plan.history, version))
         tokens.write(spec, plan.sources[0], keys[0])
         return version
 
-    delivery = spec.handover
+    delivery = spec.password_delivery
     password = passwords.generate() if delivery else spec.password
-    protected = _protect(plan, keys, password)
-    content = _seal(spec, protected)
-    version = _describe(plan, canonical.hash_bytes(content))
+    protected = _encrypt_with_password(plan, keys, password)
+    content = _encrypt_to_owner(spec, protected)
+    version = _build_history_entry(plan, canonical.hash_bytes(content))
 
     message = b""
     if delivery:
-        message = passwords.seal_message(password, spec.dest, version.digest, delivery.recipient, "password_to")
+        message = passwords.encrypt_to_recipient(password, spec.dest, version.digest, delivery.recipient, "password_to")
         version = replace(version, password_digest=canonical.hash_bytes(message))
         if not delivery.dest:
-            version = replace(version, pending=canonical.encode(message))
+            version = replace(version, pending=canonical.encode_base64(message))
 
-    _exports.write(state_dir, spec.dest, (*plan.known, version))
+    _exports.write(state_dir, spec.dest, (*plan.history, version))
     if delivery and delivery.dest:
-        _write(spec, delivery.dest, message, plan.message)
+        _write(spec, delivery.dest, message, plan.existing_password_file)
     _write(spec, spec.dest, content, plan.existing)
     return version
 
 
-def _load(source: Source) -> PrivateKey:
+def _load_key(source: SourceKey) -> PrivateKey:
     """Load and fully validate a private key, and check that it is still the key that was approved for export."""
     path = reference.parse_path(source.item["key"]).path
-    key, _library_key = load_sound(path, source.item["passphrase"])
+    key, _library_key = load_validated(path, source.item["passphrase"])
     if key.facts.key_id != source.key_id:
         raise WrongKeyRecovered(f"{path}: another process replaced the key meanwhile; run again")
     return key
 
 
-def _describe(plan: Plan, digest: str) -> Made:
+def _build_history_entry(plan: Plan, digest: str) -> ExportVersion:
     """Return the export history's entry for a new export; ``digest`` is that of its file, or empty for a token."""
     keys = [{"key": source.item["key"], "key_id": str(source.key_id)} for source in plan.sources]
-    return Made(digest, dict(plan.facts), keys, created=times.write_time(times.now()))
+    return ExportVersion(digest, dict(plan.facts), keys, created=times.format_time(times.now()))
 
 
-def _protect(plan: Plan, keys: Sequence[PrivateKey], password: str) -> bytes:
+def _encrypt_with_password(plan: Plan, keys: Sequence[PrivateKey], password: str) -> bytes:
     """Return the content of a password-protected PKCS#8 or PKCS#12 file with these keys."""
-    spec = plan.wish
+    spec = plan.spec
     if spec.format == "pkcs8":
         encrypted_key = pkcs12_write.encrypt(keys[0].pkcs8, password, spec.profile)
         return pem.write("ENCRYPTED PRIVATE KEY", encrypted_key)
@@ -220,22 +220,22 @@ def _protect(plan: Plan, keys: Sequence[PrivateKey], password: str) -> bytes:
     return pkcs12_write.write(entries, chain, password, spec.profile, mac)
 
 
-def _seal(spec: Wish, content: bytes) -> bytes:
+def _encrypt_to_owner(spec: ExportSpec, content: bytes) -> bytes:
     """Encrypt an exported file to its owner as CMS or S/MIME; return it unchanged without ``encrypt_to``."""
-    if spec.sealed_to is None:
+    if spec.envelope_certificate is None:
         return content
     try:
         if spec.encrypt_to["form"] == "cms":
-            return envelope.as_cms(content, spec.sealed_to)
-        return envelope.as_mail(content, spec.sealed_to, spec.mail, _MEDIA_TYPES[spec.format])
+            return envelope.encrypt_as_cms(content, spec.envelope_certificate)
+        return envelope.encrypt_as_mail(content, spec.envelope_certificate, spec.mail, _MEDIA_TYPES[spec.format])
     except FormatError as error:
         raise OptionError(f"encrypt_to.certificate: {error}") from error
 
 
-def _write(spec: Wish, path: str, content: bytes, existing: ExistingFile | None) -> None:
+def _write(spec: ExportSpec, path: str, content: bytes, existing: ExistingFile | None) -> None:
     """Replace the file ``existing``, or create a new file; fail if another process has written to the path."""
     protection = choose_next_protection(existing, spec.mode, spec.item["owner"], spec.item["group"])
-    file = NewFile(path, content, **protection, inherits=True)
+    file = NewFile(path, content, **protection, inherit_attributes=True)
     if existing is not None:
         safe_files.replace_all([file], [existing])
         return
@@ -248,9 +248,9 @@ def _write(spec: Wish, path: str, content: bytes, existing: ExistingFile | None)
 # --- Reporting ---------------------------------------------------------------------------------------------------
 
 
-def _make_row(plan: Plan, version: Made | None) -> protocol.Row:
+def _build_row(plan: Plan, version: ExportVersion | None) -> protocol.Row:
     """Return the item of the module's ``results`` for one export."""
-    spec = plan.wish
+    spec = plan.spec
     keys = []
     for source in plan.sources:
         algorithm = source.facts.algorithm if source.facts else None
@@ -269,12 +269,12 @@ def _make_row(plan: Plan, version: Made | None) -> protocol.Row:
         "changed": plan.action in _CHANGING_ACTIONS,
         "keys": keys,
         "certificates": len(key_certificates) + len(plan.facts["chain"]),
-        "digest": _digest_of(plan, version),
-        "password_file": spec.handover.dest if spec.handover else None,
+        "digest": _get_file_digest(plan, version),
+        "password_file": spec.password_delivery.dest if spec.password_delivery else None,
     }
 
 
-def _digest_of(plan: Plan, version: Made | None) -> str | None:
+def _get_file_digest(plan: Plan, version: ExportVersion | None) -> str | None:
     """Return the SHA-256 digest of the exported file; None for a token, or a file that check mode did not write."""
     if not plan.writes and plan.existing is not None:
         return hashlib.sha256(plan.existing.content).hexdigest()
@@ -283,7 +283,7 @@ def _digest_of(plan: Plan, version: Made | None) -> str | None:
     return None
 
 
-def _diff(plans: Sequence[Plan]) -> list[Diff]:
+def _build_diffs(plans: Sequence[Plan]) -> list[Diff]:
     """Return Ansible's diff of the public facts of each export that changes."""
     diffs: list[Diff] = []
     for plan in plans:
@@ -292,10 +292,10 @@ def _diff(plans: Sequence[Plan]) -> list[Diff]:
         old_mode = plan.existing.mode if plan.existing else None
         diffs.append(
             {
-                "before_header": plan.wish.dest,
-                "after_header": plan.wish.dest,
-                "before": _diff_side(plan, plan.before, old_mode),
-                "after": _diff_side(plan, plan.facts, _predict_mode(plan)),
+                "before_header": plan.spec.dest,
+                "after_header": plan.spec.dest,
+                "before": _build_diff_side(plan, plan.before, old_mode),
+                "after": _build_diff_side(plan, plan.facts, _predict_mode(plan)),
             }
         )
     return diffs
@@ -303,17 +303,17 @@ def _diff(plans: Sequence[Plan]) -> list[Diff]:
 
 def _predict_mode(plan: Plan) -> int:
     """Return the permission bits that the exported file will have."""
-    spec = plan.wish
+    spec = plan.spec
     protection = choose_next_protection(plan.existing, spec.mode, spec.item["owner"], spec.item["group"])
     return protection["mode"]
 
 
-def _diff_side(plan: Plan, facts: ExportFacts | None, mode: int | None) -> Mapping[str, object]:
+def _build_diff_side(plan: Plan, facts: ExportFacts | None, mode: int | None) -> Mapping[str, object]:
     """Return the ``before`` or ``after`` of an export's diff: its public facts and its file mode."""
     if facts is None:
         if plan.existing:
             return {"unknown content": canonical.hash_bytes(plan.existing.content)}
         return {}
-    if plan.wish.format == "token" or mode is None:
+    if plan.spec.format == "token" or mode is None:
         return facts
     return {**facts, "mode": f"{mode:04o}"}

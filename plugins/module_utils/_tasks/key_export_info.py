@@ -17,11 +17,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """Report for each key whether it is on this host, was exported and then removed, or is missing."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    rows = [_look(item["key"], item["exported_to"], state_dir) for item in task.params["keys"]]
+    rows = [_inspect_key(item["key"], item["exported_to"], state_dir) for item in task.params["keys"]]
     return FlowResult(False, rows)
 
 
-def _look(key: str, destinations: list[str], state_dir: str) -> protocol.Row:
+def _inspect_key(key: str, destinations: list[str], state_dir: str) -> protocol.Row:
     """Return a key's state: ``present``, ``delivered`` (exported to all destinations, then removed) or ``missing``."""
     path = reference.parse_path(key).path
     exported_key_ids = []

@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import
     key_sealing,
     refused_signing_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.import_files import Archive
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.import_files import ImportSource
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import process_pool
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_arc
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_archive
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
 
 #: The number of file groups that one process takes at a time.
 _AT_ONCE = 16
@@ -52,9 +52,9 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     if task.step not in (protocol.PLAN.name, protocol.FACTS.name, protocol.SEAL.name, protocol.PROVE.name):
         return key_archive.store_receipts(task)
 
-    source = import_files.read_archive(task.params["path"], task.params["list"])
+    source = import_files.read_source(task.params["path"], task.params["list"])
     if task.step == protocol.PLAN.name:
-        return _plan(source)
+        return _plan_file_groups(source)
 
     batch = task.read_relay(protocol.FACTS)  # the relays of SEAL and PROVE extend it
     if source.state != batch["state"]:
@@ -62,19 +62,19 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     if task.step == protocol.FACTS.name:
         return _gather_facts(task, source)
     if task.step == protocol.PROVE.name:
-        return _prove(task, source)
-    return _seal(task, source)
+        return _prove_possession(task, source)
+    return _seal_keys(task, source)
 
 
-def _plan(source: Archive) -> FlowResult[protocol.PlanReply, None]:
+def _plan_file_groups(source: ImportSource) -> FlowResult[protocol.PlanReply, None]:
     """Divide the listed files into groups that share keys, and report them with the names of the unlisted files."""
-    groups, warnings = import_plan.make_groups(source)
-    unlisted = [reading.show(name) for name in source.unlisted]
+    groups, warnings = import_plan.build_groups(source)
+    unlisted = [untrusted_files.format_path(name) for name in source.unlisted]
     relay = protocol.PlanReply(state=source.state, groups=groups, unlisted=unlisted)
     return FlowResult(False, [], relay=relay, warnings=[*source.warnings, *warnings])
 
 
-def _gather_facts(task: HostTask[protocol.Options], source: Archive) -> FlowResult[FactsReply, protocol.FactsRow]:
+def _gather_facts(task: HostTask[protocol.Options], source: ImportSource) -> FlowResult[FactsReply, protocol.FactsRow]:
     """Examine a batch of files, and return a row for each key in each file, and for each file without a key."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     request = task.read_relay(protocol.FACTS)
@@ -84,7 +84,7 @@ def _gather_facts(task: HostTask[protocol.Options], source: Archive) -> FlowResu
     heads: set[tuple[int, str]] = set()
     warnings: set[str] = set()
     examine_chunk = partial(_examine_groups, source, state_dir)
-    for chunk_rows, evidence, chunk_warnings in _work(examine_chunk, request["groups"]):
+    for chunk_rows, evidence, chunk_warnings in _process_in_parallel(examine_chunk, request["groups"]):
         rows.extend(chunk_rows)
         certificates.update(evidence["certificates"])
         heads.update(evidence["heads"])
@@ -96,21 +96,21 @@ def _gather_facts(task: HostTask[protocol.Options], source: Archive) -> FlowResu
 
 
 def _examine_groups(
-    source: Archive, state_dir: str, groups: list[protocol.FileGroup]
+    source: ImportSource, state_dir: str, groups: list[protocol.FileGroup]
 ) -> tuple[list[protocol.FactsRow], FactsReply, list[str]]:
     """Evaluate the keys in these file groups, and return their rows, their certificates and log heads, and warnings."""
-    keys, files_without_keys, warnings = imported_keys.examine(source, groups, state_dir)
+    keys, files_without_keys, warnings = imported_keys.examine_groups(source, groups, state_dir)
     rows: list[protocol.FactsRow] = []
     for key in keys:
-        rows.append(_make_key_row(source, imported_keys.prove(key)))
+        rows.append(_build_key_row(source, imported_keys.validate_private_key(key)))
     for file in files_without_keys:
-        rows.append(_make_row(source, file.line, file.problem))
+        rows.append(_build_file_row(source, file.line, file.problem))
 
     evidence = key_archive.describe_evidence([key.examined for key in keys])
     return rows, evidence, warnings
 
 
-def _seal(task: HostTask[protocol.Options], source: Archive) -> FlowResult[SealReply, None]:
+def _seal_keys(task: HostTask[protocol.Options], source: ImportSource) -> FlowResult[SealReply, None]:
     """Evaluate the requested keys again, seal them to the recovery groups, and answer their possession challenges."""
     recovery_groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
@@ -118,7 +118,7 @@ def _seal(task: HostTask[protocol.Options], source: Archive) -> FlowResult[SealR
     challenges = request["challenges"]
 
     def seal_chunk(groups: list[protocol.FileGroup]) -> dict[str, RelayedKey]:
-        keys, _files_without_keys, _warnings = imported_keys.examine(source, groups, state_dir)
+        keys, _files_without_keys, _warnings = imported_keys.examine_groups(source, groups, state_dir)
         sealed = {}
         for key in keys:
             key_id = key.key.facts.key_id
@@ -128,19 +128,19 @@ def _seal(task: HostTask[protocol.Options], source: Archive) -> FlowResult[SealR
             if error:  # the evidence may have changed since the first step
                 raise error
 
-            private_key = key_file.check_fully(key.key)
-            sealed[key_id] = key_sealing.seal_loaded(
+            private_key = key_file.validate_and_load(key.key)
+            sealed[key_id] = key_sealing.seal_loaded_key(
                 key.key, private_key, str(key.examined.usage), key.owner, recovery_groups, challenges[key_id]
             )
         return sealed
 
     sealed_keys = {}
-    for chunk_keys in _work(seal_chunk, request["groups"]):
+    for chunk_keys in _process_in_parallel(seal_chunk, request["groups"]):
         sealed_keys.update(chunk_keys)
     return FlowResult(False, [], relay=SealReply(sealed=sealed_keys))
 
 
-def _prove(task: HostTask[protocol.Options], source: Archive) -> FlowResult[ProveReply, None]:
+def _prove_possession(task: HostTask[protocol.Options], source: ImportSource) -> FlowResult[ProveReply, None]:
     """Sign a proof of possession with each requested signing key, for the signing register."""
     request = task.read_relay(protocol.PROVE)
     key_ids = frozenset(request["key_ids"])
@@ -152,16 +152,18 @@ def _prove(task: HostTask[protocol.Options], source: Archive) -> FlowResult[Prov
             for line in lines.intersection(group["lines"]):
                 for key in import_files.read_file(source, line).keys:
                     if key.facts.key_id in key_ids:
-                        refused_signing_keys.add_proof(proofs, key.facts.key_id, partial(key_file.check_fully, key))
+                        refused_signing_keys.add_proof(
+                            proofs, key.facts.key_id, partial(key_file.validate_and_load, key)
+                        )
         return proofs
 
     proofs = {}
-    for chunk_proofs in _work(prove_chunk, request["groups"]):
+    for chunk_proofs in _process_in_parallel(prove_chunk, request["groups"]):
         proofs.update(chunk_proofs)
     return FlowResult(False, [], relay=ProveReply(proofs=proofs))
 
 
-def _work(
+def _process_in_parallel(
     process_chunk: Callable[[list[protocol.FileGroup]], _ResultT], groups: list[protocol.FileGroup]
 ) -> Iterator[_ResultT]:
     """Apply a function to chunks of the file groups on all cores, and return its results in order."""
@@ -170,17 +172,17 @@ def _work(
         return process_chunk(groups[start : start + _AT_ONCE])
 
     starts = range(0, len(groups), _AT_ONCE)
-    return process_pool.work_in_order(process_chunk_at, starts, process_pool.count_processes())
+    return process_pool.map_in_order(process_chunk_at, starts, process_pool.count_processes())
 
 
-def _make_row(source: Archive, line: int, problem: KeyopsError | None) -> protocol.FileRow:
+def _build_file_row(source: ImportSource, line: int, problem: KeyopsError | None) -> protocol.FileRow:
     """Return the line number, name and error of a listed file, for the controller."""
-    return {"line": line, "file": source.show(line), "error": key_archive.describe_error(problem)}
+    return {"line": line, "file": source.format_file_name(line), "error": key_archive.describe_error(problem)}
 
 
-def _make_key_row(source: Archive, key: imported_keys.ImportedKey) -> protocol.KeyRow:
+def _build_key_row(source: ImportSource, key: imported_keys.ImportedKey) -> protocol.KeyRow:
     """Return the facts about a key, its file, its certificates and its owner, for the controller."""
-    key_facts = key_archive.make_row(key.examined)
-    file_facts = _make_row(source, key.line, key.problem)
+    key_facts = key_archive.build_facts_row(key.examined)
+    file_facts = _build_file_row(source, key.line, key.problem)
     certificate_facts = imported_keys.describe_key(key)
     return {**key_facts, **file_facts, **certificate_facts, "owner": key.owner}

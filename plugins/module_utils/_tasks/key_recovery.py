@@ -46,12 +46,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     check_new_passphrase,
-    load_sound,
-    lock_folder,
+    choose_lock_directory,
+    load_validated,
     read_facts,
     read_mode,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import opened_keys, recovered_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
+    in_memory_recovery,
+    recovered_certificates,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
@@ -63,14 +66,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approva
     LogHead,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, open_requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, pending_requests
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.keys_into_tokens import TokenPlaces
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.keys_into_tokens import TokenTargets
 
 
 @dataclass(frozen=True)
-class _Wanted:
+class _KeyTarget:
     """A validated item of ``keys``.
 
     Attributes:
@@ -89,13 +92,13 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     request_id = task.params["request_id"]
     if task.step == LAYER_KEY.name:
-        return opened_keys.hand_out_layer_key(state_dir, request_id, task.read_relay(LAYER_KEY))
+        return in_memory_recovery.export_post_quantum_key(state_dir, request_id, task.read_relay(LAYER_KEY))
 
     for item in _list_items(task):
         _check_options(item)
-    opened_keys.require_agreed(open_requests.find(state_dir, request_id), task.params)
+    in_memory_recovery.require_matching_request(pending_requests.find(state_dir, request_id), task.params)
     with _open_tokens(task, state_dir) as tokens:
-        return _run(task, state_dir, tokens)
+        return _run_step(task, state_dir, tokens)
 
 
 def _list_items(task: HostTask[protocol.Options]) -> list[protocol.KeyItem]:
@@ -116,7 +119,7 @@ def _check_options(item: protocol.KeyItem) -> None:
 
 
 @contextlib.contextmanager
-def _open_tokens(task: HostTask[protocol.Options], state_dir: str) -> Iterator[TokenPlaces | None]:
+def _open_tokens(task: HostTask[protocol.Options], state_dir: str) -> Iterator[TokenTargets | None]:
     """Log in to the tokens that keys are recovered into; yield None if all keys go into files."""
     items = [item for item in _list_items(task) if reference.is_token(item["key"])]
     if not items:
@@ -125,26 +128,26 @@ def _open_tokens(task: HostTask[protocol.Options], state_dir: str) -> Iterator[T
     # Imported here, because a host whose keys go into files needs no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import keys_into_tokens
 
-    with keys_into_tokens.opened(items, lock_folder(state_dir, task.check_mode)) as tokens:
+    with keys_into_tokens.open_targets(items, choose_lock_directory(state_dir, task.check_mode)) as tokens:
         yield tokens
 
 
-def _require_tokens(tokens: TokenPlaces | None) -> TokenPlaces:
+def _require_tokens(tokens: TokenTargets | None) -> TokenTargets:
     """Return the open tokens, which always exist if an item is recovered into a token."""
     if tokens is None:
         raise AssertionError("the tokens are open whenever a key goes into one")
     return tokens
 
 
-def _run(task: HostTask[protocol.Options], state_dir: str, tokens: TokenPlaces | None) -> AnyFlowResult:
+def _run_step(task: HostTask[protocol.Options], state_dir: str, tokens: TokenTargets | None) -> AnyFlowResult:
     """Inspect the target location of each key, and then run the step ``recover`` or ``close``."""
-    new_directory = recovered_certificates.find_missing_folder(task.params["into"])
+    new_directory = recovered_certificates.find_missing_directory(task.params["into"])
     items = _require_unique(_list_items(task))
-    targets = [_read_item(item, tokens, new_directory) for item in items]  # 1
+    targets = [_inspect_target(item, tokens, new_directory) for item in items]  # 1
 
     if task.step == CLOSE.name:
         recovered_ids = {target.key_id for target in targets if target.present}
-        _close(state_dir, task.params["request_id"], recovered_ids, tokens)
+        _close_request(state_dir, task.params["request_id"], recovered_ids, tokens)
         return FlowResult(False, [])
     return _recover(task, state_dir, targets, new_directory, tokens)
 
@@ -152,48 +155,50 @@ def _run(task: HostTask[protocol.Options], state_dir: str, tokens: TokenPlaces |
 def _recover(
     task: HostTask[protocol.Options],
     state_dir: str,
-    targets: list[_Wanted],
+    targets: list[_KeyTarget],
     new_directory: str,
-    tokens: TokenPlaces | None,
+    tokens: TokenTargets | None,
 ) -> FlowResult[protocol.RecoverReply, protocol.Row]:
     """Decrypt the missing keys, write them with their receipts and certificates, and return a row for each key."""
     relay = task.read_relay(protocol.RECOVER)
     records = {}
     for target in targets:
-        records[target.key_id] = opened_keys.parse_records(relay["keys"][target.key_id]["records"], target.key_id)
-    certificates = recovered_certificates.gather(_list_items(task), records, new_directory)
+        records[target.key_id] = in_memory_recovery.parse_records(
+            relay["keys"][target.key_id]["records"], target.key_id
+        )
+    certificates = recovered_certificates.plan_files(_list_items(task), records, new_directory)
 
-    recovered: dict[str, approved_keys.Opened] = {}
+    recovered: dict[str, approved_keys.RecoveredKey] = {}
     refused: dict[str, KeyopsError] = {}
     missing = [target for target in targets if not target.present]
     if missing:
-        recovered, refused = _open_all(state_dir, task, missing, tokens)
+        recovered, refused = _decrypt_missing_keys(state_dir, task, missing, tokens)
     if refused and len(refused) == len(targets):
         raise next(iter(refused.values()))
     for key_id in refused:
-        certificates[key_id] = recovered_certificates.Certificates()
+        certificates[key_id] = recovered_certificates.CertificatePlan()
 
     to_write = [target for target in missing if target.key_id in recovered]
     if not task.check_mode:
-        receipts = [_make_receipt(recovered[target.key_id], relay["head"]) for target in to_write]
+        receipts = [_build_receipt(recovered[target.key_id], relay["head"]) for target in to_write]
         _write_receipts(state_dir, receipts, [target.options["key"] for target in to_write])  # 5
         if new_directory:
-            safe_files.make_private_folder(new_directory)
-        _write([target for target in to_write if target.path], recovered, certificates)
+            safe_files.create_private_directory(new_directory)
+        _write_key_files([target for target in to_write if target.path], recovered, certificates)
         for target in to_write:
             if not target.path:
                 _require_tokens(tokens).write(target.key_id)
         recovered_certificates.write(certificates)
 
     recovered_ids = {target.key_id for target in targets} - set(refused)
-    unclosed = opened_keys.list_unclosed(state_dir, task.params["request_id"], recovered_ids)
+    unclosed = in_memory_recovery.list_unrecorded_keys(state_dir, task.params["request_id"], recovered_ids)
     rows = []
     for target in targets:
         key_id = target.key_id
-        rows.append(_make_row(target, recovered.get(key_id), certificates[key_id], refused.get(key_id)))
+        rows.append(_build_row(target, recovered.get(key_id), certificates[key_id], refused.get(key_id)))
     warnings = tokens.warnings if tokens else []
     changed = any(row["changed"] for row in rows)
-    diff = _diff(to_write) + recovered_certificates.diff(certificates)
+    diff = _build_diff(to_write) + recovered_certificates.build_diff(certificates)
     return FlowResult(changed, rows, diff=diff, relay=protocol.RecoverReply(unclosed=unclosed), warnings=warnings)
 
 
@@ -209,25 +214,25 @@ def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list
 
     located_receipts = []
     for receipt, key_location in zip(receipts, key_locations):
-        location = earlier_locations.get(receipt.key_id) or _receipts.normalize_place(key_location)
+        location = earlier_locations.get(receipt.key_id) or _receipts.normalize_location(key_location)
         located_receipts.append(replace(receipt, place=location))
     _receipts.write_receipts(state_dir, located_receipts)
 
 
-def _open_all(
-    state_dir: str, task: HostTask[protocol.Options], missing: list[_Wanted], tokens: TokenPlaces | None
-) -> tuple[dict[str, approved_keys.Opened], dict[str, KeyopsError]]:
+def _decrypt_missing_keys(
+    state_dir: str, task: HostTask[protocol.Options], missing: list[_KeyTarget], tokens: TokenTargets | None
+) -> tuple[dict[str, approved_keys.RecoveredKey], dict[str, KeyopsError]]:
     """Decrypt the missing keys, and return the recovered keys and the errors of the others, both by key ID."""
     key_ids = [target.key_id for target in missing]
-    pending = opened_keys.load_open(state_dir, task.params["request_id"], key_ids)  # 2
-    opened_keys.require_places(pending, [target.options for target in missing])
+    pending = in_memory_recovery.load_pending_request(state_dir, task.params["request_id"], key_ids)  # 2
+    in_memory_recovery.require_requested_locations(pending, [target.options for target in missing])
 
     relay = task.read_relay(protocol.RECOVER)
-    recovered: dict[str, approved_keys.Opened] = {}
+    recovered: dict[str, approved_keys.RecoveredKey] = {}
     refused: dict[str, KeyopsError] = {}
     for target in missing:
         try:
-            recovered[target.key_id] = _open(target, pending, relay, tokens)  # 3, 4
+            recovered[target.key_id] = _decrypt_key(target, pending, relay, tokens)  # 3, 4
         except (RecoveryError, FrozenRefused, FormatError, KeyUnreadable) as error:
             refused[target.key_id] = error
     return recovered, refused
@@ -243,14 +248,14 @@ def _require_unique(items: list[protocol.KeyItem]) -> list[protocol.KeyItem]:
     return items
 
 
-def _read_item(item: protocol.KeyItem, tokens: TokenPlaces | None, new_directory: str) -> _Wanted:
+def _inspect_target(item: protocol.KeyItem, tokens: TokenTargets | None, new_directory: str) -> _KeyTarget:
     """Validate an item of ``keys``, and check whether its key is already in the target file or token."""
     key_id = check_id(item["key_id"], "key_id")
     if reference.is_token(item["key"]):
-        return _Wanted(key_id, "", item, present=_require_tokens(tokens).has_key(key_id))
+        return _KeyTarget(key_id, "", item, present=_require_tokens(tokens).has_key(key_id))
 
-    path, _entry = reference.parse_stored(item["key"])
-    if reference.is_stored(item["key"]):
+    path, _entry = reference.parse_path_and_name(item["key"])
+    if reference.is_pkcs12(item["key"]):
         raise OptionError(
             f"keys: {item['key']}: a key is recovered as a PEM file; give a path such as {path[:-4]}.key, and convert "
             "it to PKCS#12 with key_export"
@@ -258,20 +263,20 @@ def _read_item(item: protocol.KeyItem, tokens: TokenPlaces | None, new_directory
     check_new_passphrase(item["passphrase"])
     read_mode(item["mode"])
 
-    existing = _read_whole_key(path, item["passphrase"])
+    existing = _validate_existing_key(path, item["passphrase"])
     if existing is None:
-        _mistaken_secrets.refuse_new("passphrase", item["passphrase"])
+        _mistaken_secrets.check_new_secret("passphrase", item["passphrase"])
         recovered_certificates.check_target(path, item, new_directory)
-        return _Wanted(key_id, path, item)
+        return _KeyTarget(key_id, path, item)
     if existing.key_id != key_id:
         raise KeyExists(
             f"{path} holds another key ({existing.key_id[:16]}...), which is not overwritten; give another path. "
             "With the playbook recover, set keyops_recover_into: {folder: DIRECTORY}"
         )
-    return _Wanted(key_id, path, item, present=True)
+    return _KeyTarget(key_id, path, item, present=True)
 
 
-def _read_whole_key(path: str, passphrase: str | None) -> KeyFacts | None:
+def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None:
     """Validate the private key in a file and return its public facts, or None if the file does not exist.
 
     Raises:
@@ -280,7 +285,7 @@ def _read_whole_key(path: str, passphrase: str | None) -> KeyFacts | None:
     try:
         existing = read_facts(path, passphrase)
         if existing is not None:
-            load_sound(path, passphrase)
+            load_validated(path, passphrase)
         return existing
     except WrongPassphrase:
         raise
@@ -288,25 +293,25 @@ def _read_whole_key(path: str, passphrase: str | None) -> KeyFacts | None:
         raise KeyUnreadable(f"{error}. Nothing was written; move the file away and run again") from error
 
 
-def _open(
-    target: _Wanted, pending: open_requests.OpenRequest, relay: KeysRequest, tokens: TokenPlaces | None
-) -> approved_keys.Opened:
+def _decrypt_key(
+    target: _KeyTarget, pending: pending_requests.PendingRecovery, relay: KeysRequest, tokens: TokenTargets | None
+) -> approved_keys.RecoveredKey:
     """Decrypt one key with its approvals. If its target is a token, also verify the key there as a session object."""
     if target.path:
-        return opened_keys.open_key(target.key_id, pending, relay)
+        return in_memory_recovery.recover_key(target.key_id, pending, relay)
 
     tokens = _require_tokens(tokens)
-    verify_in_token = functools.partial(tokens.prove, target.key_id, pending.request)
-    recovered = opened_keys.open_key(target.key_id, pending, relay, verify_in_token)
+    verify_in_token = functools.partial(tokens.verify_wrapped_key, target.key_id, pending.request)
+    recovered = in_memory_recovery.recover_key(target.key_id, pending, relay, verify_in_token)
     if recovered.key is not None:  # it was archived from a file
-        tokens.take_in(target.key_id, pending.request, recovered.key, recovered.record)
+        tokens.wrap_and_verify_key(target.key_id, pending.request, recovered.key, recovered.record)
     return recovered
 
 
-def _write(
-    targets: list[_Wanted],
-    recovered_keys: dict[str, approved_keys.Opened],
-    certificates: dict[str, recovered_certificates.Certificates],
+def _write_key_files(
+    targets: list[_KeyTarget],
+    recovered_keys: dict[str, approved_keys.RecoveredKey],
+    certificates: dict[str, recovered_certificates.CertificatePlan],
 ) -> None:
     """Create the PEM files of the recovered keys, each with its usage. No existing file is overwritten."""
     files = []
@@ -317,9 +322,9 @@ def _write(
             raise AssertionError("a key that stays wrapped goes into a token")
         key = key_file.bind_usage(recovered.key, recovered.record.usage)
         content = key_file.serialize(key, options["passphrase"])
-        if key_bundles.is_wanted(options):
-            newest_certificate = certificates[target.key_id].known[:1]
-            content = key_bundles.compose(content, content, newest_certificate, options["passphrase"])
+        if key_bundles.is_requested(options):
+            newest_certificate = certificates[target.key_id].archived[:1]
+            content = key_bundles.replace_contents(content, content, newest_certificate, options["passphrase"])
         mode = read_mode(options["mode"])
         files.append(safe_files.NewFile(target.path, content, mode, options["owner"], options["group"]))
 
@@ -329,38 +334,38 @@ def _write(
             raise KeyExists(f"{target.path} was written by another process meanwhile: run again")
 
 
-def _make_receipt(recovered: approved_keys.Opened, head: LogHead) -> Receipt:
+def _build_receipt(recovered: approved_keys.RecoveredKey, head: LogHead) -> Receipt:
     """Return the archive receipt that the host keeps for a recovered key."""
     revision = recovered.record
     return Receipt(revision.key_id, revision.usage, revision.sealed_key, head["number"], head["digest"])
 
 
-def _close(state_dir: str, request_id: str, recovered_ids: set[str], tokens: TokenPlaces | None) -> None:
+def _close_request(state_dir: str, request_id: str, recovered_ids: set[str], tokens: TokenTargets | None) -> None:
     """Record recovered keys in the pending recovery request, and remove its ephemeral keys once it is complete.
 
     The ephemeral keys of expired requests are removed in any case.
     """
     token_key = None
-    pending = open_requests.find(state_dir, request_id)
+    pending = pending_requests.find(state_dir, request_id)
     if pending is not None:
         all_recovered = set(pending.recovered) | recovered_ids
         if all_recovered.issuperset(pending.request.key_ids):
             token_key = pending.request.token_key
             if tokens:
-                tokens.remove_one_time_keys(token_key)
-            open_requests.remove(state_dir, request_id)
+                tokens.remove_ephemeral_keys(token_key)
+            pending_requests.remove(state_dir, request_id)
         else:
-            open_requests.save(state_dir, replace(pending, recovered=tuple(sorted(all_recovered))))
+            pending_requests.save(state_dir, replace(pending, recovered=tuple(sorted(all_recovered))))
 
     if tokens and token_key is None:
-        tokens.remove_one_time_keys(None)
-    open_requests.remove_expired(state_dir, times.now())
+        tokens.remove_ephemeral_keys(None)
+    pending_requests.remove_expired(state_dir, times.now())
 
 
-def _make_row(
-    target: _Wanted,
-    recovered: approved_keys.Opened | None,
-    certificates: recovered_certificates.Certificates,
+def _build_row(
+    target: _KeyTarget,
+    recovered: approved_keys.RecoveredKey | None,
+    certificates: recovered_certificates.CertificatePlan,
     error: KeyopsError | None,
 ) -> protocol.Row:
     """Return the result for one key; ``recovered`` is None unless this run recovered it."""
@@ -389,7 +394,7 @@ def _make_row(
     return row
 
 
-def _diff(written: list[_Wanted]) -> list[Diff]:
+def _build_diff(written: list[_KeyTarget]) -> list[Diff]:
     """Return an Ansible diff for each key that is written."""
     diffs: list[Diff] = []
     for target in written:

@@ -18,7 +18,7 @@
 
 - The step ``announced`` follows the notification of the services. It removes an old signing key with its CSR, and then
   the record of the pending switch. The new key must be active and valid. Only a key that this host has recorded as
-  replaced (rotation_notes.py) is removed, and a declared usage alone destroys no key: the key must be known to sign,
+  replaced (replaced_keys.py) is removed, and a declared usage alone destroys no key: the key must be known to sign,
   and no evidence (key_removal.py) may show that it could have encrypted. The old certificate is always kept.
 
 After a kill in 3, the successor is already active; the next run sees that from the pending switch, and continues. While
@@ -47,9 +47,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    KEY_FILE_LIMIT,
+    MAX_KEY_FILE_SIZE,
     choose_next_protection,
-    load_sound,
+    load_validated,
     read_facts,
     read_mode,
 )
@@ -58,61 +58,65 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     predecessors,
+    replaced_keys,
     rotation_certificates,
     rotation_files,
-    rotation_notes,
     rotation_relay,
 )
 
 
 @dataclass(frozen=True)
-class _Key:
+class _ObservedKey:
     """One item of ``keys``, and the key files that exist for it.
 
     Attributes:
-        now: The facts of the key in use.
-        next: The facts of its successor.
-        begun: The recorded switch that has not been announced yet.
+        current: The facts of the key in use.
+        successor: The facts of its successor.
+        pending_switch: The recorded switch that has not been announced yet.
         problem: Why the successor's certificate cannot be used.
     """
 
     item: protocol.KeyItem = field(repr=False)
     path: str
-    now: KeyFacts | None
-    next: KeyFacts | None
-    begun: rotation_files.Begun | None
+    current: KeyFacts | None
+    successor: KeyFacts | None
+    pending_switch: rotation_files.PendingSwitch | None
     problem: str | None
 
     @property
     def next_path(self) -> str:
         """The path of the successor key."""
-        return rotation_files.next_of(rotation_files.aside(self.item, "key"))
+        return rotation_files.build_successor_name(rotation_files.build_base_path(self.item, "key"))
 
-    def locate_old(self, key_id: str, option: rotation_files.FileOption = "key") -> str:
+    def get_predecessor_path(self, key_id: str, option: rotation_files.FileOption = "key") -> str:
         """Return the path at which a replaced key, or its certificate or CSR, is kept."""
-        return rotation_files.old_of(rotation_files.aside(self.item, option), key_id)
+        return rotation_files.build_predecessor_name(rotation_files.build_base_path(self.item, option), key_id)
 
     @property
     def switched(self) -> bool:
         """Whether the successor is already at the key's path, but the rotation is not finished."""
-        return self.begun is not None and self.now is not None and self.begun.key_id == self.now.key_id
+        return (
+            self.pending_switch is not None
+            and self.current is not None
+            and self.pending_switch.key_id == self.current.key_id
+        )
 
     @property
     def state(self) -> str:
         """The state of the rotation, as the modules return it."""
         if self.switched:
             return "switched"
-        if self.next is not None:
+        if self.successor is not None:
             return "waiting" if self.problem else "ready"
-        return "current" if self.now else "missing"
+        return "current" if self.current else "missing"
 
 
 def run(task: HostTask[protocol.RotationOptions]) -> AnyFlowResult:
     """Inspect the keys, activate their successors, or finish their rotations, as the task's step requires."""
-    return rotation_relay.run_step(_run, task)
+    return rotation_relay.run_step(_run_on_all_keys, task)
 
 
-def _run(task: HostTask[protocol.RotationOptions], state_dir: str) -> AnyFlowResult:
+def _run_on_all_keys(task: HostTask[protocol.RotationOptions], state_dir: str) -> AnyFlowResult:
     """Run the rotation step for keys on tokens, then for key files, and return the rows in the task's order."""
     items = task.params["keys"]
     token_items = [item for item in items if reference.is_token(item["key"])]
@@ -131,7 +135,7 @@ def _run(task: HostTask[protocol.RotationOptions], state_dir: str) -> AnyFlowRes
         rows[row["key"]] = row
 
     changed = file_result.changed
-    if not changed and task.step != protocol.LOOK.name:
+    if not changed and task.step != protocol.INSPECT.name:
         changed = any(cast(protocol.Row, row)["changed"] for row in rows.values())
     results = [rows[item["key"]] for item in items]
     return replace(file_result, changed=changed, results=results, warnings=[*token_warnings, *file_result.warnings])
@@ -143,13 +147,13 @@ def _run_on_files(
     """Run the rotation step for key files. All keys are checked before the first one is changed."""
     if any(item.get("pin") is not None for item in items):
         raise OptionError("pin: a key file has a passphrase, not a PIN: give passphrase")
-    keys = [_look(item, state_dir) for item in items]
+    keys = [_inspect_key(item, state_dir) for item in items]
     if len({key.path for key in keys}) != len(keys):
         raise OptionError("keys: two items name the same file; name it once")
 
     warnings: list[str] = []
-    if task.step == protocol.LOOK.name:
-        inspection_rows = [_make_row(key, state_dir, warnings) for key in keys]
+    if task.step == protocol.INSPECT.name:
+        inspection_rows = [_build_inspection_row(key, state_dir, warnings) for key in keys]
         return FlowResult(False, inspection_rows, warnings=warnings)
 
     if task.step == protocol.SWITCH.name:
@@ -160,15 +164,15 @@ def _run_on_files(
 
     if task.step == protocol.ANNOUNCED.name:
         for key in keys:
-            _require_whole(key)
+            _require_valid_new_key(key)
         request = task.read_relay(protocol.ANNOUNCED)
-        rows = [_finish(key, state_dir, request["recorded"], warnings) for key in keys]
+        rows = [_finish_rotation(key, state_dir, request["recorded"], warnings) for key in keys]
         return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
 
     raise OptionError("step: this module is called by its action plugin only")
 
 
-def _look(item: protocol.KeyItem, state_dir: str) -> _Key:
+def _inspect_key(item: protocol.KeyItem, state_dir: str) -> _ObservedKey:
     """Read an item's current key and successor; raise an error if the key file cannot be rotated."""
     path = reference.parse_path(item["key"]).path
     if os.path.islink(path):
@@ -176,23 +180,27 @@ def _look(item: protocol.KeyItem, state_dir: str) -> _Key:
             f"{path}: it is a symbolic link, and only a regular file can be rotated; give the path of the file itself"
         )
 
-    next_path = rotation_files.next_of(rotation_files.aside(item, "key"))
+    next_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, "key"))
     current = read_facts(path, item["passphrase"])
     successor = read_facts(next_path, item["passphrase"])
-    if current and current.container == "pkcs12" and (not key_bundles.is_wanted(item) or _may_encrypt(current, item)):
+    if (
+        current
+        and current.container == "pkcs12"
+        and (not key_bundles.is_requested(item) or _may_encrypt(current, item))
+    ):
         raise OptionError(
             f"{path}: a key in a keystore can be rotated only if it signs or authenticates, and certificate is the "
             "same path"
         )
 
     problem = rotation_certificates.find_problem(item) if successor else None
-    pending = rotation_files.read_begun(state_dir, path)
-    return _Key(item, path, current, successor, pending, problem)
+    pending = rotation_files.read_pending_switch(state_dir, path)
+    return _ObservedKey(item, path, current, successor, pending, problem)
 
 
-def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRow:
+def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.InspectionRow:
     """Describe a key, its successor and its predecessors for the controller."""
-    stray_path = rotation_files.next_of(key.path)
+    stray_path = rotation_files.build_successor_name(key.path)
     if key.item["rotation_dir"] and os.path.lexists(stray_path):
         warnings.append(
             f"{stray_path}: this successor is outside rotation_dir, and is ignored. {predecessors.HOW_TO_REMOVE}"
@@ -200,20 +208,20 @@ def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRo
 
     next_key_id = None
     next_receipt = None
-    if key.next:
-        next_key_id = key.next.key_id
+    if key.successor:
+        next_key_id = key.successor.key_id
         next_receipt = _receipts.read_receipt(state_dir, next_key_id)
-    archived = predecessors.read_sealed_key(key.now, state_dir)
+    archived = predecessors.read_sealed_key_digest(key.current, state_dir)
 
     key_id = None
     algorithm = None
     modified = None
     usage = key.item["usage"]
-    if key.now:
-        key_id = key.now.key_id
-        algorithm = key.now.algorithm
-        modified = rotation_files.read_modified(key.path)
-        usage = _find_usage(key.now, key.item)
+    if key.current:
+        key_id = key.current.key_id
+        algorithm = key.current.algorithm
+        modified = rotation_files.read_modification_time(key.path)
+        usage = _find_usage(key.current, key.item)
 
     return {
         "archived": archived,
@@ -226,13 +234,13 @@ def _make_row(key: _Key, state_dir: str, warnings: list[str]) -> protocol.LookRo
         "usage": usage,
         "modified": modified,
         **rotation_certificates.describe_current(key.item, key_id, state_dir),
-        "foreign": key.now is not None and key.now.bound_usage is None,
-        "begun": key.begun is not None,
-        "old_key_id": key.begun.old_key_id if key.begun and key.switched else None,
+        "foreign": key.current is not None and key.current.bound_usage is None,
+        "begun": key.pending_switch is not None,
+        "old_key_id": key.pending_switch.old_key_id if key.pending_switch and key.switched else None,
         "next_key_id": next_key_id,
         "next_archived": next_receipt.sealed_key if next_receipt else None,
-        "needs_archive": bool(key.next and key.item["archive"] and _may_encrypt(key.next, key.item)),
-        "old": list(predecessors.make_rows(key.path, key.item, state_dir, warnings)),
+        "needs_archive": bool(key.successor and key.item["archive"] and _may_encrypt(key.successor, key.item)),
+        "old": list(predecessors.build_rows(key.path, key.item, state_dir, warnings)),
     }
 
 
@@ -249,89 +257,91 @@ def _may_encrypt(facts: KeyFacts, item: protocol.KeyItem) -> bool:
     return not can_only_sign(facts.algorithm)
 
 
-def _check_may_switch(key: _Key, state_dir: str, confirmed: Mapping[str, str]) -> None:
+def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str, str]) -> None:
     """Raise an error if activating a ready successor key would fail, or could lose a certificate or encrypted data.
 
     Args:
         confirmed: By key ID, the digests of the sealed keys that the controller has found in the vault.
     """
-    if key.switched or key.next is None or key.problem:
+    if key.switched or key.successor is None or key.problem:
         return
-    if key.now is None:
+    if key.current is None:
         raise KeyExists(
             f"{key.path}: a successor exists, but there is no key to replace; generate one with private_key"
         )
-    if key.now.key_id == key.next.key_id:
+    if key.current.key_id == key.successor.key_id:
         raise KeyExists(
             f"{key.next_path}: is a copy of the current key {key.path}, not a successor; remove this copy and run again"
         )
 
-    load_sound(key.next_path, key.item["passphrase"])
+    load_validated(key.next_path, key.item["passphrase"])
     next_file, mode, owner, group = _choose_attributes(key)
-    safe_files.needs_attributes(next_file, mode, owner, group)  # raises if this process may not set them
-    if not key_bundles.is_wanted(key.item) and certificate_files.read_own(key.path, key.now.key_id, None):
+    safe_files.needs_attribute_change(next_file, mode, owner, group)  # raises if this process may not set them
+    if not key_bundles.is_requested(key.item) and certificate_files.read_key_certificates(
+        key.path, key.current.key_id, None
+    ):
         raise OptionError(f"{key.path}: it also holds the certificate, which would be lost; give it as certificate")
 
-    if _may_encrypt(key.next, key.item) and key.item["archive"]:
-        receipt = _receipts.read_receipt(state_dir, key.next.key_id)
-        if receipt is None or confirmed.get(key.next.key_id) != receipt.sealed_key:
+    if _may_encrypt(key.successor, key.item) and key.item["archive"]:
+        receipt = _receipts.read_receipt(state_dir, key.successor.key_id)
+        if receipt is None or confirmed.get(key.successor.key_id) != receipt.sealed_key:
             raise NotArchivedRefused(
-                f"{key.next_path}: the new key {key.next.key_id[:16]}... is not activated until its archive is "
+                f"{key.next_path}: the new key {key.successor.key_id[:16]}... is not activated until its archive is "
                 "confirmed; archive it with key_archive, or set archive: false"
             )
 
 
-def _switch(key: _Key, state_dir: str, warnings: list[str]) -> protocol.Row:
+def _switch(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.Row:
     """Activate a ready successor key with its certificate and CSR, or resume an interrupted activation."""
-    pending = key.begun
+    pending = key.pending_switch
     if not key.switched:
-        if key.now is None or key.next is None or key.problem:
-            return _make_row_of_switch(key, key.state, False)
-        old_key_id = key.now.key_id
-        pending = rotation_files.Begun(key.path, key.next.key_id, old_key_id)
-        rotation_certificates.convert_next(key.item, pending.key_id)
+        if key.current is None or key.successor is None or key.problem:
+            return _build_result_row(key, key.state, False)
+        old_key_id = key.current.key_id
+        pending = rotation_files.PendingSwitch(key.path, key.successor.key_id, old_key_id)
+        rotation_certificates.convert_successor(key.item, pending.key_id)
         warnings += rotation_certificates.warn_of_dropped_names(key.item)
 
-        if key_bundles.is_wanted(key.item):  # 0
-            rotation_certificates.bundle_next(key.item, old_key_id)
+        if key_bundles.is_requested(key.item):  # 0
+            rotation_certificates.bundle_successor(key.item, old_key_id)
         else:
             _keep_encoding(key)
 
-        _protect(key)  # 1
-        short_key_ids = {path[-16:] for path, _base_path in rotation_files.list_olds(key.item)}
-        rotation_notes.add(state_dir, key.path, old_key_id, short_key_ids)
-        rotation_files.write_begun(state_dir, pending)
+        _set_successor_attributes(key)  # 1
+        short_key_ids = {path[-16:] for path, _base_path in rotation_files.list_predecessor_candidates(key.item)}
+        replaced_keys.add(state_dir, key.path, old_key_id, short_key_ids)
+        rotation_files.write_pending_switch(state_dir, pending)
 
-        rotation_files.keep(key.path, key.locate_old(old_key_id))  # 2
-        rotation_files.keep_public(key.item, old_key_id)
+        rotation_files.create_hard_link(key.path, key.get_predecessor_path(old_key_id))  # 2
+        rotation_files.preserve_public_files(key.item, old_key_id)
 
         rotation_files.move(key.next_path, key.path)  # 3
 
     # If the activated key already has a successor of its own, the files with the suffix .next are that key's.
-    has_further_successor = key.switched and key.next is not None
+    has_further_successor = key.switched and key.successor is not None
     if not has_further_successor:
-        rotation_files.move_public(key.item)
-    return _make_row_of_switch(key, "switched", True, pending)
+        rotation_files.activate_public_files(key.item)
+    return _build_result_row(key, "switched", True, pending)
 
 
-def _keep_encoding(key: _Key) -> None:
+def _keep_encoding(key: _ObservedKey) -> None:
     """Convert the successor key from PEM to DER if the current key is DER, which its service then expects."""
-    old = safe_files.read_existing(key.path, KEY_FILE_LIMIT)
-    new = safe_files.read_existing(key.next_path, KEY_FILE_LIMIT)
+    old = safe_files.read_existing(key.path, MAX_KEY_FILE_SIZE)
+    new = safe_files.read_existing(key.next_path, MAX_KEY_FILE_SIZE)
     if old and new and not pem.looks_like_pem(old.content) and pem.looks_like_pem(new.content):
         der = pem.read_private_key_block(new.content).content
         safe_files.replace_all([safe_files.NewFile(key.next_path, der)], [new])
 
 
-def _choose_attributes(key: _Key) -> tuple[safe_files.ExistingFile, int, str | None, str | None]:
+def _choose_attributes(key: _ObservedKey) -> tuple[safe_files.ExistingFile, int, str | None, str | None]:
     """Return the successor key's file and the mode, owner and group for it: the item's, or else the old file's.
 
     Raises:
         OptionError: The item's mode is not valid for a key file.
         FileError: A file cannot be read, or no longer exists.
     """
-    old = safe_files.read_existing(key.path, KEY_FILE_LIMIT)
-    new = safe_files.read_existing(key.next_path, KEY_FILE_LIMIT)
+    old = safe_files.read_existing(key.path, MAX_KEY_FILE_SIZE)
+    new = safe_files.read_existing(key.next_path, MAX_KEY_FILE_SIZE)
     if old is None or new is None:
         raise FileError(f"{key.path}: another process has removed the key or its successor; run again")
     mode = read_mode(key.item["mode"]) if key.item["mode"] else None
@@ -339,23 +349,25 @@ def _choose_attributes(key: _Key) -> tuple[safe_files.ExistingFile, int, str | N
     return new, protection["mode"], protection["owner"], protection["group"]
 
 
-def _protect(key: _Key) -> None:
+def _set_successor_attributes(key: _ObservedKey) -> None:
     """Set the mode, owner, group and extended attributes of the successor key, its certificate and its CSR.
 
     This precedes the renaming, so that a service can read its key at all times.
     """
     next_file, mode, owner, group = _choose_attributes(key)
-    if safe_files.needs_attributes(next_file, mode, owner, group) or rotation_files.is_ours(next_file):
-        safe_files.set_attributes(next_file, mode, owner, group, like=key.path)
+    if safe_files.needs_attribute_change(next_file, mode, owner, group) or rotation_files.may_change_attributes(
+        next_file
+    ):
+        safe_files.set_attributes(next_file, mode, owner, group, extended_attributes_from=key.path)
 
-    for option in rotation_files.list_public(key.item):
-        next_path = rotation_files.next_of(rotation_files.aside(key.item, option))
+    for option in rotation_files.list_public_file_options(key.item):
+        next_path = rotation_files.build_successor_name(rotation_files.build_base_path(key.item, option))
         if not rotation_certificates.has_challenge_password(next_path):  # the old file may be world-readable
-            rotation_files.protect_next(rotation_files.get_path(key.item, option), next_path)
+            rotation_files.copy_attributes(rotation_files.get_path(key.item, option), next_path)
 
 
-def _make_row_of_switch(
-    key: _Key, state: str, changed: bool, pending: rotation_files.Begun | None = None
+def _build_result_row(
+    key: _ObservedKey, state: str, changed: bool, pending: rotation_files.PendingSwitch | None = None
 ) -> protocol.Row:
     """Build a key's result row for the steps ``switch`` and ``announced``."""
     key_id = None
@@ -364,9 +376,9 @@ def _make_row_of_switch(
     if pending:
         key_id = pending.key_id
         old_key_id = pending.old_key_id
-        old_path = key.locate_old(old_key_id)
-    elif key.now:
-        key_id = key.now.key_id
+        old_path = key.get_predecessor_path(old_key_id)
+    elif key.current:
+        key_id = key.current.key_id
 
     return {
         "key": key.item["key"],
@@ -380,18 +392,18 @@ def _make_row_of_switch(
     }
 
 
-def _require_whole(key: _Key) -> None:
+def _require_valid_new_key(key: _ObservedKey) -> None:
     """Raise KeyUnreadable if a newly activated key is invalid, so that its predecessor is not destroyed."""
     if key.switched:
-        load_sound(key.path, key.item["passphrase"])
+        load_validated(key.path, key.item["passphrase"])
 
 
-def _finish(key: _Key, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
+def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
     """Finish a rotation after the services have been notified, and remove the old key if it has only signed."""
-    if key.begun is None or not key.switched:
-        return _make_row_of_switch(key, key.state, False)
+    if key.pending_switch is None or not key.switched:
+        return _build_result_row(key, key.state, False)
 
-    old_path = key.locate_old(key.begun.old_key_id)
+    old_path = key.get_predecessor_path(key.pending_switch.old_key_id)
     facts = read_facts(old_path, key.item["passphrase"])
     if facts is not None:
         reason = _find_reason_to_keep(key, facts, state_dir, archived_ids)
@@ -399,16 +411,16 @@ def _finish(key: _Key, state_dir: str, archived_ids: list[str], warnings: list[s
             reason = _remove_signing_key(key, facts, state_dir)
         if reason and not _may_encrypt(facts, key.item):
             warnings.append(f"{old_path}: the old key is kept, although it is declared as a signing key: {reason}")
-    rotation_files.forget(state_dir, key.path)
+    rotation_files.remove_pending_switch(state_dir, key.path)
 
-    row = _make_row_of_switch(key, "current", True, key.begun)
+    row = _build_result_row(key, "current", True, key.pending_switch)
     row["old"] = old_path if os.path.lexists(old_path) else None
     return row
 
 
-def _remove_signing_key(key: _Key, facts: KeyFacts, state_dir: str) -> str | None:
+def _remove_signing_key(key: _ObservedKey, facts: KeyFacts, state_dir: str) -> str | None:
     """Remove a replaced key and its CSR; or keep both, and return why the key may have encrypted data."""
-    old_path = key.locate_old(facts.key_id)
+    old_path = key.get_predecessor_path(facts.key_id)
     removal = predecessors.inspect_removal(facts, old_path, key.item, state_dir)
     if removal.needs_archive:
         return removal.reason
@@ -416,18 +428,18 @@ def _remove_signing_key(key: _Key, facts: KeyFacts, state_dir: str) -> str | Non
     permit = key_removal.authorize(removal, confirmed={})
     # The certificate is kept: it is public, and verifies the key's signatures.
     if key.item["request"]:
-        safe_files.remove(key.locate_old(facts.key_id, "request"))
+        safe_files.remove(key.get_predecessor_path(facts.key_id, "request"))
     key_removal.remove_file(permit, facts, old_path)
     return None
 
 
-def _find_reason_to_keep(key: _Key, facts: KeyFacts, state_dir: str, archived_ids: list[str]) -> str | None:
+def _find_reason_to_keep(key: _ObservedKey, facts: KeyFacts, state_dir: str, archived_ids: list[str]) -> str | None:
     """Return why this rotation may not remove the old key, whatever its usage; otherwise None."""
-    if key.begun is None or key.now is None or facts.key_id != key.begun.old_key_id:
+    if key.pending_switch is None or key.current is None or facts.key_id != key.pending_switch.old_key_id:
         return "its file is missing or holds another key"
-    if facts.key_id == key.now.key_id:
+    if facts.key_id == key.current.key_id:
         return "it is the key that is in use"
-    if facts.key_id not in rotation_notes.read(state_dir, key.path):
+    if facts.key_id not in replaced_keys.read(state_dir, key.path):
         return "this host has no record that it was replaced"
     if facts.key_id in archived_ids:
         return "the vault has an archive record of it, so it may have encrypted data"

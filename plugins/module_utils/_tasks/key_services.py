@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
     StateError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -43,20 +43,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import note_name
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import build_state_file_name
 
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-COPIES: Final = ("leaf", "chain", "fullchain")
+_COPY_OPTIONS: Final = ("leaf", "chain", "fullchain")
 _FORMAT = "keyops-served/1"
 _FIELDS = {"key": str, "key_id": str, "version": str}
 _MODE = 0o644
 
 
-class _Note(TypedDict):
+class _LoadedVersion(TypedDict):
     """The version of a key that the services have loaded, as stored in the state directory."""
 
     format: str
@@ -74,7 +74,7 @@ class _CopyUpdate:
 
 
 @dataclass(frozen=True)
-class _Key:
+class _InspectedKey:
     """One inspected item of ``keys``. ``version`` is empty unless the key is ready."""
 
     item: protocol.KeyItem = field(repr=False)
@@ -92,7 +92,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UpdateReply, pr
     keys = []
     copies: list[_CopyUpdate] = []
     for item in task.params["keys"]:
-        key = _look(item, warnings)
+        key = _inspect_key(item, warnings)
         keys.append(key)
         copies.extend(key.copies)
 
@@ -100,7 +100,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UpdateReply, pr
         backups = []
         old_files = []
         for copy in copies:
-            backups.extend(installed_certificates.make_copy(state_dir, copy.old))
+            backups.extend(installed_certificates.build_backup_files(state_dir, copy.old))
             old_files.append(copy.old.file if copy.old else None)
         installed_certificates.store(backups)
         safe_files.replace_all([copy.new for copy in copies], old_files)
@@ -108,7 +108,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UpdateReply, pr
     rows = []
     is_current = not (copies or warnings)
     for key in keys:
-        row, note_was_current = _compare(key, task, state_dir)
+        row, note_was_current = _update_loaded_version(key, task, state_dir)
         rows.append(row)
         if row["pending"] or not note_was_current:
             is_current = False
@@ -149,14 +149,14 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
 def _list_copy_paths(item: protocol.KeyItem) -> dict[str, str]:
     """Return the path of each certificate copy that the item requests, by option."""
     paths: dict[str, str] = {}
-    for option in COPIES:
+    for option in _COPY_OPTIONS:
         path = item[option]
         if path:
             paths[option] = path
     return paths
 
 
-def _look(item: protocol.KeyItem, warnings: list[str]) -> _Key:
+def _inspect_key(item: protocol.KeyItem, warnings: list[str]) -> _InspectedKey:
     """Read a key and its certificate. If they match, compute their version and plan the certificate copies."""
     file = None
     if item["certificate"]:
@@ -166,26 +166,26 @@ def _look(item: protocol.KeyItem, warnings: list[str]) -> _Key:
     if reference.is_token(item["key"]):
         key_id = certificates[0].key_id if certificates else ""
     else:
-        key_path = reference.parse_stored(item["key"])[0]
+        key_path = reference.parse_path_and_name(item["key"])[0]
         facts = read_facts(key_path, item["passphrase"])
         key_id = facts.key_id if facts else ""
     if not key_id or (item["certificate"] and not certificates):
-        return _Key(item, key_id)
+        return _InspectedKey(item, key_id)
     if certificates and certificates[0].key_id != key_id:
         warnings.append(f"{item['certificate']}: it is not the certificate of {item['key']}, so no service is notified")
-        return _Key(item, key_id)
+        return _InspectedKey(item, key_id)
 
     ders = [certificate.der for certificate in certificates]
     version = canonical.hash_bytes(key_id.encode() + b"".join(ders))
     copies = _plan_copies(item, ders, warnings)
-    return _Key(item, key_id, version, file, copies)
+    return _InspectedKey(item, key_id, version, file, copies)
 
 
 def _plan_copies(item: protocol.KeyItem, ders: list[bytes], warnings: list[str]) -> tuple[_CopyUpdate, ...]:
     """Return the item's leaf, chain and fullchain files that must be written for these certificates."""
     paths = _list_copy_paths(item)
     old_files = {}
-    existing: dict[str, list[bytes]] = {option: [] for option in COPIES}
+    existing: dict[str, list[bytes]] = {option: [] for option in _COPY_OPTIONS}
     for option, path in paths.items():
         file = _read_copy(path)
         old_files[option] = file
@@ -203,7 +203,7 @@ def _plan_copies(item: protocol.KeyItem, ders: list[bytes], warnings: list[str])
             safe_files.check_target(paths[option])
             content = b"".join(pem.write("CERTIFICATE", der) for der in desired[option])
             protection = choose_next_protection(file.file if file else None, None, None, None, _MODE, _MODE)
-            new = safe_files.NewFile(paths[option], content, **protection, inherits=True)
+            new = safe_files.NewFile(paths[option], content, **protection, inherit_attributes=True)
             copies.append(_CopyUpdate(new, file))
     return tuple(copies)
 
@@ -236,11 +236,13 @@ def _is_issuer(issuer: bytes, leaf: bytes) -> bool:
     return x509.load_der_x509_certificate(issuer).subject == x509.load_der_x509_certificate(leaf).issuer
 
 
-def _compare(key: _Key, task: HostTask[protocol.Options], state_dir: str) -> tuple[protocol.Row, bool]:
+def _update_loaded_version(
+    key: _InspectedKey, task: HostTask[protocol.Options], state_dir: str
+) -> tuple[protocol.Row, bool]:
     """Record which version of a key its services have loaded. Return its row, and whether the record was current."""
     location = key.item["key"]
-    path = os.path.join(state_dir, "served", note_name(location))
-    old_note = _read_note(path)
+    path = os.path.join(state_dir, "served", build_state_file_name(location))
+    old_note = _read_loaded_version(path)
     installed = installed_certificates.read_note(state_dir, key.certificate)
 
     is_listed_as_changed = location in task.params["changed_keys"]
@@ -250,7 +252,7 @@ def _compare(key: _Key, task: HostTask[protocol.Options], state_dir: str) -> tup
     is_notified = key.version in task.params["notified"]
     is_pending = bool(key.version) and (is_outdated or is_listed_as_changed) and not is_notified
 
-    note: _Note = {"format": _FORMAT, "key": location, "key_id": key.key_id, "version": key.version}
+    note: _LoadedVersion = {"format": _FORMAT, "key": location, "key_id": key.key_id, "version": key.version}
     if is_pending or (old_note and not key.version):
         # An empty version keeps the key pending, whatever the cause was.
         note["version"] = ""
@@ -260,7 +262,7 @@ def _compare(key: _Key, task: HostTask[protocol.Options], state_dir: str) -> tup
         elif not had_predecessor:
             note["key_id"] = ""
     if note != old_note and not task.check_mode:
-        safe_files.make_private_folder(os.path.dirname(path))
+        safe_files.create_private_directory(os.path.dirname(path))
         safe_files.replace(safe_files.NewFile(path, canonical.dumps(note)))
 
     row: protocol.Row = {
@@ -277,12 +279,12 @@ def _compare(key: _Key, task: HostTask[protocol.Options], state_dir: str) -> tup
     return row, note == old_note
 
 
-def _read_note(path: str) -> _Note | None:
+def _read_loaded_version(path: str) -> _LoadedVersion | None:
     """Read the record of the key version that the services have loaded, if there is one."""
     existing = safe_files.read_existing(path)
     if existing is None:
         return None
     try:
-        return cast(_Note, canonical.load_object(existing.content, _FORMAT, _FIELDS))
+        return cast(_LoadedVersion, canonical.load_object(existing.content, _FORMAT, _FIELDS))
     except FormatError as error:
         raise StateError(f"{path} is damaged ({error}): remove it, reload the services, and run again") from error

@@ -17,17 +17,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lost_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as inspection
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import open_requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import pending_requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, protocol.InspectRow]:
     """Return a row for each item of ``keys``, the key IDs that receipts expect, and the pending recovery requests."""
     inspected = private_key_info.run(HostTask(_build_inspection_options(task.params), task.check_mode))
-    rows = [_make_row(item, row) for item, row in zip(task.params["keys"], inspected.results)]
+    rows = [_build_row(item, row) for item, row in zip(task.params["keys"], inspected.results)]
 
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    stored_requests, warnings = open_requests.load_all(state_dir)
+    stored_requests, warnings = pending_requests.load_all(state_dir)
     now = times.now()
     unexpired: list[protocol.PendingRequest] = []
     for pending in stored_requests:
@@ -38,7 +38,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, p
             )
 
     key_locations = task.read_relay(protocol.INSPECT)
-    receipted = _receipts.read_expected(state_dir, key_locations)
+    receipted = _receipts.read_expected_keys(state_dir, key_locations)
     relay = protocol.InspectReply(requests=unexpired, receipted=receipted)
     return FlowResult(False, rows, relay=relay, warnings=warnings)
 
@@ -55,12 +55,12 @@ def _build_inspection_options(params: protocol.Options) -> inspection.Options:
     }
 
 
-def _make_row(item: protocol.KeyItem, row: inspection.Row) -> protocol.InspectRow:
+def _build_row(item: protocol.KeyItem, row: inspection.Row) -> protocol.InspectRow:
     """Return the row for one key location. The private key in a file is also loaded, to detect damage."""
     problem = row["error"]["message"] if row["error"] else None
     if row["key_id"] and not problem and not reference.is_token(item["key"]):
         try:
-            KeyReader().load_sound(item["key"], item["passphrase"])
+            KeyReader().load_validated(item["key"], item["passphrase"])
         except KeyopsError as error:
             problem = str(error)
     return {"key": item["key"], "exists": row["exists"], "key_id": row["key_id"], "problem": problem}

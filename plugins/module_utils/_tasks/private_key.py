@@ -30,19 +30,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_p
     AppliedDecision,
     Decision,
     ExistingKey,
+    KeySpec,
     KeyStorage,
-    Wish,
     add_removals,
     decide,
-    read_wishes,
+    read_key_specs,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_in_files import Files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_in_files import FileStorage
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
 
-_Item = TypeVar("_Item", Wish, Decision)
+_Item = TypeVar("_Item", KeySpec, Decision)
 _Result = TypeVar("_Result")
 
 
@@ -53,19 +53,19 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         KeyopsError: Nothing was changed, unless the disk or a token failed.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    specs = read_wishes(task.params["keys"])  # 1
+    specs = read_key_specs(task.params["keys"])  # 1
     with contextlib.ExitStack() as stack:
         read_only = task.check_mode or task.step == protocol.PROVE.name
-        storages = _Places(specs, state_dir, read_only, stack)
+        storages = _KeyStorages(specs, state_dir, read_only, stack)
         if task.step == protocol.PROVE.name:
             request = task.read_relay(protocol.PROVE)
-            proofs = _prove(specs, storages, request["prove"])
+            proofs = _build_signing_proofs(specs, storages, request["prove"])
             return FlowResult(False, [], relay=protocol.ProveReply(proofs=proofs))
         return _provision(task, specs, storages, state_dir)
 
 
 def _provision(
-    task: HostTask[protocol.Options], specs: list[Wish], storages: _Places, state_dir: str
+    task: HostTask[protocol.Options], specs: list[KeySpec], storages: _KeyStorages, state_dir: str
 ) -> FlowResult[protocol.ProvisionReply | None, protocol.Row]:
     """Plan and apply the changes to all keys, unless the controller must answer a question first."""
     existing_keys = storages.find_keys(specs)  # 2
@@ -77,16 +77,16 @@ def _provision(
     warnings: list[str] = []
     if missing:
         receipts, warnings = _receipts.read_all(state_dir)
-    receipted = _receipts.find_expected(receipts, missing)
+    receipted = _receipts.find_expected_keys(receipts, missing)
     expected_locations = {*request.get("belongs", ()), *receipted}
 
     decisions = []
     for spec, key in zip(specs, existing_keys):
-        decisions.append(decide(spec, key, storages.of(spec), spec.key in expected_locations))  # 3
+        decisions.append(decide(spec, key, storages.get_storage(spec), spec.key in expected_locations))  # 3
     decisions = add_removals(decisions, state_dir)
     for decision in decisions:
         if decision.action not in ("none", "lose"):
-            storages.of(decision.wish).check(decision)
+            storages.get_storage(decision.spec).check_decision(decision)
 
     question = None
     if request.get("locate"):
@@ -107,11 +107,13 @@ def _provision(
     if task.check_mode:
         outcomes = [key_report.report_predicted(decision) for decision in decisions]
     else:
-        applied = storages.each(decisions, lambda storage, batch: _carry_out(storage, batch, proofs))  # 5
-        outcomes = [key_report.report_done(decision, key) for decision, key in applied]  # 6
+        applied = storages.map_by_storage(
+            decisions, lambda storage, batch: _apply_decisions(storage, batch, proofs)
+        )  # 5
+        outcomes = [key_report.report_applied(decision, key) for decision, key in applied]  # 6
         _release_receipts(decisions, receipts, state_dir)
     warnings += [decision.warning for decision in decisions if decision.warning]
-    warnings += storages.warnings()
+    warnings += storages.list_warnings()
 
     reply = protocol.ProvisionReply()
     if proofs:
@@ -122,22 +124,22 @@ def _provision(
         certificates = _read_certificates(decisions)
         if certificates:
             reply["certificates"] = certificates
-    return replace(key_report.make_result(outcomes, warnings), relay=reply or None)
+    return replace(key_report.build_result(outcomes, warnings), relay=reply or None)
 
 
 def _read_certificates(decisions: Sequence[Decision]) -> list[str]:
     """Return the base64 certificates of the kept keys. The vault needs them once the host is no longer trusted."""
     certificates = []
     for decision in decisions:
-        spec = decision.wish
+        spec = decision.spec
         if decision.action not in ("keep", "adjust") or not spec.certificate:
             continue
         # Not at the top: many keys name no certificate.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 
-        key_id = decision.present_key.facts.key_id
-        for certificate in certificate_files.read_own(spec.certificate, key_id, spec.passphrase):
-            certificates.append(canonical.encode(certificate.der))
+        key_id = decision.required_key.facts.key_id
+        for certificate in certificate_files.read_key_certificates(spec.certificate, key_id, spec.passphrase):
+            certificates.append(canonical.encode_base64(certificate.der))
     return certificates
 
 
@@ -146,7 +148,7 @@ def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt
 
     Version 1 receipts name no location, so any of them may be for a lost key that is about to be generated again.
     """
-    usages = {decision.wish.usage for decision in decisions if decision.action == "create"}
+    usages = {decision.spec.usage for decision in decisions if decision.action == "create"}
     existing_ids = {decision.existing.facts.key_id for decision in decisions if decision.existing}
     unlocated = {}
     for receipt in receipts:
@@ -165,42 +167,44 @@ def _release_receipts(decisions: Sequence[Decision], receipts: Sequence[Receipt]
     if destroyed_ids:
         receipts, _warnings = _receipts.read_all(state_dir)
 
-    locations = {_receipts.normalize_place(decision.wish.key) for decision in freed}
+    locations = {_receipts.normalize_location(decision.spec.key) for decision in freed}
     moves = []
     for receipt in receipts:
         if receipt.place in locations or (receipt.place is None and receipt.key_id in destroyed_ids):
             moves.append((receipt, ""))
-    _receipts.relocate(state_dir, moves)
+    _receipts.update_locations(state_dir, moves)
 
 
-class _Places:
+class _KeyStorages:
     """The storages of a task's keys: files, and tokens if an item names one."""
 
-    def __init__(self, specs: Sequence[Wish], state_dir: str, read_only: bool, stack: contextlib.ExitStack) -> None:
-        self._files = Files(state_dir, read_only)
+    def __init__(self, specs: Sequence[KeySpec], state_dir: str, read_only: bool, stack: contextlib.ExitStack) -> None:
+        self._files = FileStorage(state_dir, read_only)
         self._tokens = None
         on_tokens = [spec for spec in specs if spec.token is not None]
         if on_tokens:
             # Not at the top: key files need no token code.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_on_tokens import Tokens
+            from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.keys_on_tokens import (
+                TokenStorage,
+            )
 
-            self._tokens = stack.enter_context(Tokens(on_tokens, state_dir, read_only))
+            self._tokens = stack.enter_context(TokenStorage(on_tokens, state_dir, read_only))
 
-    def of(self, spec: Wish) -> KeyStorage:
+    def get_storage(self, spec: KeySpec) -> KeyStorage:
         """Return the storage that handles this key: the files or the tokens."""
         if spec.token is None:
             return self._files
         return cast(KeyStorage, self._tokens)
 
-    def warnings(self) -> list[str]:
+    def list_warnings(self) -> list[str]:
         """Return the warnings about keys on tokens."""
         return list(self._tokens.warnings) if self._tokens else []
 
-    def find_keys(self, specs: Sequence[Wish]) -> list[ExistingKey | None]:
+    def find_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
         """Return the existing key for each spec."""
-        return self.each(specs, lambda storage, batch: storage.survey(batch))
+        return self.map_by_storage(specs, lambda storage, batch: storage.find_existing_keys(batch))
 
-    def each(
+    def map_by_storage(
         self, items: Sequence[_Item], work: Callable[[KeyStorage, list[_Item]], Sequence[_Result]]
     ) -> list[_Result]:
         """Call ``work`` for the items on tokens, then for those in files; return the results in the items' order."""
@@ -208,32 +212,32 @@ class _Places:
         for storage in (self._tokens, self._files):
             if storage is None:
                 continue
-            indexes = [index for index, item in enumerate(items) if self.of(_get_wish(item)) is storage]
+            indexes = [index for index, item in enumerate(items) if self.get_storage(_get_key_spec(item)) is storage]
             if indexes:
                 batch_results = work(storage, [items[index] for index in indexes])
                 results.update(zip(indexes, batch_results))
         return [results[index] for index in range(len(items))]
 
 
-def _get_wish(item: Wish | Decision) -> Wish:
-    return item.wish if isinstance(item, Decision) else item
+def _get_key_spec(item: KeySpec | Decision) -> KeySpec:
+    return item.spec if isinstance(item, Decision) else item
 
 
-def _carry_out(storage: KeyStorage, decisions: list[Decision], proofs: dict[str, str]) -> list[AppliedDecision]:
+def _apply_decisions(storage: KeyStorage, decisions: list[Decision], proofs: dict[str, str]) -> list[AppliedDecision]:
     """Apply the decisions, and add the proofs of new signing keys to ``proofs``."""
-    applied, new_proofs = storage.carry_out(decisions)
+    applied, new_proofs = storage.apply_decisions(decisions)
     proofs.update(new_proofs)
     return applied
 
 
-def _prove(specs: Sequence[Wish], storages: _Places, key_ids: list[str]) -> dict[str, str]:
+def _build_signing_proofs(specs: Sequence[KeySpec], storages: _KeyStorages, key_ids: list[str]) -> dict[str, str]:
     """Return, for the existing keys with these IDs, each key's signed statement that it is a signing key."""
     proofs = {}
     for spec, key in zip(specs, storages.find_keys(specs)):
         if key is not None and key.facts.key_id in key_ids:
-            proof = storages.of(spec).prove(spec, key)
+            proof = storages.get_storage(spec).build_signing_proof(spec, key)
             if proof is not None:
-                proofs[key.facts.key_id] = canonical.encode(proof)
+                proofs[key.facts.key_id] = canonical.encode_base64(proof)
     return proofs
 
 

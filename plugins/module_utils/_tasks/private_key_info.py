@@ -25,24 +25,24 @@ from typing import TYPE_CHECKING
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certified_usages, describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import FileInfo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal, KeyopsError, KeyUnreadable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import KEY_FILE_LIMIT
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import MAX_KEY_FILE_SIZE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader, is_encrypted
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    directory_certificates,
     eligibility,
     encryption_evidence,
     evidence_gathering,
-    folder_certificates,
-    reading,
     ssh,
+    untrusted_files,
     usages,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
@@ -52,35 +52,35 @@ if TYPE_CHECKING:
 
 #: The maximum number of nearby certificates, and of SSH uses, that are returned per key; all of them are evaluated.
 #: Without a limit, an attacker who copies both keys and certificates could multiply the size of the result.
-_MOST_REPORTED = 32
+_MAX_REPORTED = 32
 
 
 @dataclass(frozen=True)
-class _Looked:
+class _InspectedKey:
     """The observed state of one private key, in a file or on a token.
 
     Attributes:
         item: The key's options. A key that the search found has only ``key``.
         path: The path of the key file; empty for a key on a token.
-        place: The file's metadata, or None if there is no file or it cannot be read.
+        file_info: The file's metadata, or None if there is no file or it cannot be read.
         encrypted, container: None if unknown.
         facts: The key's public facts, or None if they cannot be read.
-        named: The certificates and CSRs in the item's ``certificates``; empty if they cannot be read.
+        named_certificates: The certificates and CSRs in the item's ``certificates``; empty if they cannot be read.
         error: The reason why something cannot be read, or None.
-        by_search: Whether the search found the key, and the option ``keys`` does not name it.
+        found_by_search: Whether the search found the key, and the option ``keys`` does not name it.
         part: The key's position in a file with several keys, or None.
         on_token: The key's state on its token, or None for a key in a file.
     """
 
     item: protocol.KeyItem = field(repr=False)
     path: str
-    place: Place | None = None
+    file_info: FileInfo | None = None
     encrypted: bool | None = None
     container: str | None = None
     facts: KeyFacts | None = None
-    named: tuple[CertificateFacts, ...] = ()
+    named_certificates: tuple[CertificateFacts, ...] = ()
     error: KeyopsError | None = None
-    by_search: bool = False
+    found_by_search: bool = False
     part: int | None = None
     on_token: inspected_tokens.KeyOnToken | None = None
 
@@ -89,25 +89,25 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """Report the public facts and usage evidence of the named keys, and of all keys that a search finds."""
     params = task.params
     state_dir = _receipts.choose_state_dir(params["state_dir"])
-    ssh_paths = ssh.SshPlaces(extra=tuple(params["authorized_keys"]))
+    ssh_paths = ssh.SshPaths(extra=tuple(params["authorized_keys"]))
 
     # 1
     search_options = params["search"]
     searched = host_search.run(search_options, ssh_paths)
 
     # 2
-    tokens = _look_at_tokens(task)
+    tokens = _inspect_tokens(task)
     reader = KeyReader()
     named_keys = _inspect_named_keys(params["keys"], tokens, reader)
     named_paths = {key.path for key in named_keys}
     keys = named_keys + _list_searched_keys(searched, named_paths)
     if tokens:
-        keys += [_look_at_token(key) for key in tokens.others]
+        keys += [_convert_token_key(key) for key in tokens.other_keys]
 
     # 3
-    subjects = [_make_subject(key) for key in keys if key.facts]
+    subjects = [_build_evidence_subject(key) for key in keys if key.facts]
     findings = _gather_findings(searched, tokens, reader)
-    gathered = evidence_gathering.gather(subjects, state_dir, places=ssh_paths, findings=findings)
+    gathered = evidence_gathering.gather(subjects, state_dir, ssh_paths=ssh_paths, findings=findings)
     results = _build_key_rows(keys, gathered)
 
     problems: list[str] = []
@@ -115,18 +115,18 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     receipt_problems: Sequence[str] = ()
     if searched:
         problems += searched.findings.not_looked_at
-        problems += host_search.explain_not_returned(searched)
+        problems += host_search.explain_omitted_rows(searched)
         receipts, receipt_problems = _receipts.read_all(state_dir)
     if tokens:
         problems += tokens.not_looked_at
 
-    extra = host_search.make_return_values(searched)
+    extra = host_search.build_return_values(searched)
     if searched:
         extra["receipts"] = [_build_receipt_row(receipt) for receipt in receipts]
 
     # 4
     if searched and search_options and search_options.get("propose"):
-        extra["proposals"] = _propose(searched, gathered, state_dir, problems)
+        extra["proposals"] = _build_proposals(searched, gathered, state_dir, problems)
 
     problems += receipt_problems
     problems += gathered.not_looked_at
@@ -135,30 +135,30 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 
 def _inspect_named_keys(
-    items: Sequence[protocol.KeyItem], tokens: inspected_tokens.Looked | None, reader: KeyReader
-) -> list[_Looked]:
+    items: Sequence[protocol.KeyItem], tokens: inspected_tokens.TokenInspection | None, reader: KeyReader
+) -> list[_InspectedKey]:
     """Return the state of each key in the option ``keys``, in order. Keys on tokens are taken from ``tokens``."""
-    keys_on_tokens = iter(tokens.named if tokens else ())
+    keys_on_tokens = iter(tokens.named_keys if tokens else ())
     keys = []
     for item in items:
         if reference.is_token(item["key"]):
             key_on_token = next(keys_on_tokens)
-            keys.append(_look_at_token(key_on_token))
+            keys.append(_convert_token_key(key_on_token))
         else:
-            keys.append(_look(item, reader))
+            keys.append(_inspect_key_file(item, reader))
     return keys
 
 
-def _build_key_rows(keys: Sequence[_Looked], gathered: evidence_gathering.Gathered) -> list[protocol.Row]:
+def _build_key_rows(keys: Sequence[_InspectedKey], gathered: evidence_gathering.GatheredEvidence) -> list[protocol.Row]:
     """Return a result row for each key. ``gathered`` has the usage evidence of the readable keys, in the same order."""
     evidence_and_receipts = zip(gathered.evidence, gathered.receipts)
     rows = []
     for key in keys:
         if key.facts:
             evidence, receipt = next(evidence_and_receipts)
-            rows.append(_make_row(key, evidence, receipt))
+            rows.append(_build_key_row(key, evidence, receipt))
         else:
-            rows.append(_make_row(key))
+            rows.append(_build_key_row(key))
     return rows
 
 
@@ -172,8 +172,11 @@ def _build_receipt_row(receipt: Receipt) -> protocol.ReceiptRow:
     )
 
 
-def _propose(
-    searched: host_search.Searched, gathered: evidence_gathering.Gathered, state_dir: str, problems: list[str]
+def _build_proposals(
+    searched: host_search.SearchResult,
+    gathered: evidence_gathering.GatheredEvidence,
+    state_dir: str,
+    problems: list[str],
 ) -> list[protocol.ProposalRow]:
     """Return a proposed item of ``keyops_keys`` for each key that the search found."""
     # Imported here, because audits do not need it.
@@ -183,7 +186,7 @@ def _propose(
     return proposals.propose(searched.inventory, evidence_by_key_id, state_dir, problems)
 
 
-def _look_at_tokens(task: HostTask[protocol.Options]) -> inspected_tokens.Looked | None:
+def _inspect_tokens(task: HostTask[protocol.Options]) -> inspected_tokens.TokenInspection | None:
     """Read the keys on tokens; return None if the task names no token."""
     key_items = [item for item in task.params["keys"] if reference.is_token(item["key"])]
     token_items = task.params.get("tokens") or []
@@ -197,41 +200,41 @@ def _look_at_tokens(task: HostTask[protocol.Options]) -> inspected_tokens.Looked
     logins = [(item["key"], item.get("pin")) for item in key_items]
     logins += [(token["uri"], token["pin"]) for token in token_items]
     with hsm_info.locked_for_logins(logins, task):
-        return inspected_tokens.look(key_items, token_items)
+        return inspected_tokens.inspect_tokens(key_items, token_items)
 
 
-def _look_at_token(key: inspected_tokens.KeyOnToken) -> _Looked:
+def _convert_token_key(key: inspected_tokens.KeyOnToken) -> _InspectedKey:
     """Convert the state of a key on a token to the form that is also used for key files."""
     container = key.facts.container if key.facts else None
-    return _Looked(
+    return _InspectedKey(
         key.item,
         path="",
         container=container,
         facts=key.facts,
-        named=key.named,
+        named_certificates=key.named_certificates,
         error=key.error,
-        by_search=key.by_search,
+        found_by_search=key.found_by_search,
         on_token=key,
     )
 
 
 def _gather_findings(
-    searched: host_search.Searched | None, tokens: inspected_tokens.Looked | None, reader: KeyReader
-) -> folder_certificates.Findings:
+    searched: host_search.SearchResult | None, tokens: inspected_tokens.TokenInspection | None, reader: KeyReader
+) -> directory_certificates.Findings:
     """Combine the certificates that the search found with those on tokens and in the named PKCS#12 files."""
-    findings = searched.findings if searched else folder_certificates.Findings()
+    findings = searched.findings if searched else directory_certificates.Findings()
     certificates = list(findings.certificates)
     if tokens:
         certificates += tokens.certificates
     certificates += reader.certificates
-    return replace(findings, certificates=tuple(certificates), opened=frozenset(reader.opened))
+    return replace(findings, certificates=tuple(certificates), opened=frozenset(reader.decrypted_digests))
 
 
-def _look(item: protocol.KeyItem, reader: KeyReader) -> _Looked:
+def _inspect_key_file(item: protocol.KeyItem, reader: KeyReader) -> _InspectedKey:
     """Read the key file and the certificates that an item names. A read error is stored in the result."""
-    path, _key_name = reference.parse_stored(item["key"])
+    path, _key_name = reference.parse_path_and_name(item["key"])
     if not os.path.lexists(path):
-        return _Looked(item, path)
+        return _InspectedKey(item, path)
 
     file_info = None
     encrypted = None
@@ -239,58 +242,60 @@ def _look(item: protocol.KeyItem, reader: KeyReader) -> _Looked:
     named_certificates: tuple[CertificateFacts, ...] = ()
     problem: KeyopsError | None = None
     try:
-        file = safe_files.read_key_file(path, KEY_FILE_LIMIT)
+        file = safe_files.read_key_file(path, MAX_KEY_FILE_SIZE)
         if file is not None:
-            file_info = Place(path, file.mode, file.uid, file.gid, os.lstat(path).st_mtime, file.links)
+            file_info = FileInfo(path, file.mode, file.uid, file.gid, os.lstat(path).st_mtime, file.links)
             encrypted = _is_encrypted(file)
-            facts = reader.facts_in(file.content, item["key"], item.get("passphrase"))
-            named_certificates = evidence_gathering.read_named(item.get("certificates", ()))
+            facts = reader.parse_facts(file.content, item["key"], item.get("passphrase"))
+            named_certificates = evidence_gathering.read_named_certificates(item.get("certificates", ()))
     except OSError as error:
         problem = explain_error(error, path)
     except KeyopsError as error:
         problem = error
 
     container = facts.container if facts else None
-    return _Looked(item, path, file_info, encrypted, container, facts, named_certificates, problem)
+    return _InspectedKey(item, path, file_info, encrypted, container, facts, named_certificates, problem)
 
 
-def _list_searched_keys(searched: host_search.Searched | None, named_paths: set[str]) -> list[_Looked]:
+def _list_searched_keys(searched: host_search.SearchResult | None, named_paths: set[str]) -> list[_InspectedKey]:
     """Return the keys that the search found, except those in files that the option ``keys`` names."""
     if not searched:
         return []
 
     keys = []
     for found in searched.inventory.keys:
-        path = found.place.path
+        path = found.file_info.path
         if path in named_paths:
             continue
-        key = _Looked(
+        key = _InspectedKey(
             item=host_search.build_found_item(path),
             path=path,
-            place=found.place,
+            file_info=found.file_info,
             encrypted=found.key.encrypted,
             container=found.key.container,
             facts=found.key.facts,
             error=found.key.error,
-            by_search=True,
+            found_by_search=True,
             part=found.part,
         )
         keys.append(key)
     return keys
 
 
-def _make_subject(key: _Looked) -> evidence_gathering.Subject:
+def _build_evidence_subject(key: _InspectedKey) -> evidence_gathering.KeyToExamine:
     """Return the input for gathering the usage evidence of a readable key."""
     if key.facts is None:
         raise AssertionError("only keys that were read come here")
-    return evidence_gathering.Subject(key.facts, key.path, key.item.get("usage"), key.named)
+    return evidence_gathering.KeyToExamine(key.facts, key.path, key.item.get("usage"), key.named_certificates)
 
 
-def _make_row(key: _Looked, evidence: Evidence | None = None, receipt: Receipt | None = None) -> protocol.Row:
+def _build_key_row(
+    key: _InspectedKey, evidence: Evidence | None = None, receipt: Receipt | None = None
+) -> protocol.Row:
     """Return the result row of one private key. Facts that are unknown or do not apply are None."""
     row: protocol.Row = {
-        "key": reading.show(key.item["key"]),
-        "found": key.by_search,
+        "key": untrusted_files.format_path(key.item["key"]),
+        "found": key.found_by_search,
         "part": key.part,
         "exists": _key_exists(key),
         "key_id": None,
@@ -306,31 +311,31 @@ def _make_row(key: _Looked, evidence: Evidence | None = None, receipt: Receipt |
         "gid": None,
         "modified": None,
         "hard_links": None,
-        "token": key.on_token.row() if key.on_token else None,
-        "evidence": _make_evidence_row(key.item, evidence, receipt) if evidence else None,
-        "error": _make_error_row(key.error),
-        **_judge(key, evidence),
+        "token": key.on_token.build_token_row() if key.on_token else None,
+        "evidence": _build_evidence_row(key.item, evidence, receipt) if evidence else None,
+        "error": _build_error_row(key.error),
+        **_evaluate_eligibility(key, evidence),
     }
 
     if key.facts:
         row["key_id"] = key.facts.key_id
         row["algorithm"] = key.facts.algorithm
         row["usage"] = key.facts.bound_usage
-        row["public_key"] = _write_pem(key.facts.public_key)
+        row["public_key"] = _encode_public_key_pem(key.facts.public_key)
 
-    if key.place:
-        row["mode"] = host_search.mode_of(key.place)
-        row["owner"] = host_search.owner_of(key.place)
-        row["group"] = host_search.group_of(key.place)
-        row["uid"] = key.place.uid
-        row["gid"] = key.place.gid
-        row["modified"] = host_search.modified_of(key.place)
-        row["hard_links"] = key.place.links
+    if key.file_info:
+        row["mode"] = host_search.format_mode(key.file_info)
+        row["owner"] = host_search.get_owner(key.file_info)
+        row["group"] = host_search.get_group(key.file_info)
+        row["uid"] = key.file_info.uid
+        row["gid"] = key.file_info.gid
+        row["modified"] = host_search.format_modification_time(key.file_info)
+        row["hard_links"] = key.file_info.links
     return row
 
 
-def _key_exists(key: _Looked) -> bool:
-    if key.by_search:
+def _key_exists(key: _InspectedKey) -> bool:
+    if key.found_by_search:
         return True
     if key.on_token:
         return key.on_token.exists
@@ -345,25 +350,25 @@ def _is_encrypted(file: safe_files.ExistingFile) -> bool | None:
         return None
 
 
-def _write_pem(public_key: bytes) -> str:
+def _encode_public_key_pem(public_key: bytes) -> str:
     """Encode a DER SubjectPublicKeyInfo as PEM."""
     text = base64.encodebytes(public_key).replace(b"\n", b"").decode("ascii")
     lines = "\n".join(re.findall(".{1,64}", text))
     return f"-----BEGIN PUBLIC KEY-----\n{lines}\n-----END PUBLIC KEY-----\n"
 
 
-def _judge(key: _Looked, evidence: Evidence | None) -> protocol.Eligibility:
+def _evaluate_eligibility(key: _InspectedKey, evidence: Evidence | None) -> protocol.Eligibility:
     """Return whether the key can be archived, and the refusal if not. After a read error, there is no refusal."""
     if evidence is None or key.error:
         return {"archivable": False, "refusal": None}
     try:
-        eligibility.judge(evidence)
+        eligibility.check_archivable(evidence)
     except ArchiveRefusal as refusal:
-        return {"archivable": False, "refusal": _make_error_row(refusal)}
+        return {"archivable": False, "refusal": _build_error_row(refusal)}
     return {"archivable": True, "refusal": None}
 
 
-def _make_error_row(error: KeyopsError | None) -> protocol.ErrorRow | None:
+def _build_error_row(error: KeyopsError | None) -> protocol.ErrorRow | None:
     if not error:
         return None
     return {"class": type(error).__name__, "message": str(error)}
@@ -376,27 +381,27 @@ def _find_reason_to_keep(item: protocol.KeyItem, evidence: Evidence) -> str | No
         return encryption_evidence.may_have_encrypted(evidence)
 
     try:
-        certificates = certificate_files.read_own(path, evidence.facts.key_id, item.get("passphrase"))
+        certificates = certificate_files.read_key_certificates(path, evidence.facts.key_id, item.get("passphrase"))
     except KeyopsError as error:
         return f"its certificate cannot be read, and may allow encryption: {error}"
     extended_evidence = replace(evidence, named=(*evidence.named, *certificates))
     return encryption_evidence.may_have_encrypted(extended_evidence)
 
 
-def _make_evidence_row(item: protocol.KeyItem, evidence: Evidence, receipt: Receipt | None) -> protocol.EvidenceRow:
+def _build_evidence_row(item: protocol.KeyItem, evidence: Evidence, receipt: Receipt | None) -> protocol.EvidenceRow:
     """Return the evidence of a key's usage as the module reports it: certificates, SSH uses and archive receipt."""
     key_id = evidence.facts.key_id
     certificate_rows = []
     for certificate in evidence.named:
-        certificate_rows.append(_make_certificate_row(certificate, named=True, key_id=key_id))
-    for certificate in evidence.nearby[:_MOST_REPORTED]:
-        certificate_rows.append(_make_certificate_row(certificate, named=False, key_id=key_id))
+        certificate_rows.append(_build_certificate_row(certificate, named=True, key_id=key_id))
+    for certificate in evidence.nearby[:_MAX_REPORTED]:
+        certificate_rows.append(_build_certificate_row(certificate, named=False, key_id=key_id))
 
     return {
         "certificates": certificate_rows,
         "certified_usages": _list_certified_usages(evidence),
         "may_have_encrypted": _find_reason_to_keep(item, evidence),
-        "ssh_uses": list(evidence.ssh_uses[:_MOST_REPORTED]),
+        "ssh_uses": list(evidence.ssh_uses[:_MAX_REPORTED]),
         "receipt": _build_evidence_receipt(receipt) if receipt else None,
     }
 
@@ -409,14 +414,14 @@ def _build_evidence_receipt(receipt: Receipt) -> protocol.EvidenceReceipt:
 def _list_certified_usages(evidence: Evidence) -> list[str]:
     """Return the sorted usages that any of the key's certificates and CSRs indicate."""
     indicated: set[str] = set()
-    for certificate in evidence.own:
-        indicated |= certified_usages.read(
+    for certificate in evidence.own_certificates:
+        indicated |= certified_usages.derive(
             certificate.key_usage, certificate.extended_key_usage, evidence.facts.algorithm, certificate.is_for_efs
         )
     return sorted(indicated)
 
 
-def _make_certificate_row(certificate: CertificateFacts, named: bool, key_id: str) -> protocol.EvidenceCertificate:
+def _build_certificate_row(certificate: CertificateFacts, named: bool, key_id: str) -> protocol.EvidenceCertificate:
     """Describe a certificate or CSR that is evidence of a key's usage; ``named`` is whether the user named its file."""
     if certificate.kind == "certificate":
         description = describe.describe_certificate(certificate)
@@ -424,7 +429,7 @@ def _make_certificate_row(certificate: CertificateFacts, named: bool, key_id: st
         not_before = description["not_before"]
         not_after = description["not_after"]
     else:
-        subject = describe.request(certificate)["subject"]
+        subject = describe.describe_csr(certificate)["subject"]
         not_before = None
         not_after = None
 
@@ -433,7 +438,7 @@ def _make_certificate_row(certificate: CertificateFacts, named: bool, key_id: st
         key_usage = list(certificate.key_usage)
     extended_key_usage = None
     if certificate.extended_key_usage is not None:
-        extended_key_usage = [usages.name_extended_key_usage(oid) for oid in certificate.extended_key_usage]
+        extended_key_usage = [usages.format_extended_key_usage(oid) for oid in certificate.extended_key_usage]
 
     return {
         "source": certificate.source,

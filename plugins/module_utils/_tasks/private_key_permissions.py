@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import KEY_FILE_LIMIT, read_mode
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import MAX_KEY_FILE_SIZE, read_mode
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_permissions as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
@@ -36,7 +36,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     rows = []
     diff = []
     for item in task.params["keys"]:
-        row = _mend(item, task.check_mode)
+        row = _fix_permissions(item, task.check_mode)
         rows.append(row)
         if row["changed"]:
             key = row["key"]
@@ -44,19 +44,19 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     return FlowResult(bool(diff), rows, diff)
 
 
-def _mend(item: protocol.KeyItem, check_mode: bool) -> protocol.Row:
+def _fix_permissions(item: protocol.KeyItem, check_mode: bool) -> protocol.Row:
     """Set the mode, owner and group of one key file, and return its result row, which includes any error."""
     row: protocol.Row = {"key": item["key"], "changed": False, "before": None, "after": None, "error": None}
     try:
-        file = safe_files.read_existing(item["key"], KEY_FILE_LIMIT)
+        file = safe_files.read_existing(item["key"], MAX_KEY_FILE_SIZE)
         if file is None:
             raise FileMissing(f"{item['key']}: it does not exist")
-        row["before"] = _describe(file)
+        row["before"] = _describe_permissions(file)
         row["after"] = row["before"]
         _check_key(file, item["key_id"])
 
         mode = file.mode if item["mode"] is None else read_mode(item["mode"])
-        if safe_files.needs_attributes(file, mode, item["owner"], item["group"]):
+        if safe_files.needs_attribute_change(file, mode, item["owner"], item["group"]):
             if not check_mode:
                 safe_files.set_attributes(file, mode, item["owner"], item["group"])
             row["changed"] = True
@@ -70,14 +70,14 @@ def _mend(item: protocol.KeyItem, check_mode: bool) -> protocol.Row:
     return row
 
 
-def _describe(file: safe_files.ExistingFile) -> protocol.Permissions:
+def _describe_permissions(file: safe_files.ExistingFile) -> protocol.Permissions:
     return {"mode": f"{file.mode:04o}", "owner": file.owner, "group": file.group}
 
 
 def _check_key(file: safe_files.ExistingFile, key_id: str | None) -> None:
     """Raise KeyUnreadable unless the file holds the private key with this ID, or any private key if the ID is None."""
     try:
-        actual_id = key_file.facts_of(file.content, None).key_id
+        actual_id = key_file.read_facts(file.content, None).key_id
     except WrongPassphrase:
         if key_id is not None:
             raise

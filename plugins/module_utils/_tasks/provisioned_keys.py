@@ -14,7 +14,7 @@ from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OF
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
     BATCH,
     BatchReply,
@@ -41,7 +41,7 @@ def run(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
 def _run_step(task: HostTask[Options], step: ModuleStep) -> ModuleReply:
     module = step["module"]
     params = dict(task.params)
-    params["keys"] = params[KEYS_OF[module]]
+    params["keys"] = params[KEYS_OPTION_BY_MODULE[module]]
     # key_services has these options, too.
     params["changed_keys"] = []
     params["notified"] = []

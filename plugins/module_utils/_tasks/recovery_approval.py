@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RequestMismatch,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, names, record, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_alike
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_similar_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_approval as protocol
@@ -50,7 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.reque
 
 
 @dataclass(frozen=True)
-class _Released:
+class _KeyRelease:
     """The shares that the agent releases for one key.
 
     Attributes:
@@ -65,7 +65,7 @@ class _Released:
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, protocol.Row]:
     """Load the agent's keys, verify the recovery request, and sign an approval for each requested key."""
-    with keys_of_agent.opened(task.params) as keys:
+    with keys_of_agent.open_keys(task.params) as keys:
         return _approve(task, keys)
 
 
@@ -76,26 +76,26 @@ def _approve(
     request_id = task.params["request_id"]
     relay = task.read_relay(protocol.APPROVE)
     request = _verify_request(task.params, relay, keys)
-    released_keys, refused = _release_each(relay["keys"], keys, request)
-    request, warnings = _require_library(request)
+    released_keys, refused = _release_requested_keys(relay["keys"], keys, request)
+    request, warnings = _drop_unsupported_post_quantum_key(request)
 
     signed: dict[str, protocol.SignedApproval] = {}
     rows: list[protocol.Row] = []
     for key_id, released in released_keys.items():
         is_new = not _has_approved(relay["keys"][key_id], request_id, key_id, keys, released.shares)
         if is_new:
-            layered_shares = release.add_layers(released.shares, request)
-            envelope = _sign(request_id, key_id, keys, layered_shares, relay["head"])
-            signed[key_id] = {"agent_id": keys.agent_id, "envelope": canonical.encode(envelope)}
-        facts = _make_row(key_id, keys, released.shares, released.problems, changed=is_new)
+            layered_shares = release.add_post_quantum_layers(released.shares, request)
+            envelope = _sign_approval(request_id, key_id, keys, layered_shares, relay["head"])
+            signed[key_id] = {"agent_id": keys.agent_id, "envelope": canonical.encode_base64(envelope)}
+        facts = _describe_approval(key_id, keys, released.shares, released.problems, changed=is_new)
         rows.append({**facts, **_describe_key(released.records, request, key_id)})
 
     unreleased = []
     for key_id, error in refused.items():
-        facts = _make_row(key_id, keys, [], [error], changed=False)
+        facts = _describe_approval(key_id, keys, [], [error], changed=False)
         rows.append({**facts, **_describe_key([], request, key_id)})
         warnings.append(f"not approved: {error}")
-        if _is_own(relay["keys"], key_id, keys):
+        if _is_agent_of_key(relay["keys"], key_id, keys):
             unreleased.append(str(error))
     rows.sort(key=lambda row: str(row["key_id"]))
 
@@ -110,7 +110,7 @@ def _approve(
     return FlowResult(bool(signed), rows, relay=protocol.ApproveReply(approvals=signed), warnings=warnings, extra=extra)
 
 
-def _require_library(request: RecoveryRequest) -> tuple[RecoveryRequest, list[str]]:
+def _drop_unsupported_post_quantum_key(request: RecoveryRequest) -> tuple[RecoveryRequest, list[str]]:
     """Return the recovery request and warnings. Its ML-KEM key is removed if this machine does not support ML-KEM."""
     if not request.post_quantum_key:
         return request, []
@@ -128,20 +128,20 @@ def _verify_request(
     params: protocol.Options, relay: protocol.ApproveRequest, keys: release.AgentKeys
 ) -> RecoveryRequest:
     """Check the recovery request's ID, signature, expiry, key owner and requester, and return the request."""
-    request = requests.verify(canonical.decode(relay["envelope"]), params["request_id"])  # 1, 2
-    requests.require_open(request, times.now())  # 2
+    request = requests.verify(canonical.decode_base64(relay["envelope"]), params["request_id"])  # 1, 2
+    requests.require_current(request, times.now())  # 2
     if request.key_owner != params["expected_owner"]:  # 3
         raise RequestMismatch(
             f"the recovery request is for the keys of {request.key_owner!r}, but expected_owner is "
-            f"{params['expected_owner']!r}{suggest_alike(params['expected_owner'], [request.key_owner])}"
+            f"{params['expected_owner']!r}{suggest_similar_name(params['expected_owner'], [request.key_owner])}"
         )
     release.require_other_requester(request, keys)  # 4
     return request
 
 
-def _release_each(
+def _release_requested_keys(
     relayed: dict[str, RelayedKey], keys: release.AgentKeys, request: RecoveryRequest
-) -> tuple[dict[str, _Released], dict[str, KeyopsError]]:
+) -> tuple[dict[str, _KeyRelease], dict[str, KeyopsError]]:
     """Encrypt the agent's shares of each requested key to the recovery request's ephemeral key.
 
     Returns:
@@ -151,51 +151,53 @@ def _release_each(
         FrozenRefused: A key is frozen. No share of any key is released.
         RecoveryError, FormatError: No share of any key can be released. This is the most serious of the errors.
     """
-    released: dict[str, _Released] = {}
+    released: dict[str, _KeyRelease] = {}
     refused: dict[str, KeyopsError] = {}
     for key_id in request.key_ids:
         try:
-            released[key_id] = _release(key_id, relayed.get(key_id), keys, request)
+            released[key_id] = _release_key(key_id, relayed.get(key_id), keys, request)
         except (RecoveryError, FormatError) as error:
             refused[key_id] = error
     if not released:
-        raise _choose_gravest(list(refused.values()))
+        raise _choose_most_serious_error(list(refused.values()))
     return released, refused
 
 
-def _release(key_id: str, relayed: RelayedKey | None, keys: release.AgentKeys, request: RecoveryRequest) -> _Released:
+def _release_key(
+    key_id: str, relayed: RelayedKey | None, keys: release.AgentKeys, request: RecoveryRequest
+) -> _KeyRelease:
     """Encrypt the agent's shares of one key to the request's ephemeral key; raise if it is frozen or there are none."""
     if relayed is None or not relayed["records"]:
         raise RecoveryError(f"the vault has no record of key {key_id}: it was never archived there")
     if relayed["frozen"]:  # 5
         raise FrozenRefused(f"key {key_id[:16]}... is frozen: {relayed['frozen']}")
 
-    records, parse_problems = _read_records(relayed["records"], key_id)
-    messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
+    records, parse_problems = _parse_records(relayed["records"], key_id)
+    messages = {digest: canonical.decode_base64(text) for digest, text in relayed["shares"].items()}
     shares, valid_records, release_problems = release.release_all(records, messages, keys, request)  # 6
     problems = parse_problems + release_problems
     if not shares:
-        raise _combine(problems, key_id)
-    return _Released(shares, valid_records, problems)
+        raise _combine_errors(problems, key_id)
+    return _KeyRelease(shares, valid_records, problems)
 
 
-def _read_records(encoded_records: list[str], key_id: str) -> tuple[list[record.Record], list[KeyopsError]]:
+def _parse_records(encoded_records: list[str], key_id: str) -> tuple[list[record.Record], list[KeyopsError]]:
     """Parse a key's base64-encoded archive records, and return the valid ones and an error for each other one."""
     records: list[record.Record] = []
     problems: list[KeyopsError] = []
     for text in encoded_records:
         try:
-            records.append(revisions.read(canonical.decode(text), key_id))
+            records.append(revisions.read(canonical.decode_base64(text), key_id))
         except FormatError as error:
             problems.append(error)
     return records, problems
 
 
-def _is_own(relayed: dict[str, RelayedKey], key_id: str, keys: release.AgentKeys) -> bool:
+def _is_agent_of_key(relayed: dict[str, RelayedKey], key_id: str, keys: release.AgentKeys) -> bool:
     """Return whether a valid archive record of the key lists this agent's ID."""
     if key_id not in relayed:
         return False
-    records, _problems = _read_records(relayed[key_id].get("records", []), key_id)
+    records, _problems = _parse_records(relayed[key_id].get("records", []), key_id)
     for revision in records:
         for group in revision.groups:
             if any(agent.agent_id == keys.agent_id for agent in group.agents):
@@ -203,14 +205,14 @@ def _is_own(relayed: dict[str, RelayedKey], key_id: str, keys: release.AgentKeys
     return False
 
 
-def _combine(problems: list[KeyopsError], key_id: str) -> KeyopsError:
+def _combine_errors(problems: list[KeyopsError], key_id: str) -> KeyopsError:
     """Return one error that lists why no share of a key can be released, with the class of the most serious reason."""
     reasons = "; ".join(str(error) for error in problems)
-    error_class = type(_choose_gravest(problems))
+    error_class = type(_choose_most_serious_error(problems))
     return error_class(f"no share of key {key_id[:16]}... can be released: {reasons}")
 
 
-def _choose_gravest(problems: list[KeyopsError]) -> KeyopsError:
+def _choose_most_serious_error(problems: list[KeyopsError]) -> KeyopsError:
     """Return the last error other than AgentUnknown, or the last error if there is no other kind."""
     for error in reversed(problems):
         if not isinstance(error, AgentUnknown):
@@ -226,15 +228,15 @@ def _has_approved(
     if not stored_approvals:
         return False
     try:
-        envelope = canonical.decode(stored_approvals[-1])
+        envelope = canonical.decode_base64(stored_approvals[-1])
         approval = approvals.Approval.verify(
             envelope, keys.signing_key.public_key(), request_id=request_id, key_id=key_id, agent_id=keys.agent_id
         )
     except (FormatError, RecoveryError):
         return False  # a valid approval will be stored under the next number
 
-    stored_shares = sorted(_list_released(share) for share in approval.shares)
-    desired_shares = sorted(_list_released(share) for share in shares)
+    stored_shares = sorted(_identify_share(share) for share in approval.shares)
+    desired_shares = sorted(_identify_share(share) for share in shares)
     if stored_shares != desired_shares:
         return False
     return approval.allow_file or not _allows_file(keys, shares)
@@ -245,12 +247,12 @@ def _allows_file(keys: release.AgentKeys, shares: list[approvals.ReleasedShare])
     return keys.allow_file and any(share.wrapped_key for share in shares)
 
 
-def _list_released(share: approvals.ReleasedShare) -> tuple[str, str, bool]:
+def _identify_share(share: approvals.ReleasedShare) -> tuple[str, str, bool]:
     """Return what identifies a released share: its group, its sealed key, and whether it includes a session key."""
     return share.group, share.sealed_key, bool(share.wrapped_key)
 
 
-def _sign(
+def _sign_approval(
     request_id: str, key_id: str, keys: release.AgentKeys, shares: list[approvals.ReleasedShare], head: LogHead
 ) -> bytes:
     """Return the agent's signed approval, which releases these shares of one key for one recovery request."""
@@ -258,7 +260,7 @@ def _sign(
         request_id=request_id,
         key_id=key_id,
         agent_id=keys.agent_id,
-        created=times.write_time(times.now()),
+        created=times.format_time(times.now()),
         log_head=Head(**head),
         shares=tuple(shares),
         allow_file=_allows_file(keys, shares),
@@ -273,17 +275,17 @@ def _describe_key(records: list[record.Record], request: RecoveryRequest, key_id
     """
     locations = []
     for revision in records:
-        location = KeyLocation(host=names.show(revision.host), place=names.show(revision.place))
+        location = KeyLocation(host=names.escape_controls(revision.host), place=names.escape_controls(revision.place))
         if location not in locations:
             locations.append(location)
     return {
         "usages": sorted({revision.usage for revision in records}),
         "places": locations,
-        "target": names.show(request.place_of(key_id)) or None,
+        "target": names.escape_controls(request.get_destination(key_id)) or None,
     }
 
 
-def _make_row(
+def _describe_approval(
     key_id: str,
     keys: release.AgentKeys,
     shares: list[approvals.ReleasedShare],

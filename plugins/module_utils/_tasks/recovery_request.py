@@ -25,14 +25,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyNotFound,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import lock_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
     key_id_of_certificate,
@@ -40,63 +40,65 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import TokenItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import open_requests
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import pending_requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
-    check_signs,
+    check_can_sign,
     read_certificate,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.token_request_key import RequestToken
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.token_request_key import TargetToken
 
 try:
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric import ec
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, protocol.Row]:
     """Create and sign a recovery request on the owner's host, or return an equivalent pending one."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     try:
-        return _ask(task, state_dir)
+        return _create_or_reuse_request(task, state_dir)
     except KeyNotFound as error:  # in check mode, an earlier task may only have predicted the requester's key
-        _predictions.presume(error)
-        _read_request(task.params, task.read_relay(protocol.CREATE)["host"], b"")  # validates the options
-        return _make_result(None, True, state_dir, [])
+        _predictions.raise_unless_check_mode(error)
+        _build_unsigned_request(task.params, task.read_relay(protocol.CREATE)["host"], b"")  # validates the options
+        return _build_result(None, True, state_dir, [])
 
 
-def _ask(task: HostTask[protocol.Options], state_dir: str) -> FlowResult[protocol.CreateReply, protocol.Row]:
+def _create_or_reuse_request(
+    task: HostTask[protocol.Options], state_dir: str
+) -> FlowResult[protocol.CreateReply, protocol.Row]:
     """Load the requester's signing key, and reuse a matching pending recovery request or create a new one."""
     params = task.params
     relay = task.read_relay(protocol.CREATE)
-    lock_directory = lock_folder(state_dir, task.check_mode)
+    lock_directory = choose_lock_directory(state_dir, task.check_mode)
     # The target token is opened first, so that its lock is taken before any library enumerates its tokens.
     with (
         _open_token(task, state_dir) as token,
-        personal_keys.opened(params, ("signing_key",), lock_directory) as (signing_key,),
+        personal_keys.open_keys(params, ("signing_key",), lock_directory) as (signing_key,),
     ):
-        certificate = _read_certificate(params["signing_certificate"], signing_key)
-        desired = _read_request(params, relay["host"], certificate)
+        certificate = _read_requester_certificate(params["signing_certificate"], signing_key)
+        desired = _build_unsigned_request(params, relay["host"], certificate)
         if not task.check_mode:
-            open_requests.remove_expired(state_dir, times.now())  # 1
+            pending_requests.remove_expired(state_dir, times.now())  # 1
 
-        existing = _find(state_dir, desired, token)  # 2
+        existing = _find_equivalent_request(state_dir, desired, token)  # 2
         created = None
         if existing is None and not task.check_mode:
-            created = _make(state_dir, desired, signing_key, token, relay.get("post_quantum_key"))  # 3
+            created = _create_request(state_dir, desired, signing_key, token, relay.get("post_quantum_key"))  # 3
 
     if existing is None:
-        return _make_result(created, True, state_dir, [])
-    expiry_warnings = _warn_of_other_end(existing.request, desired, params["expires_in"])
-    return _make_result(existing, False, state_dir, expiry_warnings)
+        return _build_result(created, True, state_dir, [])
+    expiry_warnings = _list_expiry_warnings(existing.request, desired, params["expires_in"])
+    return _build_result(existing, False, state_dir, expiry_warnings)
 
 
 @contextlib.contextmanager
-def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[RequestToken | None]:
+def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[TargetToken | None]:
     """Validate the keys' targets, and log in to the target token; yield None if all keys go into files."""
     token_items = []
     for item in task.params["keys"] or []:
@@ -113,11 +115,11 @@ def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[Re
     # Imported here, because a host whose keys go into files needs no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import token_request_key
 
-    with token_request_key.opened(token_items, lock_folder(state_dir, task.check_mode)) as token:
+    with token_request_key.open_target_token(token_items, choose_lock_directory(state_dir, task.check_mode)) as token:
         yield token
 
 
-def _read_request(params: protocol.Options, host: str, certificate: bytes) -> RecoveryRequest:
+def _build_unsigned_request(params: protocol.Options, host: str, certificate: bytes) -> RecoveryRequest:
     """Validate the options, and return the recovery request that they describe, without nonce and ephemeral keys."""
     locations_by_key = {}
     for item in params["keys"] or []:
@@ -132,7 +134,7 @@ def _read_request(params: protocol.Options, host: str, certificate: bytes) -> Re
     if not reason:
         raise OptionError("reason: is empty; give a reason, because the agents base their decision on it")
     try:
-        requests.check_shown(reason, host)
+        requests.check_displayable(reason, host)
     except FormatError as error:
         raise OptionError(f"{error}, because it is shown to the agents") from error
 
@@ -144,20 +146,22 @@ def _read_request(params: protocol.Options, host: str, certificate: bytes) -> Re
         key_owner=params["key_owner"],
         host=host,
         reason=reason,
-        created=times.write_time(now),
-        expires=times.write_time(now + lifetime),
+        created=times.format_time(now),
+        expires=times.format_time(now + lifetime),
         one_time_key=b"",
         requester_certificate=certificate,
         places=locations,
     )
 
 
-def _find(state_dir: str, desired: RecoveryRequest, token: RequestToken | None) -> open_requests.OpenRequest | None:
+def _find_equivalent_request(
+    state_dir: str, desired: RecoveryRequest, token: TargetToken | None
+) -> pending_requests.PendingRecovery | None:
     """Return an unexpired pending recovery request that is equivalent to ``desired``, or None."""
     now = times.now()
-    stored_requests, _problems = open_requests.load_all(state_dir)
+    stored_requests, _problems = pending_requests.load_all(state_dir)
     for pending in stored_requests:
-        if token is not None and not token.has(pending.request.token_key):
+        if token is not None and not token.has_ephemeral_key(pending.request.token_key):
             continue  # the token has been wiped since, or the request is not for this token
         if _is_equivalent(pending.request, desired) and now < times.parse(pending.request.expires):
             return pending
@@ -176,7 +180,7 @@ def _is_equivalent(first: RecoveryRequest, second: RecoveryRequest) -> bool:
     )
 
 
-def _warn_of_other_end(reused: RecoveryRequest, desired: RecoveryRequest, expires_in: str) -> list[str]:
+def _list_expiry_warnings(reused: RecoveryRequest, desired: RecoveryRequest, expires_in: str) -> list[str]:
     """Return a warning if a reused recovery request has a different lifetime than ``expires_in``."""
     reused_lifetime = times.parse(reused.expires) - times.parse(reused.created)
     desired_lifetime = times.parse(desired.expires) - times.parse(desired.created)
@@ -189,13 +193,13 @@ def _warn_of_other_end(reused: RecoveryRequest, desired: RecoveryRequest, expire
     ]
 
 
-def _make(
+def _create_request(
     state_dir: str,
     desired: RecoveryRequest,
     signing_key: object,
-    token: RequestToken | None,
+    token: TargetToken | None,
     post_quantum_pair: protocol.PostQuantumKeyPair | None,
-) -> open_requests.OpenRequest:
+) -> pending_requests.PendingRecovery:
     """Generate the ephemeral keys, sign the recovery request, and store it in the state directory."""
     ephemeral_key = ec.generate_private_key(ec.SECP384R1())
     spki = ephemeral_key.public_key().public_bytes(
@@ -204,44 +208,46 @@ def _make(
     request = replace(desired, nonce=secrets.token_hex(16), one_time_key=spki)
 
     if token is not None:
-        token_key, token_key_hash = token.make(request.nonce, request.expires)
+        token_key, token_key_hash = token.generate_ephemeral_key(request.nonce, request.expires)
         request = replace(request, token_key=token_key, token_key_hash=token_key_hash)
 
     post_quantum_private_key = b""
     if post_quantum_pair:
-        request = replace(request, post_quantum_key=canonical.decode(post_quantum_pair["public"]))
-        post_quantum_private_key = canonical.decode(post_quantum_pair["private"])
+        request = replace(request, post_quantum_key=canonical.decode_base64(post_quantum_pair["public"]))
+        post_quantum_private_key = canonical.decode_base64(post_quantum_pair["private"])
 
-    request_id = request.make_id()
+    request_id = request.compute_id()
     envelope = request.sign(signing_key)
     pkcs8 = ephemeral_key.private_bytes(
         serialization.Encoding.DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
-    pending = open_requests.OpenRequest(request_id, request, envelope, pkcs8, post_quantum_key=post_quantum_private_key)
-    open_requests.save(state_dir, pending)
+    pending = pending_requests.PendingRecovery(
+        request_id, request, envelope, pkcs8, post_quantum_key=post_quantum_private_key
+    )
+    pending_requests.save(state_dir, pending)
     return pending
 
 
-def _read_certificate(pem_or_path: str, signing_key: object) -> bytes:
+def _read_requester_certificate(pem_or_path: str, signing_key: object) -> bytes:
     """Return the requester's DER certificate, after checking that it belongs to ``signing_key`` and allows signing."""
     content = pem_or_path if pem.looks_like_pem(pem_or_path) else safe_files.read_file(pem_or_path, 100_000)
     certificate = read_certificate(content, "signing_certificate", times.now())
     if key_id_of_certificate(certificate) != key_id_of_private_key(signing_key):
         raise OptionError("signing_certificate: it belongs to another key than signing_key")
-    check_signs(certificate, "signing_certificate")
+    check_can_sign(certificate, "signing_certificate")
     return certificate
 
 
-def _make_result(
-    pending: open_requests.OpenRequest | None, changed: bool, state_dir: str, expiry_warnings: list[str]
+def _build_result(
+    pending: pending_requests.PendingRecovery | None, changed: bool, state_dir: str, expiry_warnings: list[str]
 ) -> FlowResult[protocol.CreateReply, protocol.Row]:
     """Return the module's result; ``pending`` is None if check mode only predicts the recovery request."""
-    _stored, file_problems = open_requests.load_all(state_dir)
+    _stored, file_problems = pending_requests.load_all(state_dir)
     warnings = file_problems + expiry_warnings
     if pending is None:
         return FlowResult(changed, [], warnings=warnings, extra={"request_id": None, "expires": None})
 
     rows = [protocol.Row(key_id=key_id) for key_id in pending.request.key_ids]
     extra = protocol.ReturnValues(request_id=pending.request_id, expires=pending.request.expires)
-    relay = protocol.CreateReply(envelope=canonical.encode(pending.envelope))
+    relay = protocol.CreateReply(envelope=canonical.encode_base64(pending.envelope))
     return FlowResult(changed, rows, relay=relay, warnings=warnings, extra=extra)

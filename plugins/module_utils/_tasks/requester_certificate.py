@@ -15,30 +15,30 @@ import datetime
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    KEY_FILE_LIMIT,
+    MAX_KEY_FILE_SIZE,
     read_private_key,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import requester_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
+    get_validity_time,
     read_certificate,
-    read_moment,
 )
 
 try:
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-_DAYS = 365
+_VALIDITY_DAYS = 365
 #: A certificate is renewed this many days before it expires.
-_RENEWED = 60
+_RENEW_BEFORE_DAYS = 60
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
@@ -46,30 +46,32 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     params = task.params
     path = params["certificate"]
     key_path = reference.parse_path(params["key"]).path
-    if task.check_mode and safe_files.read_existing(key_path, KEY_FILE_LIMIT) is None:
-        return _make_result(path, changed=True)  # a real run would have generated the key
+    if task.check_mode and safe_files.read_existing(key_path, MAX_KEY_FILE_SIZE) is None:
+        return _build_result(path, changed=True)  # a real run would have generated the key
 
     key = read_private_key(params["key"], params["passphrase"], "key")
-    existing = safe_files.read_existing(path, KEY_FILE_LIMIT)
+    existing = safe_files.read_existing(path, MAX_KEY_FILE_SIZE)
     now = times.now()
     if existing is not None:
         der = read_certificate(existing.content, "certificate", None)
         certificate = x509.load_der_x509_certificate(der)
         matches_key = identity.key_id_of_certificate(der) == identity.key_id_of_private_key(key)
-        expiry = read_moment(certificate, "not_valid_after")
+        expiry = get_validity_time(certificate, "not_valid_after")
         if certificate.issuer != certificate.subject:
-            warnings = _judge_issued(path, matches_key, expiry, now)
-            return _make_result(path, changed=False, warnings=warnings)
-        if matches_key and expiry - now > datetime.timedelta(days=_RENEWED):
-            return _make_result(path, changed=False)
+            warnings = _check_ca_issued_certificate(path, matches_key, expiry, now)
+            return _build_result(path, changed=False, warnings=warnings)
+        if matches_key and expiry - now > datetime.timedelta(days=_RENEW_BEFORE_DAYS):
+            return _build_result(path, changed=False)
 
     if not task.check_mode:
-        content = _issue(params["name"], key, now)
+        content = _issue_self_signed(params["name"], key, now)
         safe_files.replace_all([safe_files.NewFile(path, content, 0o644)], [existing])
-    return _make_result(path, changed=True)
+    return _build_result(path, changed=True)
 
 
-def _judge_issued(path: str, matches_key: bool, expiry: datetime.datetime, now: datetime.datetime) -> list[str]:
+def _check_ca_issued_certificate(
+    path: str, matches_key: bool, expiry: datetime.datetime, now: datetime.datetime
+) -> list[str]:
     """Return a warning if a CA-issued certificate expires soon or has expired.
 
     Raises:
@@ -80,20 +82,22 @@ def _judge_issued(path: str, matches_key: bool, expiry: datetime.datetime, now: 
             f"certificate: the one at {path} is for another key than the option key names. Have a new one issued, or "
             "move it away to get a self-signed one"
         )
-    if expiry - now > datetime.timedelta(days=_RENEWED):
+    if expiry - now > datetime.timedelta(days=_RENEW_BEFORE_DAYS):
         return []
     verb = "expires" if expiry > now else "expired"
-    return [f"the requester's certificate {path} {verb} on {times.write_time(expiry)}; have a new one issued by its CA"]
+    return [
+        f"the requester's certificate {path} {verb} on {times.format_time(expiry)}; have a new one issued by its CA"
+    ]
 
 
-def _issue(name: str, key: Any, now: datetime.datetime) -> bytes:
+def _issue_self_signed(name: str, key: Any, now: datetime.datetime) -> bytes:
     """Issue a self-signed certificate that allows only digitalSignature, and return it as PEM."""
     # A common name has at most 64 characters (RFC 5280, appendix A).
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name[:64])])
     builder = x509.CertificateBuilder(subject, subject, key.public_key(), x509.random_serial_number())
     # Backdate by an hour, because the clocks of agents and hosts differ.
     builder = builder.not_valid_before(now - datetime.timedelta(hours=1))
-    builder = builder.not_valid_after(now + datetime.timedelta(days=_DAYS))
+    builder = builder.not_valid_after(now + datetime.timedelta(days=_VALIDITY_DAYS))
     usage = x509.KeyUsage(
         digital_signature=True,
         content_commitment=False,
@@ -114,5 +118,5 @@ def _issue(name: str, key: Any, now: datetime.datetime) -> bytes:
     return pem
 
 
-def _make_result(path: str, changed: bool, warnings: list[str] | None = None) -> FlowResult[None, protocol.Row]:
+def _build_result(path: str, changed: bool, warnings: list[str] | None = None) -> FlowResult[None, protocol.Row]:
     return FlowResult(changed, [{"path": path, "changed": changed}], warnings=warnings or [])

@@ -16,7 +16,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import Authority
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import KEY_COMPROMISE, Records, Revocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerRefused,
     KeyopsError,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -39,21 +39,21 @@ try:
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     """Revoke those of the given certificates that this CA issued, and update its CRL."""
     certificates = read_certificates(task.params["certificates"])
-    ca = Authority(safe_files.read_file(task.params["certificate"], follow_links=True))
+    ca = CertificateAuthority(safe_files.read_file(task.params["certificate"], follow_links=True))
     issued = [certificate for certificate in certificates if ca.has_signed(certificate)]  # 1
 
-    rows = {certificate: make_row(certificate, "unknown") for certificate in certificates}
+    rows = {certificate: build_row(certificate, "unknown") for certificate in certificates}
     revocable = []
     for certificate in issued:
         if _read_key_id(certificate) == ca.key_id:
             problem = "a CA cannot revoke itself; remove it from the trust stores"
-            rows[certificate] = make_row(certificate, "failed", problem)
+            rows[certificate] = build_row(certificate, "failed", problem)
         else:
             revocable.append(certificate)
 
@@ -65,12 +65,12 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
             changed, newly_listed, extra = _revoke(task, ca, revocable)
             new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
             for certificate in revocable:
-                rows[certificate] = make_row(certificate, "revoked", changed=certificate.serial_number in new_serials)
+                rows[certificate] = build_row(certificate, "revoked", changed=certificate.serial_number in new_serials)
         except KeyopsError as error:
             if not certificates:
                 raise
             for certificate in revocable:
-                rows[certificate] = make_row(certificate, "failed", str(error))
+                rows[certificate] = build_row(certificate, "failed", str(error))
             error_class = type(error).__name__
 
     results = [rows[certificate] for certificate in certificates]
@@ -89,7 +89,7 @@ def read_certificates(texts: Sequence[str]) -> list[x509.Certificate]:
     return certificates
 
 
-def make_row(
+def build_row(
     certificate: x509.Certificate, state: str, problem: str | None = None, changed: bool = False
 ) -> RevocationRow:
     """Return the item of ``results`` that reports a certificate's revocation state."""
@@ -102,7 +102,7 @@ def _read_key_id(certificate: x509.Certificate) -> str:
 
 
 def _revoke(
-    task: HostTask[protocol.Options], ca: Authority, certificates: Sequence[x509.Certificate]
+    task: HostTask[protocol.Options], ca: CertificateAuthority, certificates: Sequence[x509.Certificate]
 ) -> tuple[bool, list[Revocation], protocol.CrlResult]:
     """Record the revocations, and issue a new CRL if one is due.
 
@@ -121,15 +121,15 @@ def _revoke(
     with contextlib.nullcontext() if task.check_mode else records.locked():
         crl = Crl(ca, records, params["crl_days"])
         revocations = records.read_revocations()
-        new = _list_new(records, revocations, certificates, params["reason"])  # 2
+        new = _list_new_revocations(records, revocations, certificates, params["reason"])  # 2
         for revocation in new:
             revocations[revocation.serial] = revocation
 
         crl.check_complete(revocations)
-        unlisted = crl.list_unlisted(revocations)
+        unlisted = crl.find_unlisted(revocations)
         is_due = crl.is_due(revocations)
         if is_due:  # 3
-            with personal_keys.opened(params, ["key"]) as (key,):
+            with personal_keys.open_keys(params, ["key"]) as (key,):
                 ca.check_key(key)
                 if not task.check_mode:
                     records.add_revocations(new)
@@ -139,7 +139,7 @@ def _revoke(
     return is_due, unlisted, {"crl": crl.path, "next_update": crl.next_update, "serials": serials}
 
 
-def _list_new(
+def _list_new_revocations(
     records: Records, existing: Mapping[str, Revocation], certificates: Sequence[x509.Certificate], reason: str
 ) -> list[Revocation]:
     """Return the revocations to record. For ``keyCompromise``, include all recorded certificates of the same keys.
@@ -155,7 +155,7 @@ def _list_new(
             if key_id in compromised:
                 key_id_by_serial[serial] = key_id
 
-    now = times.write_time(times.now())
+    now = times.format_time(times.now())
     revocations = []
     for serial, key_id in key_id_by_serial.items():
         previous = existing.get(serial)

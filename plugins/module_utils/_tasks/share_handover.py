@@ -18,8 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import handed_shares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import (
-    read_layer_certificate,
-    read_successor,
+    parse_kem_certificate,
+    parse_successor,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_handover as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import SharesRequest
@@ -32,9 +32,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Re-encrypt the agent's shares to their successor and sign the handovers, or only report the agent's ID."""
     params = task.params
-    successor = read_successor(params["successor"])
-    kem_certificate = read_layer_certificate(params["successor"])
-    with keys_of_agent.opened(params) as keys:
+    successor = parse_successor(params["successor"])
+    kem_certificate = parse_kem_certificate(params["successor"])
+    with keys_of_agent.open_keys(params) as keys:
         if successor.agent_id == keys.agent_id:
             raise OptionError(
                 "successor: has the encryption key of this agent; name the successor, or use your earlier keys"
@@ -51,11 +51,13 @@ def _hand_over(
     handed = []
     results = []
     for key_id, relayed in request["keys"].items():
-        messages = {digest: canonical.decode(text) for digest, text in relayed["shares"].items()}
+        messages = {digest: canonical.decode_base64(text) for digest, text in relayed["shares"].items()}
         for text in relayed["records"]:
             with contextlib.suppress(FormatError):  # key_archive_info reports malformed revisions
-                revision = revisions.read(canonical.decode(text), key_id)
-                shares, problems = handed_shares.seal_all(revision, messages, keys, successor, kem_certificate)
+                revision = revisions.read(canonical.decode_base64(text), key_id)
+                shares, problems = handed_shares.reencrypt_for_successor(
+                    revision, messages, keys, successor, kem_certificate
+                )
                 handed += shares
                 if shares or problems:
                     row = protocol.Row(
@@ -69,6 +71,6 @@ def _hand_over(
                     results.append(row)
 
     signed = sign_handover(keys.agent_id, successor, handed, keys.signing_key)
-    handovers = [canonical.encode(envelope) for envelope in signed]
+    handovers = [canonical.encode_base64(envelope) for envelope in signed]
     reply = protocol.HandOverReply(agent_id=keys.agent_id, handovers=handovers)
     return FlowResult(bool(handed), results, relay=reply)

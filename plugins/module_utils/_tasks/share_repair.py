@@ -37,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership impor
     successions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.outgoing_shares import OutgoingShares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import Released
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import ReleasedShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_repair as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import IdentifyReply
@@ -48,39 +48,39 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 
 
 @dataclass(frozen=True)
-class _Work:
+class _ShareProcessor:
     """This agent's part in replacing a lost agent or a whole group.
 
     Attributes:
-        layers: By agent ID, the ML-KEM certificates (DER) of the new agents who have one.
+        kem_certificates: By agent ID, the ML-KEM certificates (DER) of the new agents who have one.
         recipient_id: The ID of the agent who combines the shares.
         released: The shares that others have released to this agent; None unless this agent is the recipient.
     """
 
     successor: Successor | NewGroup
-    layers: Mapping[str, bytes]
+    kem_certificates: Mapping[str, bytes]
     recipient_id: str
     keys: release.AgentKeys
-    released: Released | None
+    released: ReleasedShares | None
     outgoing: OutgoingShares
 
-    def share_out(self, revision: Record, group: RecordedGroup, lost_id: str, own: Share) -> None:
+    def process_share(self, revision: Record, group: RecordedGroup, lost_id: str, own: Share) -> None:
         """Release this agent's share to the agent who combines them; as that agent, compute the successors' shares."""
         members = {agent.agent_id: agent for agent in group.agents}
         if self.released is None:
             self._release(revision, own, members[self.recipient_id].encryption_certificate, self.recipient_id)
         elif isinstance(self.successor, NewGroup):
-            self._share_anew(revision, group, own, self.released, self.successor)
+            self._reshare(revision, group, own, self.released, self.successor)
         else:
-            share = _repair(revision, group, members[lost_id], own, self.released, self.keys, self.successor)
+            share = _reconstruct_share(revision, group, members[lost_id], own, self.released, self.keys, self.successor)
             self._hand_over(revision, [(self.successor, share)])
 
-    def _share_anew(
-        self, revision: Record, group: RecordedGroup, own: Share, released: Released, new_group: NewGroup
+    def _reshare(
+        self, revision: Record, group: RecordedGroup, own: Share, released: ReleasedShares, new_group: NewGroup
     ) -> None:
         """Create shares for the new group, and forward m - 1 old shares to the new agent who verifies the secret."""
-        old_shares = released_shares.gather(revision, group, own, released, self.keys)
-        shares = new_shares.make(old_shares, own, new_group, self.keys)
+        old_shares = released_shares.decrypt_quorum(revision, group, own, released, self.keys)
+        shares = new_shares.reshare(old_shares, own, new_group, self.keys)
         forwarded = list(old_shares.values())[: group.threshold - 1]
         for share in forwarded:
             self._release(revision, share, new_group.prover.encryption_certificate, new_group.prover_id)
@@ -88,22 +88,24 @@ class _Work:
 
     def _release(self, revision: Record, share: Share, encryption_certificate: bytes, to_id: str) -> None:
         """Encrypt a share to an agent who needs it to compute or verify other shares, and queue it for signing."""
-        kem_certificate = self.layers.get(to_id, b"")
-        encrypted = handed_shares.seal(share, revision.number, encryption_certificate, kem_certificate)
+        kem_certificate = self.kem_certificates.get(to_id, b"")
+        encrypted = handed_shares.encrypt_share(share, revision.number, encryption_certificate, kem_certificate)
         self.outgoing.release(to_id, encrypted)
 
     def _hand_over(self, revision: Record, shares: Iterable[tuple[Successor, Share]]) -> None:
         """Encrypt each share to the agent who holds it from now on, and queue it for signing."""
         for agent, share in shares:
-            kem_certificate = self.layers.get(agent.agent_id, b"")
-            encrypted = handed_shares.seal(share, revision.number, agent.encryption_certificate, kem_certificate)
+            kem_certificate = self.kem_certificates.get(agent.agent_id, b"")
+            encrypted = handed_shares.encrypt_share(
+                share, revision.number, agent.encryption_certificate, kem_certificate
+            )
             self.outgoing.hand_over(agent.agent_id, encrypted)
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Do this agent's part in replacing a lost agent or a whole recovery group, or only report the agent's ID."""
     if task.step == protocol.IDENTIFY.name:
-        with keys_of_agent.opened(task.params) as keys:
+        with keys_of_agent.open_keys(task.params) as keys:
             return FlowResult(False, [], relay=IdentifyReply(agent_id=keys.agent_id))
     return _process_shares(task)
 
@@ -112,23 +114,23 @@ def _process_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.Rep
     """Release the agent's shares to the agent who combines them or, as that agent, compute the successors' shares."""
     relay = task.read_relay(protocol.REPAIR)
     lost_id = relay["lost_id"]
-    successor, kem_certificates = change_options.read(task.params)
+    successor, kem_certificates = change_options.parse_change(task.params)
     outgoing = OutgoingShares(lost_id, successor)
     results = []
-    with keys_of_agent.opened(task.params) as keys:
+    with keys_of_agent.open_keys(task.params) as keys:
         if keys.agent_id == lost_id:
             raise OptionError("lost: is this agent; an agent who still has their keys uses share_handover")
         released = None
         if keys.agent_id == relay["recipient_id"]:
             released = released_shares.read(relay["released"], lost_id, successor, keys.agent_id)
-        work = _Work(successor, kem_certificates, relay["recipient_id"], keys, released, outgoing)
+        work = _ShareProcessor(successor, kem_certificates, relay["recipient_id"], keys, released, outgoing)
 
-        for revision, messages in _read_all(relay["keys"]):
-            for group, own_entry in _find_places(revision, lost_id, work):
+        for revision, messages in _decode_revisions(relay["keys"]):
+            for group, own_entry in _iter_affected_groups(revision, lost_id, work):
                 problem = None
                 try:
-                    own_share = release.open_share(revision, group, own_entry, messages, keys)
-                    work.share_out(revision, group, lost_id, own_share)
+                    own_share = release.decrypt_share(revision, group, own_entry, messages, keys)
+                    work.process_share(revision, group, lost_id, own_share)
                 except (RecoveryError, FormatError) as error:
                     problem = str(error)
                 row = protocol.Row(
@@ -145,29 +147,31 @@ def _process_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.Rep
     return FlowResult(bool(outgoing), results, relay=protocol.RepairReply(agent_id=keys.agent_id, **signed))
 
 
-def _read_all(relayed: Mapping[str, RecordsAndShares]) -> Iterator[tuple[Record, dict[str, bytes]]]:
+def _decode_revisions(relayed: Mapping[str, RecordsAndShares]) -> Iterator[tuple[Record, dict[str, bytes]]]:
     """Decode and yield each revision that the controller has sent, with its key's encrypted shares by digest."""
     for key_id, contents in relayed.items():
-        messages = {digest: canonical.decode(text) for digest, text in contents["shares"].items()}
+        messages = {digest: canonical.decode_base64(text) for digest, text in contents["shares"].items()}
         for text in contents["records"]:
-            yield revisions.read(canonical.decode(text), key_id), messages
+            yield revisions.read(canonical.decode_base64(text), key_id), messages
 
 
-def _find_places(revision: Record, lost_id: str, work: _Work) -> Iterator[tuple[RecordedGroup, RecordedAgent]]:
+def _iter_affected_groups(
+    revision: Record, lost_id: str, work: _ShareProcessor
+) -> Iterator[tuple[RecordedGroup, RecordedAgent]]:
     """Yield each changing group that has both this agent and the agent who combines shares, with this agent's entry."""
-    for group, own_entry in release.places_of_keys(revision, work.keys):
-        if not successions.is_concerned(group, lost_id, work.successor):
+    for group, own_entry in release.find_memberships_by_keys(revision, work.keys):
+        if not successions.is_affected(group, lost_id, work.successor):
             continue
         if any(agent.agent_id == work.recipient_id for agent in group.agents):
             yield group, own_entry
 
 
-def _repair(
+def _reconstruct_share(
     revision: Record,
     group: RecordedGroup,
     lost: RecordedAgent,
     own: Share,
-    released: Released,
+    released: ReleasedShares,
     keys: release.AgentKeys,
     successor: Successor,
 ) -> Share:
@@ -177,9 +181,9 @@ def _repair(
         QuorumNotReached: Fewer than m agents, including this one, have released their shares.
         ShareMismatch: The reconstructed share does not have the digest of the lost one.
     """
-    shares = released_shares.gather(revision, group, own, released, keys)
+    shares = released_shares.decrypt_quorum(revision, group, own, released, keys)
     share_index = group.agents.index(lost) + 1
-    values = shares_combine.work_out(group.threshold, [share.values for share in shares.values()], share_index)
+    values = shares_combine.compute_share(group.threshold, [share.values for share in shares.values()], share_index)
     if share_text.hash_values(values) != lost.share_digest:
         raise ShareMismatch("the reconstructed share does not match its published digest")
 
@@ -189,5 +193,5 @@ def _repair(
     # Imported lazily, because only keys from tokens need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
-    session_key = wrapped_key_open.open_proven(own, keys.wrapping_key)
-    return wrapped_key_open.readdress(share, session_key, successor.agent_id, successor.wrapping_certificate)
+    session_key = wrapped_key_open.decrypt_session_key(own, keys.wrapping_key)
+    return wrapped_key_open.rewrap_for_agent(share, session_key, successor.agent_id, successor.wrapping_certificate)

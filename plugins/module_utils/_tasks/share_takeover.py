@@ -46,7 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeo
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     """Verify and sign for the shares that were handed over to this agent, or only report the agent's ID."""
-    with keys_of_agent.opened(task.params) as keys:
+    with keys_of_agent.open_keys(task.params) as keys:
         if task.step == protocol.IDENTIFY.name:
             return FlowResult(False, [], relay=IdentifyReply(agent_id=keys.agent_id))
         if task.step == protocol.TAKE_OVER_GROUP.name:
@@ -76,16 +76,18 @@ def _take_over(
     takeovers = []
     results = []
     for text in relay["handovers"]:
-        accepted, problems = _take(canonical.decode(text), relay["predecessor_id"], revisions_by_key, keys)
+        accepted, problems = _verify_handover(
+            canonical.decode_base64(text), relay["predecessor_id"], revisions_by_key, keys
+        )
         for share in accepted:
-            results.append(_make_row(share, None))
+            results.append(_build_row(share, None))
         for share, error in problems:
-            results.append(_make_row(share, str(error)))
+            results.append(_build_row(share, str(error)))
 
         if accepted:  # 3
             shares = [TakenShare(share.key_id, share.record, share.group, share.digest) for share in accepted]
             envelope = sign_takeover(keys.agent_id, relay["predecessor_id"], shares, keys.signing_key)
-            takeovers.append(canonical.encode(envelope))
+            takeovers.append(canonical.encode_base64(envelope))
     return FlowResult(bool(takeovers), results, relay=protocol.TakeOverReply(takeovers=takeovers))
 
 
@@ -93,12 +95,12 @@ def _read_records(key_id: str, texts: list[str]) -> dict[int, record.Record]:
     """Decode one key's record revisions from base64, and return them by revision number."""
     by_number = {}
     for text in texts:
-        revision = revisions.read(canonical.decode(text), key_id)
+        revision = revisions.read(canonical.decode_base64(text), key_id)
         by_number[revision.number] = revision
     return by_number
 
 
-def _take(
+def _verify_handover(
     envelope: bytes, predecessor_id: str, revisions_by_key: dict[str, dict[int, record.Record]], keys: release.AgentKeys
 ) -> tuple[list[HandedShare], list[tuple[HandedShare, KeyopsError]]]:
     """Verify the shares in one signed handover, and return the valid ones and the rejected ones with their errors."""
@@ -110,17 +112,17 @@ def _take(
 
     for share in handover.shares:
         try:
-            revision, group, departing = _find_place(share, predecessor_id, revisions_by_key)
+            revision, group, departing = _get_departing_entry(share, predecessor_id, revisions_by_key)
             _require_signed(envelope, group)  # 1
-            _check_self(handover.successor, keys)
-            handed_shares.check_handed(share, revision, departing, keys, handover.successor)  # 2
+            _require_own_identity(handover.successor, keys)
+            handed_shares.verify_share(share, revision, departing, keys, handover.successor)  # 2
             accepted.append(share)
         except (RecoveryError, FormatError) as error:
             problems.append((share, error))
     return accepted, problems
 
 
-def _find_place(
+def _get_departing_entry(
     share: HandedShare, departing_id: str, revisions_by_key: dict[str, dict[int, record.Record]]
 ) -> tuple[record.Record, record.RecordedGroup, record.RecordedAgent]:
     """Return the revision and group that a share belongs to, and the departing agent there; or raise ShareMismatch."""
@@ -135,18 +137,18 @@ def _find_place(
 
 def _require_signed(envelope: bytes, group: record.RecordedGroup) -> None:
     """Raise SignatureInvalid unless an agent of the recovery group has signed the handover."""
-    if not any(successions.read_word(envelope, agent.signing_certificate) for agent in group.agents):
+    if not any(successions.verify_handover_header(envelope, agent.signing_certificate) for agent in group.agents):
         raise SignatureInvalid("no agent of the group has signed this handover")
 
 
-def _check_self(successor: Successor, keys: release.AgentKeys) -> None:
+def _require_own_identity(successor: Successor, keys: release.AgentKeys) -> None:
     """Raise ShareMismatch unless a handover's successor has this agent's name, encryption key and signing key."""
     named_identity = (successor.name, successor.agent_id, key_id_of_certificate(successor.signing_certificate))
     if named_identity != (keys.name, keys.agent_id, keys.signer_id):
         raise ShareMismatch(f"the handover is for the agent {successor.name!r} with other keys than these")
 
 
-def _make_row(share: HandedShare, problem: str | None) -> protocol.Row:
+def _build_row(share: HandedShare, problem: str | None) -> protocol.Row:
     """Return the result row for one share, which was accepted unless there is a problem."""
     return protocol.Row(
         key_id=share.key_id, record=share.record, group=share.group, changed=problem is None, problem=problem

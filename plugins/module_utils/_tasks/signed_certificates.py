@@ -15,14 +15,17 @@ from __future__ import annotations
 
 import contextlib
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import Authority, make_links
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
+    CertificateAuthority,
+    build_url_extensions,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import KEY_COMPROMISE, Records, Revocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     IssuerRefused,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
@@ -35,7 +38,7 @@ try:
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
@@ -44,20 +47,20 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
     if not 1 <= params["days"] <= 36500:
         raise OptionError("days: it must be 1 to 36500")
     chain_file = safe_files.read_file(params["certificate"], follow_links=True)
-    ca = Authority(chain_file, params.get("extensions", ()))
+    ca = CertificateAuthority(chain_file, params.get("extensions", ()))
     if params["crl_url"] and not ca.may_sign_crls:
         raise OptionError("crl_url: the CA certificate lacks the key usage cRLSign; reissue it, or omit crl_url")
 
     records = Records(params["records"], params["certificate"], ca.key_id)
     warnings = _check_records(records, params)
     writes_records = not (task.check_mode or warnings)
-    with personal_keys.opened(params, ["key"]) as (key,):
+    with personal_keys.open_keys(params, ["key"]) as (key,):
         ca.check_key(key)
         with records.locked() if writes_records else contextlib.nullcontext():
             crl = Crl(ca, records, params["crl_days"])
             revocations = records.read_revocations()
             crl.check_complete(revocations)
-            builders, errors = _make_builders(ca, params, list(revocations.values()))  # 1
+            builders, errors = _prepare_certificates(ca, params, list(revocations.values()))  # 1
 
             signed = {}
             if not task.check_mode:
@@ -70,7 +73,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
             if refreshes_crl:
                 crl.write(revocations, key)
 
-    rows = [_make_row(signed.get(index), ca) for index in range(len(params["requests"]))]
+    rows = [_build_row(signed.get(index), ca) for index in range(len(params["requests"]))]
     for index, message in errors.items():
         rows[index]["error"] = message
     return FlowResult(bool(builders) or refreshes_crl, rows, warnings=warnings)
@@ -89,17 +92,17 @@ def _check_records(records: Records, params: protocol.Options) -> list[str]:
     return []
 
 
-def _make_builders(
-    ca: Authority, params: protocol.Options, revocations: list[Revocation]
+def _prepare_certificates(
+    ca: CertificateAuthority, params: protocol.Options, revocations: list[Revocation]
 ) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
     """Validate the CSRs. Return the certificates to sign and the refusal messages, both by the CSR's index."""
     compromised = {revocation.key_id: revocation for revocation in revocations if revocation.reason == KEY_COMPROMISE}
-    url_extensions = make_links(params)
+    url_extensions = build_url_extensions(params)
     builders = {}
     errors = {}
     for index, csr_pem in enumerate(params["requests"]):
         try:
-            key_id, builder = ca.certificate(csr_pem, params["days"], url_extensions)
+            key_id, builder = ca.prepare_certificate(csr_pem, params["days"], url_extensions)
             if key_id in compromised:
                 raise IssuerRefused(
                     f"the key {key_id[:16]}... was revoked as compromised at {compromised[key_id].revoked_at}, and is "
@@ -113,16 +116,16 @@ def _make_builders(
     return builders, errors
 
 
-def _make_row(certificate: x509.Certificate | None, ca: Authority) -> IssuedRow:
+def _build_row(certificate: x509.Certificate | None, ca: CertificateAuthority) -> IssuedRow:
     """Return the result for one CSR: the certificate and its chain, without the root, which verifiers already have."""
     intermediates = [issuer for issuer in ca.chain if issuer.issuer != issuer.subject]
     issued = None
     if certificate:
-        issued = _write_pem(certificate)
+        issued = _encode_pem(certificate)
         for intermediate in intermediates:
-            issued += _write_pem(intermediate)
-    return {"issued": issued, "issued_by": _write_pem(ca.chain[0])}
+            issued += _encode_pem(intermediate)
+    return {"issued": issued, "issued_by": _encode_pem(ca.chain[0])}
 
 
-def _write_pem(certificate: x509.Certificate) -> str:
+def _encode_pem(certificate: x509.Certificate) -> str:
     return certificate.public_bytes(serialization.Encoding.PEM).decode()

@@ -42,7 +42,7 @@ class _NssArguments(ctypes.Structure):
 def initialize_nss(path: str, parameters: str) -> int:
     """Initialize NSS's softokn library and return the PKCS#11 return value, 0 for success."""
     arguments = _NssArguments(flags=_OS_LOCKING, parameters=parameters.encode())
-    return _call(path, _INITIALIZE, ctypes.byref(arguments))
+    return _call_library_function(path, _INITIALIZE, ctypes.byref(arguments))
 
 
 def init_token(path: str, slot_id: int, security_officer_pin: str, label: str) -> int:
@@ -52,26 +52,28 @@ def init_token(path: str, slot_id: int, security_officer_pin: str, label: str) -
     """
     pin = security_officer_pin.encode()
     padded = label.encode().ljust(32)
-    return _call(path, _INIT_TOKEN, ctypes.c_ulong(slot_id), pin, ctypes.c_ulong(len(pin)), padded)
+    return _call_library_function(path, _INIT_TOKEN, ctypes.c_ulong(slot_id), pin, ctypes.c_ulong(len(pin)), padded)
 
 
-def copies_objects(path: str) -> bool:
+def can_copy_objects(path: str) -> bool:
     """Return whether the library implements C_CopyObject. The call has no session, so nothing is copied.
 
     This process must have initialized the library.
     """
     zero = ctypes.c_ulong(0)
     new_handle = ctypes.c_ulong()
-    return _call(path, _COPY_OBJECT, zero, zero, None, zero, ctypes.byref(new_handle)) != _NOT_SUPPORTED
+    return (
+        _call_library_function(path, _COPY_OBJECT, zero, zero, None, zero, ctypes.byref(new_handle)) != _NOT_SUPPORTED
+    )
 
 
-def sets_attributes(path: str) -> bool:
-    """Return whether the library implements C_SetAttributeValue. The test works as in ``copies_objects``."""
+def can_set_attributes(path: str) -> bool:
+    """Return whether the library implements C_SetAttributeValue. The test works as in ``can_copy_objects``."""
     zero = ctypes.c_ulong(0)
-    return _call(path, _SET_ATTRIBUTE, zero, zero, None, zero) != _NOT_SUPPORTED
+    return _call_library_function(path, _SET_ATTRIBUTE, zero, zero, None, zero) != _NOT_SUPPORTED
 
 
-def _call(path: str, index: int, *arguments: Any) -> int:
+def _call_library_function(path: str, index: int, *arguments: Any) -> int:
     """Call the function at this index of the library's function list, and return the PKCS#11 return value."""
     function_list = ctypes.POINTER(_FunctionList)()
     get_function_list = ctypes.CDLL(path).C_GetFunctionList

@@ -29,12 +29,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     TokenAmbiguous,
     TokenError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, session, signing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import answer_of, name_of
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import remove_guards
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_error, get_error_name
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import expose_all_operations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
 try:
@@ -42,14 +42,14 @@ try:
     from cryptography.hazmat.primitives.asymmetric.utils import encode_dss_signature
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_der_public_key
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, KeyType, PKCS11Error
     from pkcs11.mechanisms import KDF, MGF, Mechanism
 
 #: Token errors that depend on the ciphertext.
-_OF_THE_DATA = (
+_CIPHERTEXT_ERRORS = (
     "EncryptedDataInvalid",
     "EncryptedDataLenRange",
     "DataInvalid",
@@ -64,7 +64,7 @@ _Logins = dict[tuple[str, int], tuple[str, list[objects.TokenObject]]]
 
 
 @dataclass(frozen=True)
-class Asked:
+class RequestedKey:
     """A key on a token that the caller wants to use.
 
     Attributes:
@@ -79,12 +79,12 @@ class Asked:
 
 
 @contextlib.contextmanager
-def opened(requested: Sequence[Asked], lock_in: str | None = None) -> Iterator[list[Any]]:
+def opened(requested: Sequence[RequestedKey], lock_directory: str | None = None) -> Iterator[list[Any]]:
     """Log in to the tokens and yield the requested private keys in order. They are usable until the end of the block.
 
     Args:
-        lock_in: The state directory whose lock is held during the logins; None if no other process uses the token,
-            as with a personal card.
+        lock_directory: The state directory whose lock is held during the logins; None if no other process uses the
+            token, as with a personal card.
 
     Raises:
         OptionError: A key has no PIN or two, or one token has two different PINs.
@@ -92,12 +92,12 @@ def opened(requested: Sequence[Asked], lock_in: str | None = None) -> Iterator[l
     """
     with contextlib.ExitStack() as stack:
         logins: _Logins = {}
-        with libraries.locked(lock_in, [str(key.uri.module_path) for key in requested]):
-            keys = [_open(key, logins, stack) for key in requested]
+        with libraries.locked(lock_directory, [str(key.uri.module_path) for key in requested]):
+            keys = [_load_key(key, logins, stack) for key in requested]
         yield keys
 
 
-def _open(key: Asked, logins: _Logins, stack: contextlib.ExitStack) -> Any:
+def _load_key(key: RequestedKey, logins: _Logins, stack: contextlib.ExitStack) -> Any:
     """Return the requested private key, after a login to its token unless ``logins`` has one."""
     try:
         pin = _read_pin(key)
@@ -111,12 +111,12 @@ def _open(key: Asked, logins: _Logins, stack: contextlib.ExitStack) -> Any:
         first_pin, token_objects = logins[slot]
         if not hmac.compare_digest(first_pin.encode(), pin.encode()):
             raise OptionError("two different PINs are given for the same token; one of them is wrong")
-        return make_usable(_choose(token_objects, key.uri), pin)
+        return as_private_key(_find_private_key(token_objects, key.uri), pin)
     except (OptionError, TokenError, KeyNotFound, KeyUnreadable) as error:
         raise type(error)(f"{key.option}: {error}") from error
 
 
-def _read_pin(key: Asked) -> str:
+def _read_pin(key: RequestedKey) -> str:
     if key.pin is not None and key.uri.pin_file is not None:
         raise OptionError(f"{key.option}_pin is given although the URI has a pin-source; give one of them")
     if key.uri.pin_file:
@@ -128,7 +128,7 @@ def _read_pin(key: Asked) -> str:
     return key.pin
 
 
-def _choose(token_objects: list[objects.TokenObject], uri: TokenUri) -> objects.TokenObject:
+def _find_private_key(token_objects: list[objects.TokenObject], uri: TokenUri) -> objects.TokenObject:
     """Return the only private key that matches the URI's label and ID."""
     object_id = None if uri.object_id is None else uri.object_id.hex()
     matches = []
@@ -137,13 +137,15 @@ def _choose(token_objects: list[objects.TokenObject], uri: TokenUri) -> objects.
             matches.append(item)
 
     if not matches:
-        raise KeyNotFound(f"there is no such key; {objects.tell_private_keys(token_objects)}")
+        raise KeyNotFound(f"there is no such key; {objects.describe_private_keys(token_objects)}")
     if len(matches) > 1:
-        raise TokenAmbiguous(f"the URI matches several keys; name one by its id=: {objects.tell_private_keys(matches)}")
+        raise TokenAmbiguous(
+            f"the URI matches several keys; name one by its id=: {objects.describe_private_keys(matches)}"
+        )
     return matches[0]
 
 
-def make_usable(key: objects.TokenObject, pin: str | None = None) -> Any:
+def as_private_key(key: objects.TokenObject, pin: str | None = None) -> Any:
     """Return a private key on a token as an object with the interface of cryptography's private keys.
 
     Args:
@@ -153,7 +155,7 @@ def make_usable(key: objects.TokenObject, pin: str | None = None) -> Any:
         HalvesDiffer, TokenError: The token reports another key's public key or none, or the key type is unsupported.
         KeyUnreadable: The token has only a part of the private key.
     """
-    objects.require_fitting(key)
+    objects.require_consistent_key(key)
     if key.public_key is None:
         raise TokenError(f"the token does not expose the public key of the key {key.label!r}")
 
@@ -165,7 +167,12 @@ def make_usable(key: objects.TokenObject, pin: str | None = None) -> Any:
     ):
         if isinstance(public_key, public_type):
             private_type.register(adapter)  # for isinstance checks
-            return adapter(key.label, public_key, remove_guards(key.handle), signing.give_pin(key.attributes, pin))
+            return adapter(
+                key.label,
+                public_key,
+                expose_all_operations(key.handle),
+                signing.build_pin_arguments(key.attributes, pin),
+            )
     raise TokenError(f"the key {key.label!r} has a type that is unsupported on tokens")
 
 
@@ -186,9 +193,9 @@ class _Key:
         return self._public_key
 
     def _explain_token_error(self, operation: str, error: Exception) -> TokenError:
-        return TokenError(f"{operation} with the key {self._label!r}: the token returned {answer_of(error)}")
+        return TokenError(f"{operation} with the key {self._label!r}: the token returned {describe_error(error)}")
 
-    def _try_ways(self, operation: str, *attempts: Callable[[], Any]) -> bytes:
+    def _try_mechanisms(self, operation: str, *attempts: Callable[[], Any]) -> bytes:
         """Return the result of the first attempt that succeeds. Tokens reject an unknown mechanism with any error."""
         for attempt in attempts[:-1]:
             with contextlib.suppress(PKCS11Error):
@@ -216,13 +223,13 @@ class _RsaKey(_Key):
             raise ValueError("the ciphertext length does not match the key size")
         try:
             if padding.name == "EMSA-PKCS1-v1_5":
-                return self._try_ways(
+                return self._try_mechanisms(
                     "decrypting", lambda: self._handle.decrypt(ciphertext, mechanism=Mechanism.RSA_PKCS, **self._login)
                 )
             return self._decrypt_oaep(ciphertext, padding)
         except TokenError as error:
             # An error that depends on the ciphertext must be indistinguishable from invalid padding.
-            if isinstance(error.__cause__, PKCS11Error) and name_of(error.__cause__) in _OF_THE_DATA:
+            if isinstance(error.__cause__, PKCS11Error) and get_error_name(error.__cause__) in _CIPHERTEXT_ERRORS:
                 raise ValueError("decryption failed") from error
             raise
 
@@ -246,7 +253,7 @@ class _RsaKey(_Key):
             block = self._handle.decrypt(ciphertext, mechanism=Mechanism.RSA_X_509, **self._login)
             return _remove_oaep(block.rjust(len(ciphertext), b"\0"), hash_name, label, mask_name)
 
-        return self._try_ways("decrypting", unpad_on_token, unpad_in_process)
+        return self._try_mechanisms("decrypting", unpad_on_token, unpad_in_process)
 
     def sign(self, data: bytes, padding: Any, algorithm: Any) -> bytes:
         """Sign with PKCS#1 v1.5 (certificates), or with RSASSA-PSS, SHA-256 and a 32-byte salt (statements)."""
@@ -265,7 +272,7 @@ class _RsaKey(_Key):
                 digest, mechanism=Mechanism.RSA_PKCS_PSS, mechanism_param=parameters, **self._login
             )
 
-        return self._try_ways("signing", sign_data, sign_digest)
+        return self._try_mechanisms("signing", sign_data, sign_digest)
 
 
 class _EcKey(_Key):
@@ -295,7 +302,9 @@ class _EcKey(_Key):
         """Return the ECDSA signature of ``data`` in DER."""
         digest = hashlib.new(signature_algorithm.algorithm.name, data).digest()
         # CKM_ECDSA takes the hash and returns r and s, each as long as the curve's order (PKCS#11 section 6.3.12).
-        raw = self._try_ways("signing", lambda: self._handle.sign(digest, mechanism=Mechanism.ECDSA, **self._login))
+        raw = self._try_mechanisms(
+            "signing", lambda: self._handle.sign(digest, mechanism=Mechanism.ECDSA, **self._login)
+        )
         size = len(raw) // 2
         return encode_dss_signature(int.from_bytes(raw[:size], "big"), int.from_bytes(raw[size:], "big"))
 
@@ -303,7 +312,9 @@ class _EcKey(_Key):
 class _EdKey(_Key):
     def sign(self, data: bytes) -> bytes:
         """Return the Ed25519 signature of ``data``."""
-        return self._try_ways("signing", lambda: self._handle.sign(data, mechanism=Mechanism.EDDSA, **self._login))
+        return self._try_mechanisms(
+            "signing", lambda: self._handle.sign(data, mechanism=Mechanism.EDDSA, **self._login)
+        )
 
 
 def _remove_oaep(block: bytes, hash_name: str, label: bytes = b"", mask_name: str = "") -> bytes:
@@ -320,8 +331,8 @@ def _remove_oaep(block: bytes, hash_name: str, label: bytes = b"", mask_name: st
     masked_seed = block[1 : 1 + size]
     masked_data = block[1 + size :]
     mask_name = mask_name or hash_name
-    seed = _xor(masked_seed, _mask(masked_data, size, mask_name))
-    data = _xor(masked_data, _mask(seed, len(masked_data), mask_name))
+    seed = _xor(masked_seed, _mgf1(masked_data, size, mask_name))
+    data = _xor(masked_data, _mgf1(seed, len(masked_data), mask_name))
 
     label_hash = hashlib.new(hash_name, label).digest()
     is_valid = hmac.compare_digest(data[:size], label_hash) & (block[0] == 0)
@@ -331,7 +342,7 @@ def _remove_oaep(block: bytes, hash_name: str, label: bytes = b"", mask_name: st
     return rest[1:]
 
 
-def _mask(seed: bytes, size: int, hash_name: str) -> bytes:
+def _mgf1(seed: bytes, size: int, hash_name: str) -> bytes:
     """Return ``size`` bytes of MGF1 output (RFC 8017 appendix B.2.1)."""
     digest_size = hashlib.new(hash_name).digest_size
     blocks = []

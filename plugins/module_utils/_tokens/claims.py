@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import name_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import get_error_name
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, PKCS11Error
@@ -26,14 +26,14 @@ with contextlib.suppress(ImportError):  # library.load reports that python-pkcs1
 _REFUSALS = ("ACTION_PROHIBITED", "AttributeReadOnly", "AttributeSensitive", "AttributeTypeInvalid")
 
 
-def correct(handle: Any, attributes: Mapping[str, bool]) -> dict[str, bool]:
+def correct_attributes(handle: Any, attributes: Mapping[str, bool]) -> dict[str, bool]:
     """Return a private or public key's attributes, with MODIFIABLE and SENSITIVE as the token enforces them.
 
     Args:
         handle: The python-pkcs11 object. In a read-only session, MODIFIABLE stays as reported.
         attributes: The attributes that the token reports, in lower case.
     """
-    if not attributes.get("modifiable") or _copies(handle):
+    if not attributes.get("modifiable") or _can_copy_objects(handle):
         return dict(attributes)
 
     is_private = "sign" in attributes
@@ -42,16 +42,16 @@ def correct(handle: Any, attributes: Mapping[str, bool]) -> dict[str, bool]:
     other_refusals = () if attributes.get("extractable", True) else ("FunctionNotSupported",)
     is_fixed = False
     if use in attributes:
-        is_fixed = _refuses(lambda: _set(handle, use, attributes[use]), *other_refusals)
+        is_fixed = _is_refused(lambda: _set_attribute(handle, use, attributes[use]), *other_refusals)
 
     is_hidden = False
     if is_private:
         secrets = (Attribute.PRIVATE_EXPONENT, Attribute.VALUE)
-        is_hidden = all(_refuses(partial(handle.__getitem__, secret)) for secret in secrets)
+        is_hidden = all(_is_refused(partial(handle.__getitem__, secret)) for secret in secrets)
     return {**attributes, "modifiable": not is_fixed, "sensitive": attributes.get("sensitive", False) or is_hidden}
 
 
-def _copies(handle: Any) -> bool:
+def _can_copy_objects(handle: Any) -> bool:
     """Return whether the token implements C_CopyObject, by trying a temporary copy of this object."""
     try:
         handle.copy({Attribute.TOKEN: False}).destroy()
@@ -62,14 +62,14 @@ def _copies(handle: Any) -> bool:
     return True
 
 
-def _set(handle: Any, name: str, value: bool) -> None:
+def _set_attribute(handle: Any, name: str, value: bool) -> None:
     handle[getattr(Attribute, name.upper())] = value
 
 
-def _refuses(operation: Callable[[], Any], *other_refusals: str) -> bool:
+def _is_refused(operation: Callable[[], Any], *other_refusals: str) -> bool:
     """Run the operation and return whether the token refused it."""
     try:
         operation()
     except PKCS11Error as error:
-        return name_of(error) in (*_REFUSALS, *other_refusals)
+        return get_error_name(error) in (*_REFUSALS, *other_refusals)
     return False

@@ -25,13 +25,13 @@ class FinalDraft(CardDraft):
         object_id = new.object_id or os.urandom(20)
         super().__init__(session, replace(new, object_id=object_id))
 
-    def _make_pair(self, overrides: dict[str, Any]) -> tuple[Any, Any]:
+    def _generate_pair(self, overrides: dict[str, Any]) -> tuple[Any, Any]:
         overrides = {**overrides, "LABEL": self.new.label, "ID": self.new.object_id}
         try:
-            return super()._make_pair(overrides)
+            return super()._generate_pair(overrides)
         except AlgorithmError:
             # CloudHSM accepts some attributes only with their defaults. claims.py tests what can really be modified.
-            return super()._make_pair({**overrides, "MODIFIABLE": True, "PRIVATE": True})
+            return super()._generate_pair({**overrides, "MODIFIABLE": True, "PRIVATE": True})
 
-    def _name(self) -> None:
+    def _set_id_and_label(self) -> None:
         """Do nothing, because the pair already has its label and ID."""

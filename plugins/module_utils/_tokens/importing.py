@@ -16,15 +16,15 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmError,
     KeyUnreadable,
     TokenError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, templates, unwrapping
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import explain_refused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_import_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrapping import NewKey
 
@@ -33,14 +33,14 @@ try:
     from cryptography.hazmat.primitives.asymmetric import rsa
     from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 with suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, CertificateType, KeyType, ObjectClass, PKCS11Error
 
 
 @dataclass(frozen=True)
-class Imported:
+class KeyToImport:
     """A private key to import, with its certificate.
 
     Attributes:
@@ -62,7 +62,7 @@ def check_algorithm(algorithm: str) -> None:
         )
 
 
-def write(session: Any, imported: Imported) -> TokenObject:
+def write(session: Any, imported: KeyToImport) -> TokenObject:
     """Create the key objects and the certificate on the token, and return the private key as read back.
 
     Raises:
@@ -72,13 +72,13 @@ def write(session: Any, imported: Imported) -> TokenObject:
     new = imported.new
     created: list[Any] = []
     try:
-        public_handle = unwrapping._make_public(session, new)
+        public_handle = unwrapping._create_public_key(session, new)
         created.append(public_handle)
         if imported.certificate is not None:
-            template = make_certificate_template(imported.certificate, new.label, new.object_id)
+            template = build_certificate_template(imported.certificate, new.label, new.object_id)
             certificate_handle = session.create_object(template)
             created.append(certificate_handle)
-        private_handle = _make_private_template(session, imported)
+        private_handle = _create_private_key(session, imported)
         created.append(private_handle)
 
         private = objects.read(private_handle, new.public_key)
@@ -89,7 +89,7 @@ def write(session: Any, imported: Imported) -> TokenObject:
             handle.destroy()
         if isinstance(error, PKCS11Error):
             raise TokenError(
-                f"importing the key {new.label!r} into the token: it returned {explain_refused(error)}"
+                f"importing the key {new.label!r} into the token: it returned {describe_import_error(error)}"
             ) from error
         raise
 
@@ -102,19 +102,21 @@ def remove(session: Any, key: TokenObject) -> None:
         other.destroy()
 
 
-def _make_private_template(session: Any, imported: Imported) -> Any:
+def _create_private_key(session: Any, imported: KeyToImport) -> Any:
     """Create the private key object on the token and return its handle."""
     template = {
         Attribute.CLASS: ObjectClass.PRIVATE_KEY,
         Attribute.LABEL: imported.new.label,
         Attribute.ID: imported.new.object_id,
-        **_make_numbers(imported),
-        **templates.make_private_template(imported.new.usage, imported.new.extractable),
+        **_build_private_key_attributes(imported),
+        **templates.build_private_template(imported.new.usage, imported.new.extractable),
     }
-    return templates.ask_twice(lambda omitted: session.create_object(templates.leave_out(template, omitted)))
+    return templates.create_with_fallback(
+        lambda omitted: session.create_object(templates.omit_attributes(template, omitted))
+    )
 
 
-def _make_numbers(imported: Imported) -> dict[Any, Any]:
+def _build_private_key_attributes(imported: KeyToImport) -> dict[Any, Any]:
     """Return the attributes that hold the private key's type and values (PKCS#11 sections 6.1.3 and 6.3.4)."""
     key = imported.private_key
     numbers = key.private_numbers()
@@ -138,12 +140,12 @@ def _make_numbers(imported: Imported) -> dict[Any, Any]:
     size = (key.curve.key_size + 7) // 8
     return {
         Attribute.KEY_TYPE: KeyType.EC,
-        Attribute.EC_PARAMS: bytes.fromhex(BY_WORD[imported.new.algorithm].parameters[0]),
+        Attribute.EC_PARAMS: bytes.fromhex(BY_NAME[imported.new.algorithm].parameters[0]),
         Attribute.VALUE: numbers.private_value.to_bytes(size, "big"),
     }
 
 
-def make_certificate_template(der: bytes, label: str, object_id: bytes) -> dict[Any, Any]:
+def build_certificate_template(der: bytes, label: str, object_id: bytes) -> dict[Any, Any]:
     """Return the template of a public, unmodifiable certificate object (PKCS#11 section 4.6.3)."""
     certificate = x509.load_der_x509_certificate(der)
     serial = certificate.serial_number

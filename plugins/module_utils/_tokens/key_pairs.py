@@ -25,7 +25,7 @@ import os
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmError,
     TokenError,
@@ -34,9 +34,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, probe, templates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
-    explain_unwritten,
+    describe_write_error,
+    get_error_name,
     has_one_cause,
-    name_of,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import REMOVED, UNFINISHED, TokenObject
 
@@ -44,10 +44,10 @@ with contextlib.suppress(ImportError):  # library.load reports that python-pkcs1
     from pkcs11 import Attribute, KeyType, ObjectClass, PKCS11Error
     from pkcs11.mechanisms import Mechanism
 
-_MONTGOMERY = 0x1056  # CKM_EC_MONTGOMERY_KEY_PAIR_GEN, which python-pkcs11 has no name for
+_MONTGOMERY_KEY_PAIR_GEN = 0x1056  # CKM_EC_MONTGOMERY_KEY_PAIR_GEN, which python-pkcs11 has no name for
 #: The prefix of a removed certificate's ID.
-_FREED = b"removed "
-_CURVES = [name for name, algorithm in BY_WORD.items() if algorithm.parameters]
+_REMOVED_ID_PREFIX = b"removed "
+_CURVES = [name for name, algorithm in BY_NAME.items() if algorithm.parameters]
 ALGORITHMS = ("rsa-2048", "rsa-3072", "rsa-4096", *_CURVES)
 
 
@@ -83,7 +83,7 @@ class Pair:
     public: TokenObject | None = field(compare=False)
 
 
-def check_can_make(token: Any, algorithm: str) -> None:
+def check_token_can_generate(token: Any, algorithm: str) -> None:
     """Raise AlgorithmError unless the token can generate keys of this algorithm."""
     if algorithm not in ALGORITHMS:
         raise AlgorithmError(
@@ -96,7 +96,7 @@ def check_can_make(token: Any, algorithm: str) -> None:
             max_bits = int(token.slot.get_mechanism_info(mechanism).max_key_length)
             is_supported = int(algorithm[4:]) <= max_bits or not max_bits
     except PKCS11Error as error:
-        raise TokenError(f"listing the token's mechanisms: it returned {name_of(error)}") from error
+        raise TokenError(f"listing the token's mechanisms: it returned {get_error_name(error)}") from error
     if not is_supported:
         raise AlgorithmError(
             f"algorithm: the token cannot generate keys of the type {algorithm}; choose another algorithm or another "
@@ -115,8 +115,8 @@ def _choose_mechanism(token: Any, algorithm: str) -> Any:
     if algorithm.startswith("ec-"):
         return Mechanism.EC_KEY_PAIR_GEN
     # PKCS#11 3.0 has a mechanism for X25519, but SoftHSM generates such keys with the one for Ed25519.
-    if algorithm == "x25519" and _MONTGOMERY in _list_mechanisms(token):
-        return int.__new__(Mechanism, _MONTGOMERY)
+    if algorithm == "x25519" and _MONTGOMERY_KEY_PAIR_GEN in _list_mechanisms(token):
+        return int.__new__(Mechanism, _MONTGOMERY_KEY_PAIR_GEN)
     return Mechanism.EC_EDWARDS_KEY_PAIR_GEN
 
 
@@ -130,7 +130,7 @@ class Draft:
     """
 
     #: The pair is generated as session objects, which can be modified until they are copied.
-    _CHANGED: ClassVar[dict[str, bool]] = {"TOKEN": False, "MODIFIABLE": True}
+    _INITIAL_OVERRIDES: ClassVar[dict[str, bool]] = {"TOKEN": False, "MODIFIABLE": True}
 
     def __init__(self, session: Any, new: NewKey, signs: bool = False) -> None:
         """Generate the key pair in a writable session in which the user is logged in.
@@ -142,12 +142,12 @@ class Draft:
         self.new = new
         self.signs = signs
         self._session = session
-        public_handle, private_handle = self._make_pair(self._CHANGED)
+        public_handle, private_handle = self._generate_pair(self._INITIAL_OVERRIDES)
         #: The objects that ``discard`` destroys, in reverse order.
-        self._made = [public_handle, private_handle]
+        self._to_discard = [public_handle, private_handle]
         self.private = private_handle
         try:
-            self._public = self._find_public()
+            self._public = self._find_public_handle()
             self.public_key = self._read_public_key()
         except (PKCS11Error, TokenMisbehaved):
             self.discard()
@@ -155,11 +155,11 @@ class Draft:
         self.key_id = hashlib.sha256(self.public_key).hexdigest()
         self.object_id = new.object_id or bytes.fromhex(self.key_id)[:20]
 
-    def _make_pair(self, overrides: dict[str, Any]) -> tuple[Any, Any]:
-        return _generate(self._session, self.new, self.signs, overrides)
+    def _generate_pair(self, overrides: dict[str, Any]) -> tuple[Any, Any]:
+        return _generate_for_usage(self._session, self.new, self.signs, overrides)
 
-    def _find_public(self) -> Any:
-        return self._made[0]
+    def _find_public_handle(self) -> Any:
+        return self._to_discard[0]
 
     def _read_public_key(self) -> bytes:
         public = objects.read(self._public)
@@ -169,8 +169,8 @@ class Draft:
 
     def discard(self) -> None:
         """Destroy the new key objects, except those that ``keep`` has stored."""
-        while self._made:
-            handle = self._made.pop()
+        while self._to_discard:
+            handle = self._to_discard.pop()
             self._destroy(handle)
 
     @staticmethod
@@ -186,18 +186,18 @@ class Draft:
             TokenError: The token refuses or is full.
         """
         try:
-            pair = self._finish()
+            pair = self._store()
         except (PKCS11Error, TokenMisbehaved, UnsafeTokenRefused) as error:
             self.discard()
             if not isinstance(error, PKCS11Error):
                 raise
             raise TokenError(
-                f"writing the key {self.new.label!r}: the token returned {explain_unwritten(error)}"
+                f"writing the key {self.new.label!r}: the token returned {describe_write_error(error)}"
             ) from error
         self.discard()
         return pair
 
-    def _finish(self) -> Pair:
+    def _store(self) -> Pair:
         """Copy both session objects to the token, the public key first, and check the private key's attributes."""
         if self.signs:
             self.private[Attribute.SIGN] = False
@@ -210,16 +210,16 @@ class Draft:
             Attribute.MODIFIABLE: not self.new.sealed,
         }
         public_copy = self._public.copy(dict(template))
-        self._made.append(public_copy)
+        self._to_discard.append(public_copy)
         private_copy = self.private.copy(dict(template))
-        self._made.append(private_copy)
+        self._to_discard.append(private_copy)
 
-        private = self._read_private(private_copy)
+        private = self._read_and_check_private_key(private_copy)
         public = objects.read(public_copy, self.public_key)
-        del self._made[2:]  # Only the session objects remain to be discarded.
+        del self._to_discard[2:]  # Only the session objects remain to be discarded.
         return Pair(private, public)
 
-    def _read_private(self, handle: Any) -> TokenObject:
+    def _read_and_check_private_key(self, handle: Any) -> TokenObject:
         """Read the private key back, and raise TokenMisbehaved unless it has the requested attributes."""
         private = objects.read(handle, self.public_key)
         templates.check(private, self.new.usage, self.new.extractable, self.new.unwraps, self.new.sealed)
@@ -229,7 +229,7 @@ class Draft:
 class CardDraft(Draft):
     """A new key pair on a card, which cannot copy objects. It gets its label and ID after it has been checked."""
 
-    _CHANGED: ClassVar[dict[str, bool]] = {}
+    _INITIAL_OVERRIDES: ClassVar[dict[str, bool]] = {}
 
     @staticmethod
     def _destroy(handle: Any) -> None:
@@ -237,7 +237,7 @@ class CardDraft(Draft):
             handle[Attribute.LABEL] = REMOVED
         handle.destroy()
 
-    def _find_public(self) -> Any:
+    def _find_public_handle(self) -> Any:
         """Find the public key object by its ID, because some cards return another one when they generate a pair."""
         query = {Attribute.CLASS: ObjectClass.PUBLIC_KEY, Attribute.ID: self.private[Attribute.ID]}
         handles = list(self._session.get_objects(query))
@@ -245,21 +245,21 @@ class CardDraft(Draft):
             raise TokenMisbehaved(f"the token has {len(handles)} public key objects for the new key {self.new.label!r}")
         return handles[0]
 
-    def _finish(self) -> Pair:
+    def _store(self) -> Pair:
         """Check the key's attributes and that the card enforces its usage, and then set its ID and label."""
-        self._read_private(self.private)
-        failure = probe.try_key(self.private, self.new.usage, self.new.algorithm.startswith("rsa-"))
+        self._read_and_check_private_key(self.private)
+        failure = probe.check_usage_enforcement(self.private, self.new.usage, self.new.algorithm.startswith("rsa-"))
         if failure is not None and failure.name not in self.new.accepted:
             raise UnsafeTokenRefused(
                 f"the token does not enforce the usage {self.new.usage}: {failure.detail}. The new key was destroyed; "
                 f"use another token, or accept this with accept_findings: [{failure.name}]"
             )
 
-        self._name()
-        self._made = []
+        self._set_id_and_label()
+        self._to_discard = []
         return Pair(objects.read(self.private, self.public_key), objects.read(self._public, self.public_key))
 
-    def _name(self) -> None:
+    def _set_id_and_label(self) -> None:
         # The private key gets its label last, so a private key with that label is complete.
         self._public[Attribute.ID] = self.object_id
         self.private[Attribute.ID] = self.object_id
@@ -267,33 +267,37 @@ class CardDraft(Draft):
         self.private[Attribute.LABEL] = self.new.label
 
 
-def _generate(session: Any, new: NewKey, signs: bool, overrides: dict[str, Any]) -> tuple[Any, Any]:
+def _generate_for_usage(session: Any, new: NewKey, signs: bool, overrides: dict[str, Any]) -> tuple[Any, Any]:
     """Generate a pair with its usage's attributes and these overrides, and return the public and private handles."""
     attributes = {getattr(Attribute, name): value for name, value in overrides.items()}
-    private = templates.make_private_template(new.usage, new.extractable, signs, new.unwraps)
+    private = templates.build_private_template(new.usage, new.extractable, signs, new.unwraps)
     private.update(attributes)
-    public = templates.make_public_template(new.usage)
+    public = templates.build_public_template(new.usage)
     public.update(attributes)
     if signs:
         public[Attribute.VERIFY] = True  # Some tokens test a new pair by signing and verifying.
 
     def generate(omitted: tuple[str, ...]) -> tuple[Any, Any]:
-        return _pair_of(session, new, templates.leave_out(public, omitted), templates.leave_out(private, omitted))
+        return _generate_from_templates(
+            session, new, templates.omit_attributes(public, omitted), templates.omit_attributes(private, omitted)
+        )
 
     try:
-        return templates.ask_twice(generate)
+        return templates.create_with_fallback(generate)
     except PKCS11Error as error:
         if has_one_cause(error):
             raise TokenError(
-                f"generating the key {new.label!r}: the token returned {explain_unwritten(error)}"
+                f"generating the key {new.label!r}: the token returned {describe_write_error(error)}"
             ) from error
         raise AlgorithmError(
             f"algorithm: the token cannot generate a key of the type {new.algorithm} for {new.usage} "
-            f"({name_of(error)}); choose another algorithm or another token"
+            f"({get_error_name(error)}); choose another algorithm or another token"
         ) from error
 
 
-def _pair_of(session: Any, new: NewKey, public: dict[Any, Any], private: dict[Any, Any]) -> tuple[Any, Any]:
+def _generate_from_templates(
+    session: Any, new: NewKey, public: dict[Any, Any], private: dict[Any, Any]
+) -> tuple[Any, Any]:
     """Generate a pair from these two templates, and return the public and private handles."""
     if new.algorithm.startswith("rsa-"):
         return session.generate_keypair(
@@ -301,7 +305,7 @@ def _pair_of(session: Any, new: NewKey, public: dict[Any, Any], private: dict[An
         )
 
     key_type = KeyType.EC if new.algorithm.startswith("ec-") else KeyType.EC_EDWARDS
-    curve = {Attribute.EC_PARAMS: bytes.fromhex(BY_WORD[new.algorithm].parameters[0])}
+    curve = {Attribute.EC_PARAMS: bytes.fromhex(BY_NAME[new.algorithm].parameters[0])}
     parameters = session.create_domain_parameters(key_type, curve, local=True)
     return parameters.generate_keypair(
         label=UNFINISHED,
@@ -328,7 +332,7 @@ def destroy_object(item: TokenObject) -> None:
     try:
         item.handle.destroy()
     except PKCS11Error as error:
-        raise TokenError(f"destroying the key {item.label!r}: the token returned {name_of(error)}") from error
+        raise TokenError(f"destroying the key {item.label!r}: the token returned {get_error_name(error)}") from error
 
 
 def mark_removed(item: TokenObject) -> None:
@@ -336,5 +340,5 @@ def mark_removed(item: TokenObject) -> None:
     with contextlib.suppress(PKCS11Error):  # An unmodifiable object keeps its label, and is destroyed in one step.
         if item.label != REMOVED:
             item.handle[Attribute.LABEL] = REMOVED
-        if item.kind == "certificate" and not item.object_id.startswith(_FREED.hex()):
-            item.handle[Attribute.ID] = _FREED + os.urandom(12)
+        if item.kind == "certificate" and not item.object_id.startswith(_REMOVED_ID_PREFIX.hex()):
+            item.handle[Attribute.ID] = _REMOVED_ID_PREFIX + os.urandom(12)

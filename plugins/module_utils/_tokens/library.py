@@ -40,7 +40,7 @@ except ImportError:
     pkcs11 = None
 
 #: The variable that configures NSS's softokn: ``configdir='sql:/path' certPrefix='' keyPrefix='' secmod='' flags=``.
-PARAMETERS = "NSS_LIB_PARAMS"
+NSS_PARAMETERS_VARIABLE = "NSS_LIB_PARAMS"
 
 _INVALID_PIN = "; the PIN's length or characters are not valid for this token"
 _DISCONNECTED = "; check that the token is still connected and that its service is running"
@@ -69,15 +69,17 @@ _CAUSES = {
 }
 #: A full token may return one of many values.
 PERHAPS_FULL = "; perhaps it is full: free some space on it, and run again"
-_PERHAPS_CLOSED = "; perhaps it cannot import such a key, or is full. See its documentation; the key stays in its file"
+_PERHAPS_NO_IMPORT = (
+    "; perhaps it cannot import such a key, or is full. See its documentation; the key stays in its file"
+)
 #: The message of python-pkcs11 for a file that does not load as a library.
-_LOADING = "OS exception while loading"
+_LOAD_FAILURE = "OS exception while loading"
 #: The message of the system for a library that depends on a missing one.
-_NEEDS_MORE = "cannot open shared object file"
+_MISSING_DEPENDENCY = "cannot open shared object file"
 #: The return values that python-pkcs11 has no name for (PKCS#11 section 3.6).
-_UNNAMED = {"0x68": "KEY_FUNCTION_NOT_PERMITTED", "0x1b": "ACTION_PROHIBITED"}
+_UNNAMED_RETURN_VALUES = {"0x68": "KEY_FUNCTION_NOT_PERMITTED", "0x1b": "ACTION_PROHIBITED"}
 #: Seconds to wait for another process. A task that generates many RSA keys on a slow token takes minutes.
-_PATIENCE = 900
+_LOCK_TIMEOUT = 900
 
 
 @dataclass(frozen=True)
@@ -117,12 +119,12 @@ def locked(state_dir: str | None, libraries: Iterable[str]) -> AbstractContextMa
     """
     if state_dir is None:
         return nullcontext()
-    return file_locks.hold(state_dir, map(os.path.realpath, libraries), _PATIENCE, _explain_blocked)
+    return file_locks.hold(state_dir, map(os.path.realpath, libraries), _LOCK_TIMEOUT, _explain_lock_timeout)
 
 
-def _explain_blocked(library: str, holder: str) -> FileError:
+def _explain_lock_timeout(library: str, holder: str) -> FileError:
     return FileError(
-        f"another process has been using {library} for {_PATIENCE // 60} minutes ({holder}); stop it, and run again"
+        f"another process has been using {library} for {_LOCK_TIMEOUT // 60} minutes ({holder}); stop it, and run again"
     )
 
 
@@ -138,23 +140,23 @@ def load(path: str) -> Any:
     if not os.path.isfile(path):
         raise TokenLibraryError(f"uri: there is no PKCS#11 library at {path}; install the token's software")
     try:
-        parameters = os.environ.get(PARAMETERS)
+        parameters = os.environ.get(NSS_PARAMETERS_VARIABLE)
         if parameters and "softokn" in path:
-            return _remember_start(path, parameters)
+            return _load_nss(path, parameters)
         return pkcs11.lib(path)
     except PKCS11Error as error:
-        if _LOADING in str(error) and _NEEDS_MORE not in str(error):
+        if _LOAD_FAILURE in str(error) and _MISSING_DEPENDENCY not in str(error):
             raise TokenLibraryError(
                 f"uri: {path} is not a PKCS#11 library for this platform; name the token's own library"
             ) from error
         raise TokenLibraryError(
-            f"uri: the PKCS#11 library {path} failed to initialise ({name_of(error)}); check the environment "
+            f"uri: the PKCS#11 library {path} failed to initialise ({get_error_name(error)}); check the environment "
             "variables and services that it needs (docs/reference/tokens.md)"
         ) from error
 
 
 @functools.cache  # A second initialization is an error.
-def _remember_start(path: str, parameters: str) -> Any:
+def _load_nss(path: str, parameters: str) -> Any:
     """Load NSS's softokn and initialize it with these parameters, which python-pkcs11 cannot pass."""
     from pkcs11 import _pkcs11
 
@@ -171,40 +173,40 @@ def token_errors(operation: str) -> Iterator[None]:
     try:
         yield
     except PKCS11Error as error:
-        raise TokenError(f"{operation}: the token returned {answer_of(error)}") from error
+        raise TokenError(f"{operation}: the token returned {describe_error(error)}") from error
 
 
-def name_of(error: Exception) -> str:
+def get_error_name(error: Exception) -> str:
     """Return the name of a PKCS#11 error, without any text that the library has put into the message."""
     if type(error).__name__ != "PKCS11Error":
         return type(error).__name__
-    for number, name in _UNNAMED.items():
+    for number, name in _UNNAMED_RETURN_VALUES.items():
         if number in str(error).lower():
             return name
     return "an unknown error"
 
 
-def answer_of(error: Exception) -> str:
+def describe_error(error: Exception) -> str:
     """Return the name of a PKCS#11 error, with a remedy if it has one usual cause."""
-    return name_of(error) + _HINTS.get(name_of(error), "")
+    return get_error_name(error) + _HINTS.get(get_error_name(error), "")
 
 
-def explain_unwritten(error: Exception) -> str:
+def describe_write_error(error: Exception) -> str:
     """Return the name and the likely cause of a PKCS#11 error from writing an object."""
-    return name_of(error) + _CAUSES.get(name_of(error), PERHAPS_FULL)
+    return get_error_name(error) + _CAUSES.get(get_error_name(error), PERHAPS_FULL)
 
 
-def explain_refused(error: Exception) -> str:
+def describe_import_error(error: Exception) -> str:
     """Return the name and the likely cause of a PKCS#11 error from importing a key."""
-    return name_of(error) + _CAUSES.get(name_of(error), _PERHAPS_CLOSED)
+    return get_error_name(error) + _CAUSES.get(get_error_name(error), _PERHAPS_NO_IMPORT)
 
 
 def has_one_cause(error: Exception) -> bool:
     """Return whether a PKCS#11 error has the same cause for every operation."""
-    return name_of(error) in _CAUSES
+    return get_error_name(error) in _CAUSES
 
 
-def facts_of(token: Any) -> TokenFacts:
+def get_token_facts(token: Any) -> TokenFacts:
     """Return the public information of a python-pkcs11 token."""
     flags = []
     for flag in type(token.flags):
@@ -218,8 +220,8 @@ def facts_of(token: Any) -> TokenFacts:
         model=token.model,
         serial=token.serial.decode("ascii", "replace").strip("\0 "),
         flags=tuple(sorted(flags)),
-        hardware_version=_read_version(token.hardware_version),
-        firmware_version=_read_version(token.firmware_version),
+        hardware_version=_format_version(token.hardware_version),
+        firmware_version=_format_version(token.firmware_version),
     )
 
 
@@ -232,7 +234,7 @@ def list_tokens(library: Any) -> list[tuple[TokenFacts, Any]]:
                 token = slot.get_token()
             except (pkcs11.TokenNotPresent, pkcs11.TokenNotRecognised):
                 continue  # The token was pulled out meanwhile.
-            tokens.append((facts_of(token), token))
+            tokens.append((get_token_facts(token), token))
     return tokens
 
 
@@ -258,14 +260,14 @@ def find(library: Any, uri_parts: dict[str, str | None]) -> tuple[TokenFacts, An
             matches.append((facts, token))
 
     if not matches:
-        raise TokenMissing(_explain_missing(criteria, labels))
+        raise TokenMissing(_explain_missing_token(criteria, labels))
     if len(matches) > 1:
         names = ", ".join(f"{facts.label!r} ({facts.serial})" for facts, _token in matches)
         raise TokenAmbiguous(f"uri: {len(matches)} tokens match {criteria}; name one by token= and serial=: {names}")
     return matches[0]
 
 
-def _explain_missing(criteria: dict[str, str], labels: list[str]) -> str:
+def _explain_missing_token(criteria: dict[str, str], labels: list[str]) -> str:
     description = ", ".join(f"{name} {value!r}" for name, value in criteria.items())
     if not labels:
         return (
@@ -278,5 +280,5 @@ def _explain_missing(criteria: dict[str, str], labels: list[str]) -> str:
     )
 
 
-def _read_version(version: tuple[int, int]) -> str:
+def _format_version(version: tuple[int, int]) -> str:
     return f"{version[0]}.{version[1]}"

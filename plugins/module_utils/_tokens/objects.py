@@ -6,9 +6,9 @@
 
 - A private key's public key, and thus its key ID, is found by the same ID (PKCS#11 section 4.5). Nothing binds the two,
   and some tokens let public objects be replaced without a PIN. A mismatch that the attributes show is in ``problem``;
-  they cannot distinguish two points of one curve (_keys/token_halves.py).
+  they cannot distinguish two points of one curve (_keys/token_key_match.py).
 - A private key whose writing was interrupted has its label and usage but no key material, and SoftHSM crashes when it
-  is used. It is ``unfinished``, and ``require_fitting`` rejects it.
+  is used. It is ``unfinished``, and ``require_consistent_key`` rejects it.
 - Private objects are missing without a login.
 - Attributes that cards misreport are corrected (claims.py).
 """
@@ -20,11 +20,11 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     HalvesDiffer,
     KeyUnreadable,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import claims
 
@@ -32,7 +32,7 @@ try:
     from cryptography.hazmat.primitives.asymmetric import ec, rsa
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 try:
     import pkcs11
@@ -47,7 +47,7 @@ REMOVED = "keyops-removed"
 #: The attributes that permit an operation with a key.
 USES = ("ENCRYPT", "DECRYPT", "SIGN", "SIGN_RECOVER", "VERIFY", "VERIFY_RECOVER", "WRAP", "UNWRAP", "DERIVE")
 #: The attributes that protect an object.
-GUARDS = (
+PROTECTIONS = (
     "SENSITIVE",
     "ALWAYS_SENSITIVE",
     "EXTRACTABLE",
@@ -61,21 +61,21 @@ GUARDS = (
     "WRAP_WITH_TRUSTED",
     "ALWAYS_AUTHENTICATE",
 )
-_PUBLIC = ("MODULUS", "PUBLIC_EXPONENT", "EC_PARAMS", "EC_POINT")
+_PUBLIC_KEY_ATTRIBUTES = ("MODULUS", "PUBLIC_EXPONENT", "EC_PARAMS", "EC_POINT")
 #: These are read in one call, because each call to a token is slow.
-_ASKED = ("CLASS", "LABEL", "ID", "KEY_TYPE", *USES, *GUARDS, *_PUBLIC)
+_ALL_ATTRIBUTES = ("CLASS", "LABEL", "ID", "KEY_TYPE", *USES, *PROTECTIONS, *_PUBLIC_KEY_ATTRIBUTES)
 
 
 def _index_curves() -> dict[str, str]:
     """Return the algorithm names by their EC_PARAMS in hex."""
     curves = {}
-    for name, algorithm in BY_WORD.items():
+    for name, algorithm in BY_NAME.items():
         for parameters in algorithm.parameters:
             curves[parameters] = name
     return curves
 
 
-_WORDS = _index_curves()
+_CURVES_BY_PARAMETERS = _index_curves()
 
 
 @dataclass(frozen=True)
@@ -86,11 +86,12 @@ class TokenObject:
         kind: ``private_key``, ``public_key``, ``secret_key``, ``certificate``, ``data`` or another class's name.
         object_id: The ID in lower-case hex.
         key_type: The PKCS#11 key type, such as ``RSA``; None if the object is not a key.
-        attributes: The attributes in ``USES`` and ``GUARDS`` that the token reports, in lower case (see claims.py).
+        attributes: The attributes in ``USES`` and ``PROTECTIONS`` that the token reports, in lower case (see
+            claims.py).
         public_key: The DER SubjectPublicKeyInfo of a private or public key, if the token reports it.
         handle: The python-pkcs11 object.
         parameters: EC_PARAMS in hex.
-        tells_public: Whether a private key object itself holds its public key (RSA).
+        holds_public_key: Whether a private key object itself holds its public key (RSA).
         problem: Why the public key object does not match this private key; None if no mismatch is visible.
         unfinished: Whether the token reports a private key's key material as empty. Such a key must not be used.
     """
@@ -103,7 +104,7 @@ class TokenObject:
     public_key: bytes | None
     handle: Any = field(repr=False, compare=False)
     parameters: str = field(default="", repr=False, compare=False)
-    tells_public: bool = field(default=False, repr=False, compare=False)
+    holds_public_key: bool = field(default=False, repr=False, compare=False)
     problem: str | None = field(default=None, compare=False)
     unfinished: bool = field(default=False, compare=False)
 
@@ -130,7 +131,7 @@ def survey(session: Any, labels: Collection[str] | None = None) -> list[TokenObj
 
     for index, item in enumerate(items):
         if item.kind == "private_key":
-            items[index] = _complete(item, public_keys_by_id.get(item.object_id, []))
+            items[index] = _attach_public_key(item, public_keys_by_id.get(item.object_id, []))
     return items
 
 
@@ -148,13 +149,13 @@ def _read_selected(handles: list[Any], labels: Collection[str]) -> list[TokenObj
     return items
 
 
-def names(session: Any, kind: str) -> list[TokenObject]:
+def list_names(session: Any, kind: str) -> list[TokenObject]:
     """Return all token objects of one kind, with only their label and ID."""
     query = {Attribute.TOKEN: True, Attribute.CLASS: getattr(ObjectClass, kind.upper())}
     return [_read_names(handle) for handle in session.get_objects(query)]
 
 
-def tell_private_keys(items: Iterable[TokenObject]) -> str:
+def describe_private_keys(items: Iterable[TokenObject]) -> str:
     """Describe the private keys among these objects for a message: ``the token has 'mail' (id=%02)``."""
     descriptions = []
     for item in items:
@@ -164,7 +165,7 @@ def tell_private_keys(items: Iterable[TokenObject]) -> str:
     return f"the token has {', '.join(descriptions) or 'no private key'}"
 
 
-def require_fitting(key: TokenObject) -> None:
+def require_consistent_key(key: TokenObject) -> None:
     """Check that a private key is complete and, as far as attributes show, matches its public key object.
 
     Raises:
@@ -185,7 +186,7 @@ def require_fitting(key: TokenObject) -> None:
         )
 
 
-def _complete(private: TokenObject, public_objects: list[TokenObject]) -> TokenObject:
+def _attach_public_key(private: TokenObject, public_objects: list[TokenObject]) -> TokenObject:
     """Return the private key with its public key and any mismatch, given all public key objects with its ID."""
     public_key = private.public_key
     if not public_key:
@@ -194,12 +195,12 @@ def _complete(private: TokenObject, public_objects: list[TokenObject]) -> TokenO
     return replace(
         private,
         public_key=public_key,
-        tells_public=private.public_key is not None,
-        problem=_find_problem(private, public_objects),
+        holds_public_key=private.public_key is not None,
+        problem=_find_mismatch(private, public_objects),
     )
 
 
-def _find_problem(private: TokenObject, public_objects: list[TokenObject]) -> str | None:
+def _find_mismatch(private: TokenObject, public_objects: list[TokenObject]) -> str | None:
     """Return why the public key objects with a private key's ID do not match that key, or None."""
     distinct_keys = {(public.key_type, public.public_key or public.parameters) for public in public_objects}
     if len(distinct_keys) > 1:
@@ -210,7 +211,7 @@ def _find_problem(private: TokenObject, public_objects: list[TokenObject]) -> st
             return (
                 f"the private key is of the type {private.key_type}, and the public key of the type {public.key_type}"
             )
-        curves = {_WORDS.get(text, text) for text in (private.parameters, public.parameters) if text}
+        curves = {_CURVES_BY_PARAMETERS.get(text, text) for text in (private.parameters, public.parameters) if text}
         if len(curves) > 1:
             return "they are on different curves"
         if private.public_key and public.public_key and private.public_key != public.public_key:
@@ -239,16 +240,16 @@ def read(handle: Any, public_key: bytes | None = None) -> TokenObject:
     Args:
         public_key: The key's DER SubjectPublicKeyInfo, which is used if the token does not report one.
     """
-    attributes = read_attributes(handle, _ASKED)
+    attributes = read_attributes(handle, _ALL_ATTRIBUTES)
     kind, label, object_id = _identify(attributes)
     key_type = getattr(attributes.get("KEY_TYPE"), "name", None)
     is_key = kind in ("private_key", "public_key", "secret_key")
-    unfinished = kind == "private_key" and _lacks_numbers(key_type, attributes)
+    unfinished = kind == "private_key" and _lacks_key_material(key_type, attributes)
 
-    flag_names = (*USES, *GUARDS) if is_key else GUARDS
+    flag_names = (*USES, *PROTECTIONS) if is_key else PROTECTIONS
     flags = {name.lower(): bool(attributes[name]) for name in flag_names if name in attributes}
     if kind in ("private_key", "public_key") and not unfinished:
-        flags = claims.correct(handle, flags)
+        flags = claims.correct_attributes(handle, flags)
     if is_key:
         public_key = _read_public_key(key_type, attributes) or public_key
 
@@ -265,7 +266,7 @@ def read(handle: Any, public_key: bytes | None = None) -> TokenObject:
     )
 
 
-def _lacks_numbers(key_type: str | None, attributes: dict[str, Any]) -> bool:
+def _lacks_key_material(key_type: str | None, attributes: dict[str, Any]) -> bool:
     """Return whether the token reports a private key's modulus or curve as empty. An unreported one does not count."""
     name = "MODULUS" if key_type == "RSA" else "EC_PARAMS"
     return name in attributes and not attributes[name]
@@ -278,11 +279,11 @@ def read_attributes(handle: Any, names: tuple[str, ...]) -> dict[str, Any]:
         values = handle.get_attributes([Attribute(number) for number in names_by_number])
     except (pkcs11.PKCS11Error, ValueError, NotImplementedError):
         # Some tokens fail the whole call if one attribute does not apply.
-        return _read_singly(handle, names_by_number)
+        return _read_attributes_one_by_one(handle, names_by_number)
     return {names_by_number[int(number)]: value for number, value in values.items()}
 
 
-def _read_singly(handle: Any, names_by_number: dict[int, str]) -> dict[str, Any]:
+def _read_attributes_one_by_one(handle: Any, names_by_number: dict[int, str]) -> dict[str, Any]:
     values = {}
     for number, name in names_by_number.items():
         try:
@@ -297,15 +298,15 @@ def _read_public_key(key_type: str | None, attributes: dict[str, Any]) -> bytes 
     if key_type == "RSA" and attributes.get("MODULUS") and attributes.get("PUBLIC_EXPONENT"):
         exponent = int.from_bytes(attributes["PUBLIC_EXPONENT"], "big")
         modulus = int.from_bytes(attributes["MODULUS"], "big")
-        return _read_der(lambda: rsa.RSAPublicNumbers(exponent, modulus).public_key())
+        return _encode_public_key(lambda: rsa.RSAPublicNumbers(exponent, modulus).public_key())
 
-    curve_name = _WORDS.get(bytes(attributes.get("EC_PARAMS") or b"").hex())
+    curve_name = _CURVES_BY_PARAMETERS.get(bytes(attributes.get("EC_PARAMS") or b"").hex())
     if curve_name is None or not attributes.get("EC_POINT"):
         return None
-    return _read_point(curve_name, bytes(attributes["EC_POINT"]))
+    return _convert_ec_point(curve_name, bytes(attributes["EC_POINT"]))
 
 
-def _read_point(curve_name: str, value: bytes) -> bytes | None:
+def _convert_ec_point(curve_name: str, value: bytes) -> bytes | None:
     """Convert an EC_POINT attribute to a DER SubjectPublicKeyInfo, or return None if the point is invalid."""
     # The standard requires an OCTET STRING, but some tokens return only its content.
     if value[:2] == b"\x04\x81" and value[2:3] == bytes([len(value) - 3]):
@@ -315,13 +316,13 @@ def _read_point(curve_name: str, value: bytes) -> bytes | None:
     else:
         point = value
 
-    algorithm = BY_WORD[curve_name]
+    algorithm = BY_NAME[curve_name]
     if curve_name.startswith("ec-"):
-        return _read_der(lambda: ec.EllipticCurvePublicKey.from_encoded_point(algorithm.curve(), point))
-    return _read_der(lambda: algorithm.keys("Public").from_public_bytes(point))
+        return _encode_public_key(lambda: ec.EllipticCurvePublicKey.from_encoded_point(algorithm.curve(), point))
+    return _encode_public_key(lambda: algorithm.get_key_class("Public").from_public_bytes(point))
 
 
-def _read_der(build_key: Callable[[], Any]) -> bytes | None:
+def _encode_public_key(build_key: Callable[[], Any]) -> bytes | None:
     """Build a public key and return its DER SubjectPublicKeyInfo, or None if its point or modulus is invalid."""
     try:
         return bytes(build_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo))

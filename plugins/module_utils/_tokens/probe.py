@@ -10,7 +10,7 @@ operations that a key's attributes forbid, and such a missing method proves noth
 
 The test keys are session objects, but many cards keep those. They are therefore destroyed at the end, and have the
 label UNFINISHED, by which later runs remove the leftovers of a killed one. A card is probed like this only on request;
-otherwise each new key is tested itself (``try_key``).
+otherwise each new key is tested itself (``check_usage_enforcement``).
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import note_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import NO_PKCS1
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import name_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import PKCS1_REFUSED_MESSAGE
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import get_error_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import UNFINISHED
 
 try:
@@ -32,7 +32,7 @@ try:
     from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 with suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, KeyType, MechanismFlag, PKCS11Error
@@ -60,7 +60,7 @@ class Finding:
     detail: str
 
 
-class _CannotTell(Exception):
+class _Inconclusive(Exception):
     """The token lacks what the test needs."""
 
 
@@ -73,24 +73,24 @@ def probe(session: Any) -> list[Finding]:
     Raises:
         PKCS11Error: The token does not destroy the test keys.
     """
-    keys = _Keys(session)
+    keys = _TestKeys(session)
     try:
-        return [_make_finding(name, test, keys) for name, test in _TESTS.items()]
+        return [_run_test(name, test, keys) for name, test in _TESTS.items()]
     finally:
         keys.destroy()
 
 
-def try_key(key: Any, usage: str, is_rsa: bool) -> Finding | None:
+def check_usage_enforcement(key: Any, usage: str, is_rsa: bool) -> Finding | None:
     """Try an operation that a private key's usage forbids. Return the failed test if the token allows it, else None."""
     if usage in ("key_transport", "key_agreement"):
         name = "decryption_key_does_not_sign" if is_rsa else "agreement_key_does_not_sign"
     else:
         name = "signing_key_does_not_decrypt" if is_rsa else "signing_key_does_not_agree"
-    finding = _make_finding(name, _TESTS[name], _SameKey(key))
+    finding = _run_test(name, _TESTS[name], _ExistingKey(key))
     return finding if finding.outcome == FAILS else None
 
 
-def remove_guards(key: Any) -> Any:
+def expose_all_operations(key: Any) -> Any:
     """Return the python-pkcs11 key with methods for all operations, so that only the token can refuse one."""
     from pkcs11 import _pkcs11
 
@@ -103,104 +103,104 @@ def remove_guards(key: Any) -> Any:
     return key_class(key.wrapper)
 
 
-def _make_finding(name: str, test: Callable[[_Keys], str], keys: _Keys) -> Finding:
-    """Run one test, which returns how the token enforced the restriction or raises ``_Broken``."""
+def _run_test(name: str, test: Callable[[_TestKeys], str], keys: _TestKeys) -> Finding:
+    """Run one test, which returns how the token enforced the restriction or raises ``_NotEnforced``."""
     try:
         return Finding(name, HOLDS, test(keys))
-    except _Broken as failure:
+    except _NotEnforced as failure:
         return Finding(name, FAILS, str(failure))
-    except _CannotTell as reason:
+    except _Inconclusive as reason:
         return Finding(name, UNKNOWN, str(reason))
 
 
-class _Broken(Exception):
+class _NotEnforced(Exception):
     """The token allowed what a key's attributes forbid."""
 
 
 def _require_refusal(description: str, operation: Callable[[], Any]) -> str:
-    """Run a forbidden operation and return how the token refused it. Raise ``_Broken`` if it succeeds."""
+    """Run a forbidden operation and return how the token refused it. Raise ``_NotEnforced`` if it succeeds."""
     try:
         operation()
     except PKCS11Error as error:
-        if name_of(error) == "MechanismInvalid":  # The token would return this for a permitted key, too.
-            raise _CannotTell(f"{description} is not supported by the token") from error
-        return f"{description} is refused ({name_of(error)})"
-    raise _Broken(f"{description} succeeded")
+        if get_error_name(error) == "MechanismInvalid":  # The token would return this for a permitted key, too.
+            raise _Inconclusive(f"{description} is not supported by the token") from error
+        return f"{description} is refused ({get_error_name(error)})"
+    raise _NotEnforced(f"{description} succeeded")
 
 
 def _require_possible(description: str, operation: Callable[[], Any]) -> Any:
-    """Return the result of an operation that a test needs. Raise ``_CannotTell`` if the token cannot do it."""
+    """Return the result of an operation that a test needs. Raise ``_Inconclusive`` if the token cannot do it."""
     try:
         return operation()
     except (PKCS11Error, NotImplementedError) as error:
-        raise _CannotTell(f"{description} is not possible here ({name_of(error)})") from error
+        raise _Inconclusive(f"{description} is not possible here ({get_error_name(error)})") from error
 
 
-class _Keys:
+class _TestKeys:
     """The keys that the tests share. Each is generated on first use, because RSA key generation is slow."""
 
     def __init__(self, session: Any) -> None:
         self.session = session
-        self._made: list[Any] = []
+        self._generated: list[Any] = []
 
     def destroy(self) -> None:
         """Destroy the test keys, each private key before its public key."""
-        while self._made:
-            handle = self._made.pop()
+        while self._generated:
+            handle = self._generated.pop()
             handle.destroy()
 
-    def _make(self, description: str, generate: Callable[[], Any]) -> Any:
+    def _generate(self, description: str, generate: Callable[[], Any]) -> Any:
         """Generate a test key, remember it for ``destroy``, and return the private or secret key."""
         generated = _require_possible(description, generate)
         if isinstance(generated, tuple):
-            self._made.extend(generated)
+            self._generated.extend(generated)
         else:
-            self._made.append(generated)
-        return self._made[-1]
+            self._generated.append(generated)
+        return self._generated[-1]
 
     @cached_property
     def signing(self) -> Any:
         """An unmodifiable, unextractable RSA key for signing only."""
-        return self._make_rsa(MechanismFlag.SIGN | MechanismFlag.VERIFY, modifiable=False, extractable=False)
+        return self._generate_rsa_key(MechanismFlag.SIGN | MechanismFlag.VERIFY, modifiable=False, extractable=False)
 
     @cached_property
     def decrypting(self) -> Any:
         """An unmodifiable, unextractable RSA key for decryption only."""
-        return self._make_rsa(_DECRYPTING, modifiable=False, extractable=False)
+        return self._generate_rsa_key(_DECRYPTING, modifiable=False, extractable=False)
 
     @cached_property
     def extractable(self) -> Any:
         """An extractable RSA key for decryption."""
-        return self._make_rsa(_DECRYPTING, extractable=True)
+        return self._generate_rsa_key(_DECRYPTING, extractable=True)
 
     @cached_property
-    def trusting(self) -> Any:
+    def wrap_with_trusted(self) -> Any:
         """An RSA key for decryption that only a trusted key may wrap."""
-        return self._make_rsa(_DECRYPTING, extractable=True, wrap_with_trusted=True)
+        return self._generate_rsa_key(_DECRYPTING, extractable=True, wrap_with_trusted=True)
 
     @cached_property
     def wrapping(self) -> Any:
         """An untrusted AES-256 key for wrapping."""
         uses = MechanismFlag.WRAP | MechanismFlag.UNWRAP | MechanismFlag.ENCRYPT | MechanismFlag.DECRYPT
-        return self._make(
+        return self._generate(
             "generating an AES key",
             lambda: self.session.generate_key(KeyType.AES, 256, label=UNFINISHED, capabilities=uses),
         )
 
-    def curve(self, uses: int) -> Any:
+    def provide_ec_key(self, uses: int) -> Any:
         """Return a new P-256 private key with these capabilities."""
         parameters = self.session.create_domain_parameters(
             KeyType.EC, {Attribute.EC_PARAMS: encode_named_curve_parameters("secp256r1")}, local=True
         )
         template = {Attribute.EXTRACTABLE: False}
-        return self._make(
+        return self._generate(
             "generating a P-256 key",
             lambda: parameters.generate_keypair(label=UNFINISHED, capabilities=uses, private_template=template),
         )
 
-    def _make_rsa(self, uses: int, **attributes: bool) -> Any:
+    def _generate_rsa_key(self, uses: int, **attributes: bool) -> Any:
         template = {getattr(Attribute, name.upper()): value for name, value in attributes.items()}
-        return self._make(
+        return self._generate(
             "generating an RSA key",
             lambda: self.session.generate_keypair(
                 KeyType.RSA, 2048, label=UNFINISHED, capabilities=uses, private_template=template
@@ -208,7 +208,7 @@ class _Keys:
         )
 
 
-class _SameKey(_Keys):
+class _ExistingKey(_TestKeys):
     """One existing key that replaces the test keys."""
 
     def __init__(self, key: Any) -> None:
@@ -216,32 +216,32 @@ class _SameKey(_Keys):
         self.signing = key  # type: ignore[misc]
         self.decrypting = key  # type: ignore[misc]
 
-    def curve(self, uses: int) -> Any:
+    def provide_ec_key(self, uses: int) -> Any:
         """Return the existing key."""
         return self.signing
 
 
-def _sign(key: Any, mechanism: Any) -> Callable[[], Any]:
+def _prepare_signing(key: Any, mechanism: Any) -> Callable[[], Any]:
     """Return a function that signs a test message with the key."""
-    return lambda: remove_guards(key).sign(b"probe", mechanism=mechanism)
+    return lambda: expose_all_operations(key).sign(b"probe", mechanism=mechanism)
 
 
-def _decrypt(key: Any) -> Callable[[], Any]:
+def _prepare_decryption(key: Any) -> Callable[[], Any]:
     """Return a function that decrypts a test message with the RSA key."""
     modulus = int.from_bytes(key[Attribute.MODULUS], "big")
     exponent = int.from_bytes(key[Attribute.PUBLIC_EXPONENT], "big")
     try:
         message = rsa.RSAPublicNumbers(exponent, modulus).public_key().encrypt(b"probe", padding.PKCS1v15())
     except (ValueError, InternalError, UnsupportedAlgorithm) as error:
-        raise _CannotTell(NO_PKCS1) from error
-    return lambda: remove_guards(key).decrypt(message, mechanism=Mechanism.RSA_PKCS)
+        raise _Inconclusive(PKCS1_REFUSED_MESSAGE) from error
+    return lambda: expose_all_operations(key).decrypt(message, mechanism=Mechanism.RSA_PKCS)
 
 
-def _derive(key: Any) -> Callable[[], Any]:
+def _prepare_key_agreement(key: Any) -> Callable[[], Any]:
     """Return a function that runs ECDH with the key and a random P-256 peer."""
     peer = ec.generate_private_key(ec.SECP256R1()).public_key()
     point = peer.public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
-    return lambda: remove_guards(key).derive_key(
+    return lambda: expose_all_operations(key).derive_key(
         KeyType.GENERIC_SECRET,
         256,
         mechanism=Mechanism.ECDH1_DERIVE,
@@ -251,25 +251,27 @@ def _derive(key: Any) -> Callable[[], Any]:
     )
 
 
-def _test_signing_key_does_not_decrypt(keys: _Keys) -> str:
-    return _require_refusal("decrypting with an RSA key for signing", _decrypt(keys.signing))
+def _test_signing_key_does_not_decrypt(keys: _TestKeys) -> str:
+    return _require_refusal("decrypting with an RSA key for signing", _prepare_decryption(keys.signing))
 
 
-def _test_decryption_key_does_not_sign(keys: _Keys) -> str:
-    return _require_refusal("signing with an RSA key for decryption", _sign(keys.decrypting, Mechanism.RSA_PKCS))
+def _test_decryption_key_does_not_sign(keys: _TestKeys) -> str:
+    return _require_refusal(
+        "signing with an RSA key for decryption", _prepare_signing(keys.decrypting, Mechanism.RSA_PKCS)
+    )
 
 
-def _test_signing_key_does_not_agree(keys: _Keys) -> str:
-    key = keys.curve(MechanismFlag.SIGN | MechanismFlag.VERIFY)
-    return _require_refusal("key agreement with a P-256 key for signing", _derive(key))
+def _test_signing_key_does_not_agree(keys: _TestKeys) -> str:
+    key = keys.provide_ec_key(MechanismFlag.SIGN | MechanismFlag.VERIFY)
+    return _require_refusal("key agreement with a P-256 key for signing", _prepare_key_agreement(key))
 
 
-def _test_agreement_key_does_not_sign(keys: _Keys) -> str:
-    key = keys.curve(MechanismFlag.DERIVE)
-    return _require_refusal("signing with a P-256 key for key agreement", _sign(key, Mechanism.ECDSA))
+def _test_agreement_key_does_not_sign(keys: _TestKeys) -> str:
+    key = keys.provide_ec_key(MechanismFlag.DERIVE)
+    return _require_refusal("signing with a P-256 key for key agreement", _prepare_signing(key, Mechanism.ECDSA))
 
 
-def _test_usage_cannot_be_changed(keys: _Keys) -> str:
+def _test_usage_cannot_be_changed(keys: _TestKeys) -> str:
     key = keys.signing
 
     def allow_decryption() -> None:
@@ -277,62 +279,62 @@ def _test_usage_cannot_be_changed(keys: _Keys) -> str:
 
     refusal = _require_refusal("changing the usage of a key that is not modifiable", allow_decryption)
     if key[Attribute.DECRYPT]:
-        raise _Broken("changing the usage of a key that is not modifiable returned an error but took effect")
+        raise _NotEnforced("changing the usage of a key that is not modifiable returned an error but took effect")
     return refusal
 
 
-def _copies_keep_usage(keys: _Keys) -> str:
+def _test_copies_keep_usage(keys: _TestKeys) -> str:
     try:
         copy = keys.signing.copy({Attribute.DECRYPT: True})
     except PKCS11Error as error:
-        return f"making a copy with another usage is refused ({name_of(error)})"
-    return _require_refusal("decrypting with a copy of a key for signing", _decrypt(copy))
+        return f"making a copy with another usage is refused ({get_error_name(error)})"
+    return _require_refusal("decrypting with a copy of a key for signing", _prepare_decryption(copy))
 
 
-def _copies_stay_inside(keys: _Keys) -> str:
+def _test_copies_stay_unextractable(keys: _TestKeys) -> str:
     description = "making an extractable copy of an unextractable key"
     try:
         copy = keys.decrypting.copy({Attribute.EXTRACTABLE: True})
     except PKCS11Error as error:
-        return f"{description} is refused ({name_of(error)})"
+        return f"{description} is refused ({get_error_name(error)})"
     if copy[Attribute.EXTRACTABLE]:
-        raise _Broken(f"{description} succeeded")
+        raise _NotEnforced(f"{description} succeeded")
     return "a copy of an unextractable key stays unextractable"
 
 
-def _test_sensitive_is_not_read(keys: _Keys) -> str:
+def _test_sensitive_key_is_unreadable(keys: _TestKeys) -> str:
     key = keys.decrypting
     _require_refusal("reading a prime of a sensitive key", lambda: key[Attribute.PRIME_1])
     return _require_refusal("reading the private exponent of a sensitive key", lambda: key[Attribute.PRIVATE_EXPONENT])
 
 
-def _test_unextractable_is_not_wrapped(keys: _Keys) -> str:
+def _test_unextractable_is_not_wrapped(keys: _TestKeys) -> str:
     return _test_not_wrapped(keys, keys.decrypting, "wrapping an unextractable key")
 
 
-def _wrap_with_trusted(keys: _Keys) -> str:
-    key = keys.trusting
+def _test_wrap_with_trusted_is_enforced(keys: _TestKeys) -> str:
+    key = keys.wrap_with_trusted
     if not _require_possible("reading WRAP_WITH_TRUSTED", lambda: key[Attribute.WRAP_WITH_TRUSTED]):
-        raise _Broken("a key generated with WRAP_WITH_TRUSTED does not have that attribute")
+        raise _NotEnforced("a key generated with WRAP_WITH_TRUSTED does not have that attribute")
     return _test_not_wrapped(keys, key, "wrapping a WRAP_WITH_TRUSTED key under an untrusted key")
 
 
-def _test_not_wrapped(keys: _Keys, key: Any, description: str) -> str:
+def _test_not_wrapped(keys: _TestKeys, key: Any, description: str) -> str:
     """Check that the token refuses to wrap the key with every mechanism that works for an extractable key."""
     refusal = ""
-    for mechanism, parameter in _list_wrappings():
-        wrap = partial(remove_guards(keys.wrapping).wrap_key, mechanism=mechanism, mechanism_param=parameter)
+    for mechanism, parameter in _list_wrapping_mechanisms():
+        wrap = partial(expose_all_operations(keys.wrapping).wrap_key, mechanism=mechanism, mechanism_param=parameter)
         try:
             wrap(keys.extractable)
         except PKCS11Error:
             continue  # An unsupported mechanism proves nothing.
         refusal = _require_refusal(f"{description} ({mechanism.name})", partial(wrap, key))
     if not refusal:
-        raise _CannotTell("the token cannot wrap an RSA key under an AES key")
+        raise _Inconclusive("the token cannot wrap an RSA key under an AES key")
     return refusal
 
 
-def _list_wrappings() -> list[tuple[Any, bytes | None]]:
+def _list_wrapping_mechanisms() -> list[tuple[Any, bytes | None]]:
     """Return the AES wrapping mechanisms that python-pkcs11 knows, each with its parameter."""
     wrappings = []
     for name in ("AES_KEY_WRAP_KWP", "AES_KEY_WRAP_PAD", "AES_KEY_WRAP", "AES_CBC_PAD"):
@@ -343,17 +345,17 @@ def _list_wrappings() -> list[tuple[Any, bytes | None]]:
     return wrappings
 
 
-_TESTS: dict[str, Callable[[_Keys], str]] = {
+_TESTS: dict[str, Callable[[_TestKeys], str]] = {
     "signing_key_does_not_decrypt": _test_signing_key_does_not_decrypt,
     "decryption_key_does_not_sign": _test_decryption_key_does_not_sign,
     "signing_key_does_not_agree": _test_signing_key_does_not_agree,
     "agreement_key_does_not_sign": _test_agreement_key_does_not_sign,
     "usage_cannot_be_changed": _test_usage_cannot_be_changed,
-    "copies_keep_usage": _copies_keep_usage,
-    "copies_stay_inside": _copies_stay_inside,
-    "sensitive_is_not_read": _test_sensitive_is_not_read,
+    "copies_keep_usage": _test_copies_keep_usage,
+    "copies_stay_inside": _test_copies_stay_unextractable,
+    "sensitive_is_not_read": _test_sensitive_key_is_unreadable,
     "unextractable_is_not_wrapped": _test_unextractable_is_not_wrapped,
-    "wrap_with_trusted": _wrap_with_trusted,
+    "wrap_with_trusted": _test_wrap_with_trusted_is_enforced,
 }
 
 #: The names of all tests, in order.

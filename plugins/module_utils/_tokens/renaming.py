@@ -24,9 +24,9 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, unwrapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import explain_unwritten
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_write_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import remove_guards
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import expose_all_operations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapper
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
@@ -34,7 +34,7 @@ with contextlib.suppress(ImportError):  # library.load reports that python-pkcs1
 
 
 @dataclass(frozen=True)
-class Named:
+class RenameSpec:
     """A key pair and its new label.
 
     Attributes:
@@ -53,7 +53,7 @@ def find_obstacle(private: TokenObject, can_copy: bool) -> str | None:
     """Return why a private key cannot be relabelled, or None if it can.
 
     Args:
-        can_copy: Whether the token can copy objects (``calls.copies_objects``).
+        can_copy: Whether the token can copy objects (``calls.can_copy_objects``).
     """
     if not can_copy or private.attributes.get("modifiable") or private.attributes.get("extractable"):
         return None
@@ -64,7 +64,7 @@ def find_obstacle(private: TokenObject, can_copy: bool) -> str | None:
     )
 
 
-def rename(session: Any, token_label: str, can_copy: bool, spec: Named) -> None:
+def rename(session: Any, token_label: str, can_copy: bool, spec: RenameSpec) -> None:
     """Give a key pair its new label, and leave no copy under the old one.
 
     Raises:
@@ -77,18 +77,18 @@ def rename(session: Any, token_label: str, can_copy: bool, spec: Named) -> None:
                 item.handle[Attribute.LABEL] = spec.label
             return
         if spec.pair.private.attributes.get("modifiable"):
-            _copy(key_objects, spec.label)
+            _copy_with_label(key_objects, spec.label)
         else:
-            _unwrap(session, token_label, spec)
+            _rewrap_with_label(session, token_label, spec)
     except PKCS11Error as error:
         raise TokenError(
             f"giving the key {spec.pair.private.label!r} the label {spec.label!r}: the token returned "
-            f"{explain_unwritten(error)}"
+            f"{describe_write_error(error)}"
         ) from error
     key_pairs.destroy(spec.pair)
 
 
-def _copy(key_objects: list[TokenObject], label: str) -> None:
+def _copy_with_label(key_objects: list[TokenObject], label: str) -> None:
     """Create unmodifiable copies of the key objects under this label. If one fails, destroy the other copies."""
     copies: list[Any] = []
     try:
@@ -101,7 +101,7 @@ def _copy(key_objects: list[TokenObject], label: str) -> None:
         raise
 
 
-def _unwrap(session: Any, token_label: str, spec: Named) -> None:
+def _rewrap_with_label(session: Any, token_label: str, spec: RenameSpec) -> None:
     """Duplicate an extractable key under its new label, by wrapping and unwrapping it inside the token."""
     private = spec.pair.private
     wrapped = Wrapper(session, token_label).wrap(private.handle, repr(private.label))
@@ -116,4 +116,4 @@ def _unwrap(session: Any, token_label: str, spec: Named) -> None:
         extractable=True,
     )
     envelope = unwrapping.Envelope(wrapped.wrapping, wrapped.blob)
-    unwrapping.restore(session, remove_guards(wrapped.session_key), envelope, new, spec.check)
+    unwrapping.restore(session, expose_all_operations(wrapped.session_key), envelope, new, spec.check)

@@ -19,7 +19,11 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, TokenError, WrongPin
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts, facts_of, token_errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
+    TokenFacts,
+    get_token_facts,
+    token_errors,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
 try:
@@ -29,11 +33,11 @@ except ImportError:
 
 USER = "user"
 SECURITY_OFFICER = "security officer"
-_FLAGS = {USER: "USER_PIN", SECURITY_OFFICER: "SO_PIN"}
+_FLAG_PREFIXES = {USER: "USER_PIN", SECURITY_OFFICER: "SO_PIN"}
 
 
 @contextmanager
-def opened(token: Any, pin: str | None = None, who: str = USER, writable: bool = False) -> Iterator[Any]:
+def opened(token: Any, pin: str | None = None, user_type: str = USER, writable: bool = False) -> Iterator[Any]:
     """Yield a python-pkcs11 session. If a PIN is given, log in as the user or the security officer.
 
     Raises:
@@ -42,19 +46,21 @@ def opened(token: Any, pin: str | None = None, who: str = USER, writable: bool =
     """
     # Read the flags again: python-pkcs11 caches them, and another process may have used up tries since.
     with token_errors("inspecting a token"):
-        facts = facts_of(token.slot.get_token())
+        facts = get_token_facts(token.slot.get_token())
 
     login = {}
     if pin is not None:
-        refuse_last_try(facts, who)
-        keyword = "user_pin" if who == USER else "so_pin"
+        refuse_last_try(facts, user_type)
+        keyword = "user_pin" if user_type == USER else "so_pin"
         login[keyword] = pin
     try:
-        session = token.open(rw=writable or who == SECURITY_OFFICER, **login)
+        session = token.open(rw=writable or user_type == SECURITY_OFFICER, **login)
     except (pkcs11.PinIncorrect, pkcs11.PinLenRange, pkcs11.PinInvalid) as error:
-        raise WrongPin(_explain_wrong_pin(facts, token, who)) from error
+        raise WrongPin(_explain_wrong_pin(facts, token, user_type)) from error
     except pkcs11.PinLocked as error:
-        raise WrongPin(f"pin: the token {facts.label!r} is locked for the {who}; {_unlock(who)}") from error
+        raise WrongPin(
+            f"pin: the token {facts.label!r} is locked for the {user_type}; {_explain_how_to_unlock(user_type)}"
+        ) from error
     except pkcs11.UserPinNotInitialized as error:
         raise WrongPin(f"pin: the token {facts.label!r} has no user PIN yet; set one with hsm_token") from error
     except pkcs11.UserAlreadyLoggedIn as error:
@@ -63,7 +69,9 @@ def opened(token: Any, pin: str | None = None, who: str = USER, writable: bool =
             "the token that the keys are recovered into; sign with a key in a file, or on another token"
         ) from error
     except pkcs11.PKCS11Error as error:
-        raise TokenError(f"logging in to the token {facts.label!r}: it returned {libraries.name_of(error)}") from error
+        raise TokenError(
+            f"logging in to the token {facts.label!r}: it returned {libraries.get_error_name(error)}"
+        ) from error
 
     with token_errors(f"using the token {facts.label!r}"):
         try:
@@ -110,33 +118,35 @@ def read_pin_file(path: str) -> str:
     return pin
 
 
-def refuse_last_try(facts: TokenFacts, who: str) -> None:
+def refuse_last_try(facts: TokenFacts, user_type: str) -> None:
     """Raise WrongPin if the token is locked for this user type, or if the next wrong PIN would lock it."""
-    if f"{_FLAGS[who]}_LOCKED" in facts.flags:
-        raise WrongPin(f"pin: the token {facts.label!r} is locked for the {who}; {_unlock(who)}")
-    if f"{_FLAGS[who]}_FINAL_TRY" in facts.flags:
+    if f"{_FLAG_PREFIXES[user_type]}_LOCKED" in facts.flags:
         raise WrongPin(
-            f"pin: one more wrong PIN locks the token {facts.label!r} for the {who}, so it was not tried; log in once "
-            "with another tool (pkcs11-tool --login --list-objects), which resets the retry counter"
+            f"pin: the token {facts.label!r} is locked for the {user_type}; {_explain_how_to_unlock(user_type)}"
+        )
+    if f"{_FLAG_PREFIXES[user_type]}_FINAL_TRY" in facts.flags:
+        raise WrongPin(
+            f"pin: one more wrong PIN locks the token {facts.label!r} for the {user_type}, so it was not tried; log "
+            "in once with another tool (pkcs11-tool --login --list-objects), which resets the retry counter"
         )
 
 
-def _explain_wrong_pin(before: TokenFacts, token: Any, who: str) -> str:
+def _explain_wrong_pin(before: TokenFacts, token: Any, user_type: str) -> str:
     # The failed login has changed the flags, so read them again.
-    flags = facts_of(token.slot.get_token()).flags
-    prefix = _FLAGS[who]
+    flags = get_token_facts(token.slot.get_token()).flags
+    prefix = _FLAG_PREFIXES[user_type]
     if f"{prefix}_LOCKED" in flags:
-        tries_left = f"it is locked now; {_unlock(who)}"
+        tries_left = f"it is locked now; {_explain_how_to_unlock(user_type)}"
     elif f"{prefix}_FINAL_TRY" in flags:
         tries_left = "one try is left"
     elif f"{prefix}_COUNT_LOW" in flags:
         tries_left = "it counts wrong PINs, and some tries are left"
     else:
         tries_left = "it does not report how many tries are left"
-    return f"pin: the token {before.label!r} rejected this PIN of the {who}, which was tried once; {tries_left}"
+    return f"pin: the token {before.label!r} rejected this PIN of the {user_type}, which was tried once; {tries_left}"
 
 
-def _unlock(who: str) -> str:
-    if who == USER:
+def _explain_how_to_unlock(user_type: str) -> str:
+    if user_type == USER:
         return "its security officer can set a new PIN"
     return "only the vendor's reset procedure can unlock it"

@@ -11,14 +11,14 @@ import hashlib
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError, note_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import answer_of
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import remove_guards
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_error
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import expose_all_operations
 
 try:
     from cryptography.hazmat.primitives.asymmetric.utils import encode_dss_signature
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import PKCS11Error
@@ -32,7 +32,7 @@ _DIGEST_INFO = {
 }
 
 
-def give_pin(attributes: Mapping[str, bool], pin: str | None) -> dict[str, str]:
+def build_pin_arguments(attributes: Mapping[str, bool], pin: str | None) -> dict[str, str]:
     """Return the extra python-pkcs11 arguments for a key that requires the PIN at every use (ALWAYS_AUTHENTICATE)."""
     if pin is not None and attributes.get("always_authenticate"):
         return {"pin": pin}
@@ -48,12 +48,12 @@ def sign(
         handle: The python-pkcs11 private key.
         algorithm: The key's algorithm name, such as ``rsa-2048``.
         hash_name: As in ``profiles.Content``; None for Ed25519.
-        login: The result of ``give_pin``.
+        login: The result of ``build_pin_arguments``.
 
     Raises:
         TokenError: The token refuses to sign with this key.
     """
-    key = remove_guards(handle)
+    key = expose_all_operations(handle)
     login = login or {}
     try:
         if hash_name is None:
@@ -65,7 +65,7 @@ def sign(
             return bytes(key.sign(digest_info, mechanism=Mechanism.RSA_PKCS, **login))
         raw = bytes(key.sign(digest, mechanism=Mechanism.ECDSA, **login))
     except PKCS11Error as error:
-        raise TokenError(f"signing a CSR: the token returned {answer_of(error)}") from error
+        raise TokenError(f"signing a CSR: the token returned {describe_error(error)}") from error
 
     size = len(raw) // 2
     return encode_dss_signature(int.from_bytes(raw[:size], "big"), int.from_bytes(raw[size:], "big"))

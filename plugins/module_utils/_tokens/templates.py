@@ -15,7 +15,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMisbehaved
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import name_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import get_error_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
@@ -33,12 +33,12 @@ _SIGNING = ("signature", "certificate_signing", "authentication")
 _PRIVATE_USES = ("DECRYPT", "SIGN", "SIGN_RECOVER", "UNWRAP", "DERIVE")
 _PUBLIC_USES = ("ENCRYPT", "VERIFY", "VERIFY_RECOVER", "WRAP")
 #: The attributes that a token must report. The others must match only if it reports them.
-_MUST_TELL = ("sign", "extractable", "sensitive", "modifiable")
+_MUST_REPORT = ("sign", "extractable", "sensitive", "modifiable")
 #: Not every token knows these attributes. If it refuses a template, the call is repeated without them.
 _UNCOMMON = ("SIGN_RECOVER", "VERIFY_RECOVER")
 
 
-def make_private_template(usage: str, extractable: bool, signs: bool = False, unwraps: bool = False) -> dict[Any, Any]:
+def build_private_template(usage: str, extractable: bool, signs: bool = False, unwraps: bool = False) -> dict[Any, Any]:
     """Return all attributes of a private key of this usage, except its label, ID, type and value.
 
     Args:
@@ -53,17 +53,17 @@ def make_private_template(usage: str, extractable: bool, signs: bool = False, un
         template.update(SIGN=True)
     if unwraps:
         template.update(UNWRAP=True)
-    return _add_attributes(template)
+    return _resolve_attribute_names(template)
 
 
-def make_public_template(usage: str) -> dict[Any, Any]:
+def build_public_template(usage: str) -> dict[Any, Any]:
     """Return all attributes of a public key of this usage, except its label, ID, type and value."""
     _private_uses, public_uses = _USES[usage]
     template = {name: name in public_uses for name in _PUBLIC_USES}
-    return _add_attributes({**template, "PRIVATE": False, "MODIFIABLE": False, "TOKEN": True})
+    return _resolve_attribute_names({**template, "PRIVATE": False, "MODIFIABLE": False, "TOKEN": True})
 
 
-def _add_attributes(attributes: dict[str, Any]) -> dict[Any, Any]:
+def _resolve_attribute_names(attributes: dict[str, Any]) -> dict[Any, Any]:
     """Replace attribute names by python-pkcs11's constants."""
     return {getattr(Attribute, name): value for name, value in attributes.items()}
 
@@ -96,7 +96,7 @@ def find_faults(
     elif extractable is not None:
         expected["extractable"] = extractable
 
-    problems = [f"the token does not report {name.upper()}" for name in _MUST_TELL if name not in attributes]
+    problems = [f"the token does not report {name.upper()}" for name in _MUST_REPORT if name not in attributes]
     for name, value in expected.items():
         if name in attributes and attributes[name] != value:
             problems.append(f"{name.upper()} is {str(attributes[name]).lower()}")
@@ -115,7 +115,7 @@ def check(
         )
 
 
-def ask_twice(create: Callable[[tuple[str, ...]], Any]) -> Any:
+def create_with_fallback(create: Callable[[tuple[str, ...]], Any]) -> Any:
     """Create a token object with all attributes, or else without those that not every token knows.
 
     Args:
@@ -127,12 +127,12 @@ def ask_twice(create: Callable[[tuple[str, ...]], Any]) -> Any:
     try:
         return create(())
     except PKCS11Error as error:
-        if name_of(error) not in ("AttributeTypeInvalid", "TemplateInconsistent", "AttributeValueInvalid"):
+        if get_error_name(error) not in ("AttributeTypeInvalid", "TemplateInconsistent", "AttributeValueInvalid"):
             raise
         return create(_UNCOMMON)
 
 
-def leave_out(template: dict[Any, Any], names: tuple[str, ...]) -> dict[Any, Any]:
+def omit_attributes(template: dict[Any, Any], names: tuple[str, ...]) -> dict[Any, Any]:
     """Return the template without the attributes that have these names."""
     omitted = {getattr(Attribute, name) for name in names}
     return {name: value for name, value in template.items() if name not in omitted}

@@ -23,7 +23,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyUnreadable,
@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     StateError,
     TokenError,
     TokenMisbehaved,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
@@ -44,8 +44,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
     PERHAPS_FULL,
-    explain_unwritten,
-    name_of,
+    describe_write_error,
+    get_error_name,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
@@ -54,17 +54,17 @@ try:
     from cryptography.hazmat.primitives.asymmetric import padding, rsa
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_der_public_key
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 with suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import DEFAULT, Attribute, KeyType, MechanismFlag, ObjectClass, PKCS11Error
 
-_PREFIX = "keyops-request"
-_BITS = 3072
+_LABEL_PREFIX = "keyops-request"
+_EPHEMERAL_KEY_BITS = 3072
 _PRIVATE_USES = ("DECRYPT", "SIGN", "SIGN_RECOVER", "UNWRAP", "DERIVE")
 _PUBLIC_USES = ("ENCRYPT", "VERIFY", "VERIFY_RECOVER", "WRAP")
 #: Attributes of other key classes that python-pkcs11 would set for a private key, and that SoftHSM then refuses.
-_FOREIGN = ("ENCRYPT", "VERIFY", "WRAP")
+_INAPPLICABLE_USES = ("ENCRYPT", "VERIFY", "WRAP")
 
 
 @dataclass(frozen=True)
@@ -100,7 +100,7 @@ class Envelope:
     blob: bytes = field(repr=False)
 
 
-def make_one_time_key(session: Any, nonce: str, expires: str) -> tuple[bytes, str]:
+def generate_ephemeral_key(session: Any, nonce: str, expires: str) -> tuple[bytes, str]:
     """Generate the ephemeral RSA key of a recovery request on the token.
 
     Args:
@@ -113,7 +113,7 @@ def make_one_time_key(session: Any, nonce: str, expires: str) -> tuple[bytes, st
     Raises:
         TokenError: The token cannot generate such a key, or cannot unwrap with it. The key is destroyed.
     """
-    label = f"{_PREFIX} {nonce[:16]} {expires}"
+    label = f"{_LABEL_PREFIX} {nonce[:16]} {expires}"
     private = {name: name == "UNWRAP" for name in _PRIVATE_USES}
     private.update({"SENSITIVE": True, "EXTRACTABLE": False, "PRIVATE": True, "MODIFIABLE": False})
     public = {name: name == "WRAP" for name in _PUBLIC_USES}
@@ -122,31 +122,31 @@ def make_one_time_key(session: Any, nonce: str, expires: str) -> tuple[bytes, st
     def generate(omitted: tuple[str, ...]) -> Any:
         return session.generate_keypair(
             KeyType.RSA,
-            _BITS,
+            _EPHEMERAL_KEY_BITS,
             label=label,
             id=bytes.fromhex(nonce),
             store=True,
             capabilities=MechanismFlag.UNWRAP | MechanismFlag.WRAP,
-            public_template=_make_template(public, omitted),
-            private_template=_make_template(private, omitted),
+            public_template=_build_template(public, omitted),
+            private_template=_build_template(private, omitted),
         )
 
     try:
-        handles = templates.ask_twice(generate)
+        handles = templates.create_with_fallback(generate)
     except PKCS11Error as error:
         raise TokenError(
-            f"generating the ephemeral key of the recovery request: the token returned {name_of(error)}"
+            f"generating the ephemeral key of the recovery request: the token returned {get_error_name(error)}"
         ) from error
 
     try:
-        return _check_one_time_key(handles)
+        return _check_ephemeral_key(handles)
     except (TokenError, PKCS11Error):
         for handle in reversed(handles):
             handle.destroy()
         raise
 
 
-def _check_one_time_key(handles: tuple[Any, Any]) -> tuple[bytes, str]:
+def _check_ephemeral_key(handles: tuple[Any, Any]) -> tuple[bytes, str]:
     """Check a new ephemeral key's attributes, and return its public key and an OAEP hash with which it unwraps."""
     public_handle, private_handle = handles
     public = objects.read(public_handle)
@@ -171,14 +171,14 @@ def _check_one_time_key(handles: tuple[Any, Any]) -> tuple[bytes, str]:
     raise TokenError("the token cannot unwrap an AES key with RSA-OAEP, so nothing can be recovered into it")
 
 
-def find_one_time_key(token_objects: Iterable[TokenObject], public_key: bytes) -> TokenObject:
+def find_ephemeral_key(token_objects: Iterable[TokenObject], public_key: bytes) -> TokenObject:
     """Return the ephemeral private key of a recovery request, given its public key.
 
     Raises:
         StateError: The token does not have the key.
     """
     for item in token_objects:
-        if item.kind == "private_key" and item.public_key == public_key and item.label.startswith(_PREFIX):
+        if item.kind == "private_key" and item.public_key == public_key and item.label.startswith(_LABEL_PREFIX):
             return item
     raise StateError(
         "the token does not have the ephemeral key of this recovery request: recover into the token for which the "
@@ -186,7 +186,7 @@ def find_one_time_key(token_objects: Iterable[TokenObject], public_key: bytes) -
     )
 
 
-def remove_one_time_keys(
+def remove_ephemeral_keys(
     token_objects: Collection[TokenObject], now: datetime.datetime, public_key: bytes | None = None
 ) -> None:
     """Destroy the ephemeral keys of recovery requests that have expired, are incomplete, or have this public key.
@@ -200,11 +200,11 @@ def remove_one_time_keys(
             labels_to_remove.add(item.label)
 
     for item in token_objects:
-        if item.label.startswith(_PREFIX) and (item.label in labels_to_remove or _is_over(item.label, now)):
+        if item.label.startswith(_LABEL_PREFIX) and (item.label in labels_to_remove or _has_expired(item.label, now)):
             key_pairs.destroy_object(item)
 
 
-def _is_over(label: str, now: datetime.datetime) -> bool:
+def _has_expired(label: str, now: datetime.datetime) -> bool:
     """Return whether the expiry time at the end of an ephemeral key's label has passed."""
     try:
         return now >= times.parse(label.rsplit(" ", 1)[-1])
@@ -236,15 +236,15 @@ def unwrap_session_key(ephemeral_key: Any, ciphertext: bytes, oaep_hash: str) ->
             ObjectClass.SECRET_KEY,
             KeyType.AES,
             ciphertext,
-            **wrapping.make_oaep(oaep_hash),
+            **wrapping.build_oaep_arguments(oaep_hash),
             capabilities=MechanismFlag.UNWRAP,
             template=template,
         )
     except PKCS11Error as error:
-        raise OpenError(f"the session key cannot be unwrapped in the token ({name_of(error)})") from error
+        raise OpenError(f"the session key cannot be unwrapped in the token ({get_error_name(error)})") from error
 
 
-def unwrap_for_a_trial(session_key: Any, envelope: Envelope, new: NewKey) -> TokenObject:
+def unwrap_temporarily(session_key: Any, envelope: Envelope, new: NewKey) -> TokenObject:
     """Unwrap a private key as a temporary session object, so that the caller can check that it is the expected key.
 
     Raises:
@@ -269,8 +269,8 @@ def restore(
         TokenError: The token cannot write the key, or is full.
         KeyUnreadable, RecoveryError: The stored key is incomplete, or is another key.
     """
-    leftovers.remove_unwritten(session)
-    public_handle = _make_public(session, new)
+    leftovers.remove_empty_keys(session)
+    public_handle = _create_public_key(session, new)
     created = [public_handle]
     try:
         private_handle = _unwrap_to_token(session_key, envelope, new)
@@ -296,14 +296,14 @@ def _unwrap_to_token(session_key: Any, envelope: Envelope, new: NewKey) -> Any:
 
 def _unwrap(session_key: Any, envelope: Envelope, new: NewKey, store: bool) -> Any:
     """Unwrap a private key with the first mechanism that works, as a token object (``store``) or a session object."""
-    template = {getattr(Attribute, name): DEFAULT for name in _FOREIGN}
-    template.update(templates.make_private_template(new.usage, new.extractable))
+    template = {getattr(Attribute, name): DEFAULT for name in _INAPPLICABLE_USES}
+    template.update(templates.build_private_template(new.usage, new.extractable))
     template[Attribute.TOKEN] = store
     key_type = KeyType.RSA if new.algorithm.startswith("rsa-") else KeyType.EC
-    parameter, blob = wrapping.unwrap_parameters(envelope.wrapping, envelope.blob)
+    parameter, blob = wrapping.split_iv(envelope.wrapping, envelope.blob)
 
     failures = []
-    for mechanism in wrapping.mechanisms_of(envelope.wrapping):
+    for mechanism in wrapping.list_unwrap_mechanisms(envelope.wrapping):
 
         def unwrap(omitted: tuple[str, ...], mechanism: Any = mechanism) -> Any:
             return session_key.unwrap_key(
@@ -316,36 +316,38 @@ def _unwrap(session_key: Any, envelope: Envelope, new: NewKey, store: bool) -> A
                 mechanism_param=parameter,
                 store=store,
                 capabilities=MechanismFlag(0),
-                template=templates.leave_out(template, omitted),
+                template=templates.omit_attributes(template, omitted),
             )
 
         try:
-            return templates.ask_twice(unwrap)
+            return templates.create_with_fallback(unwrap)
         except PKCS11Error as error:
-            failures.append(f"{mechanism.name}: {name_of(error)}")
+            failures.append(f"{mechanism.name}: {get_error_name(error)}")
     raise OpenError(
         f"the private key, wrapped with {envelope.wrapping}, cannot be unwrapped in the token ({', '.join(failures)})"
     )
 
 
-def _make_public(session: Any, new: NewKey) -> Any:
+def _create_public_key(session: Any, new: NewKey) -> Any:
     """Create the public key object on the token and return its handle."""
     template = {
         Attribute.CLASS: ObjectClass.PUBLIC_KEY,
         Attribute.LABEL: new.label,
         Attribute.ID: new.object_id,
-        **_make_numbers(new),
-        **templates.make_public_template(new.usage),
+        **_build_public_key_attributes(new),
+        **templates.build_public_template(new.usage),
     }
     try:
-        return templates.ask_twice(lambda omitted: session.create_object(templates.leave_out(template, omitted)))
+        return templates.create_with_fallback(
+            lambda omitted: session.create_object(templates.omit_attributes(template, omitted))
+        )
     except PKCS11Error as error:
         raise TokenError(
-            f"writing the public key of {new.label!r}: the token returned {explain_unwritten(error)}"
+            f"writing the public key of {new.label!r}: the token returned {describe_write_error(error)}"
         ) from error
 
 
-def _make_numbers(new: NewKey) -> dict[Any, Any]:
+def _build_public_key_attributes(new: NewKey) -> dict[Any, Any]:
     """Return the attributes that hold the public key's type and values (PKCS#11 sections 6.1.2 and 6.3.3)."""
     public_key: Any = load_der_public_key(new.public_key)
     if isinstance(public_key, rsa.RSAPublicKey):
@@ -361,11 +363,11 @@ def _make_numbers(new: NewKey) -> dict[Any, Any]:
     header = b"\x04" if len(point) < 128 else b"\x04\x81"
     return {
         Attribute.KEY_TYPE: KeyType.EC,
-        Attribute.EC_PARAMS: bytes.fromhex(BY_WORD[new.algorithm].parameters[0]),
+        Attribute.EC_PARAMS: bytes.fromhex(BY_NAME[new.algorithm].parameters[0]),
         Attribute.EC_POINT: header + bytes([len(point)]) + point,
     }
 
 
-def _make_template(attributes: dict[str, Any], omitted: tuple[str, ...]) -> dict[Any, Any]:
+def _build_template(attributes: dict[str, Any], omitted: tuple[str, ...]) -> dict[Any, Any]:
     """Return a python-pkcs11 template from attributes by name, without the omitted ones."""
     return {getattr(Attribute, name): value for name, value in attributes.items() if name not in omitted}

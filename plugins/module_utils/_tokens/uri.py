@@ -20,9 +20,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 SCHEME = "pkcs11:"
 
 #: The path attributes that identify a token, and an object on it (RFC 7512 section 2.3).
-_TOKEN = ("token", "manufacturer", "model", "serial")
-_OBJECT = ("object", "id", "type")
-_OTHER = {
+_TOKEN_ATTRIBUTES = ("token", "manufacturer", "model", "serial")
+_OBJECT_ATTRIBUTES = ("object", "id", "type")
+_REFUSED_PATH_ATTRIBUTES = {
     "slot-id": "slot numbers are not stable; name the token by token= or serial=",
     "slot-description": "name the token by token= or serial=",
     "slot-manufacturer": "name the token by token= or serial=",
@@ -30,8 +30,8 @@ _OTHER = {
     "library-description": "name the library by module-path=",
     "library-version": "name the library by module-path=",
 }
-_QUERY = ("module-path", "pin-source")
-_REFUSED = {
+_QUERY_ATTRIBUTES = ("module-path", "pin-source")
+_REFUSED_QUERY_ATTRIBUTES = {
     "pin-value": "it would show in logs and process lists; use the option pin, or pin-source=file:/path",
     "module-name": "the library search path differs between hosts; use module-path=/path/of/library.so",
 }
@@ -68,14 +68,14 @@ def parse(text: str) -> TokenUri:
     if not text.lower().startswith(SCHEME):
         raise KeyReferenceError("key: a PKCS#11 URI must begin with pkcs11:")
     path, _separator, query = text[len(SCHEME) :].partition("?")
-    attributes = _read_attributes(path, ";", (*_TOKEN, *_OBJECT), _OTHER)
-    attributes.update(_read_attributes(query, "&", _QUERY, _REFUSED))
+    attributes = _read_attributes(path, ";", (*_TOKEN_ATTRIBUTES, *_OBJECT_ATTRIBUTES), _REFUSED_PATH_ATTRIBUTES)
+    attributes.update(_read_attributes(query, "&", _QUERY_ATTRIBUTES, _REFUSED_QUERY_ATTRIBUTES))
 
     object_type = attributes.pop("type", b"private")
     if object_type != b"private":
         raise KeyReferenceError("key: type= must be private; the public key is found automatically")
     object_id = attributes.pop("id", None)
-    texts = {name: _read_text(name, value) for name, value in attributes.items()}
+    texts = {name: _decode_value(name, value) for name, value in attributes.items()}
     return TokenUri(
         token=texts.get("token"),
         manufacturer=texts.get("manufacturer"),
@@ -83,12 +83,12 @@ def parse(text: str) -> TokenUri:
         serial=texts.get("serial"),
         label=texts.get("object"),
         object_id=object_id,
-        module_path=_read_absolute("module-path", texts.get("module-path")),
-        pin_file=_read_pin_file(texts.get("pin-source")),
+        module_path=_require_absolute_path("module-path", texts.get("module-path")),
+        pin_file=_parse_pin_source(texts.get("pin-source")),
     )
 
 
-def text_of(library: str, serial: str, token: str, label: str, object_id: str) -> str:
+def build_key_uri(library: str, serial: str, token: str, label: str, object_id: str) -> str:
     """Return the PKCS#11 URI of a private key, in a form that ``parse`` accepts. ``object_id`` is hex, or empty."""
     attributes = {"token": token, "serial": serial, "object": label}
     parts = [f"{name}={quote(value, safe='')}" for name, value in attributes.items() if value]
@@ -131,7 +131,7 @@ def _read_attributes(text: str, separator: str, known: tuple[str, ...], refused:
     return attributes
 
 
-def _read_text(name: str, value: bytes) -> str:
+def _decode_value(name: str, value: bytes) -> str:
     """Decode an attribute's value, which must be one non-empty line of UTF-8."""
     try:
         text = value.decode("utf-8")
@@ -142,16 +142,16 @@ def _read_text(name: str, value: bytes) -> str:
     return text
 
 
-def _read_absolute(name: str, path: str | None) -> str | None:
+def _require_absolute_path(name: str, path: str | None) -> str | None:
     if path is not None and not path.startswith("/"):
         raise KeyReferenceError(f"key: {name} in the PKCS#11 URI must be an absolute path")
     return path
 
 
-def _read_pin_file(source: str | None) -> str | None:
+def _parse_pin_source(source: str | None) -> str | None:
     """Return the absolute path that a pin-source attribute names."""
     if source is None:
         return None
     if source.startswith("|"):
         raise KeyReferenceError("key: pin-source cannot run a program; use pin-source=file:/path")
-    return _read_absolute("pin-source", re.sub(r"\Afile:(//)?", "", source))
+    return _require_absolute_path("pin-source", re.sub(r"\Afile:(//)?", "", source))

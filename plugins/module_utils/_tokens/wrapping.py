@@ -20,20 +20,20 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotWrappable, note_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import name_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotWrappable, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import get_error_name
 
 try:
     from cryptography.hazmat.primitives.serialization import load_der_public_key
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 with suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, KeyType, MechanismFlag, ObjectClass, PKCS11Error
     from pkcs11.mechanisms import MGF, Mechanism
 
 #: In order of preference: the format's name, the PKCS#11 mechanism, and the size of a wrapped 32-byte key.
-_WAYS = (
+_FORMATS = (
     ("aes-kwp", "AES_KEY_WRAP_KWP", 40),
     ("aes-kwp", "AES_KEY_WRAP_PAD", 40),
     ("aes-kw-pkcs7", "AES_KEY_WRAP_PKCS7", 48),
@@ -70,11 +70,11 @@ class Wrapper:
         """
         self._session = session
         self._label = label
-        self._ways = self._list_ways()
+        self._formats = self._detect_formats()
         # Test the CMAC now, or a key could be generated that can never be archived.
-        self.prove(self._make_session_key(), b"")
+        self.compute_cmac(self._generate_session_key(), b"")
         self._recipients: dict[bytes, Any] = {}
-        self._hash = ""
+        self._oaep_hash = ""
 
     def wrap(self, handle: Any, name: str) -> Wrapped:
         """Wrap a private key under a new AES session key; ``name`` names the private key in messages.
@@ -82,13 +82,13 @@ class Wrapper:
         Raises:
             NotWrappable: None of the token's mechanisms wraps this key.
         """
-        session_key = self._make_session_key()
+        session_key = self._generate_session_key()
         failures = {}
-        for wrapping, mechanism in self._ways:
+        for wrapping, mechanism in self._formats:
             try:
                 return Wrapped(wrapping, _wrap(session_key, handle, mechanism), session_key)
             except PKCS11Error as error:
-                failures[mechanism.name] = name_of(error)
+                failures[mechanism.name] = get_error_name(error)
 
         reasons = ", ".join(f"{mechanism}: {failure}" for mechanism, failure in failures.items())
         raise NotWrappable(
@@ -103,31 +103,31 @@ class Wrapper:
         Raises:
             NotWrappable: The token cannot wrap keys with RSA-OAEP.
         """
-        recipient = self._read_recipient(public_key)
-        hash_names = (self._hash,) if self._hash else ("sha256", "sha1")
+        recipient = self._import_recipient_key(public_key)
+        hash_names = (self._oaep_hash,) if self._oaep_hash else ("sha256", "sha1")
         failures = []
         for hash_name in hash_names:
             try:
-                wrapped = bytes(recipient.wrap_key(session_key, **make_oaep(hash_name)))
-                self._hash = hash_name
+                wrapped = bytes(recipient.wrap_key(session_key, **build_oaep_arguments(hash_name)))
+                self._oaep_hash = hash_name
                 return hash_name, wrapped
             except PKCS11Error as error:
-                failures.append(f"{hash_name}: {name_of(error)}")
-        raise self._cannot(f"cannot wrap a key with RSA-OAEP ({', '.join(failures)})")
+                failures.append(f"{hash_name}: {get_error_name(error)}")
+        raise self._build_not_wrappable_error(f"cannot wrap a key with RSA-OAEP ({', '.join(failures)})")
 
-    def prove(self, session_key: Any, statement: bytes) -> str:
+    def compute_cmac(self, session_key: Any, statement: bytes) -> str:
         """Return the AES-CMAC of the statement under the session key, in hex, or raise NotWrappable."""
         try:
             return bytes(session_key.sign(statement, mechanism=Mechanism.AES_CMAC)).hex()
         except PKCS11Error as error:
-            raise self._cannot(f"cannot compute an AES-CMAC ({name_of(error)})") from error
+            raise self._build_not_wrappable_error(f"cannot compute an AES-CMAC ({get_error_name(error)})") from error
 
-    def _list_ways(self) -> list[tuple[str, Any]]:
+    def _detect_formats(self) -> list[tuple[str, Any]]:
         """Return the wrapping formats that the token supports, each with its mechanism, by wrapping a test key."""
-        session_key = self._make_session_key()
-        test_key = self._make_session_key()
+        session_key = self._generate_session_key()
+        test_key = self._generate_session_key()
         supported = []
-        for wrapping, name, expected_size in _WAYS:
+        for wrapping, name, expected_size in _FORMATS:
             mechanism = getattr(Mechanism, name, None)
             if mechanism is None:
                 continue
@@ -139,10 +139,10 @@ class Wrapper:
                     supported.append((wrapping, mechanism))
 
         if not supported:
-            raise self._cannot("cannot wrap a key under an AES key with any supported mechanism")
+            raise self._build_not_wrappable_error("cannot wrap a key under an AES key with any supported mechanism")
         return supported
 
-    def _make_session_key(self) -> Any:
+    def _generate_session_key(self) -> Any:
         template = {
             Attribute.TOKEN: False,
             Attribute.SENSITIVE: True,
@@ -157,9 +157,11 @@ class Wrapper:
                 KeyType.AES, 256, capabilities=MechanismFlag.WRAP | MechanismFlag.SIGN, template=template
             )
         except PKCS11Error as error:
-            raise self._cannot(f"cannot generate an AES-256 key that wraps and signs ({name_of(error)})") from error
+            raise self._build_not_wrappable_error(
+                f"cannot generate an AES-256 key that wraps and signs ({get_error_name(error)})"
+            ) from error
 
-    def _read_recipient(self, public_key: bytes) -> Any:
+    def _import_recipient_key(self, public_key: bytes) -> Any:
         """Import an RSA public key as a session object, once, and return its handle."""
         if public_key not in self._recipients:
             numbers: Any = load_der_public_key(public_key).public_numbers()  # type: ignore[union-attr]
@@ -170,16 +172,18 @@ class Wrapper:
                 Attribute.WRAP: True,
                 Attribute.ENCRYPT: False,
                 Attribute.VERIFY: False,
-                Attribute.MODULUS: _bytes_of(numbers.n),
-                Attribute.PUBLIC_EXPONENT: _bytes_of(numbers.e),
+                Attribute.MODULUS: _int_to_bytes(numbers.n),
+                Attribute.PUBLIC_EXPONENT: _int_to_bytes(numbers.e),
             }
             try:
                 self._recipients[public_key] = self._session.create_object(template)
             except PKCS11Error as error:
-                raise self._cannot(f"cannot import a public key for wrapping ({name_of(error)})") from error
+                raise self._build_not_wrappable_error(
+                    f"cannot import a public key for wrapping ({get_error_name(error)})"
+                ) from error
         return self._recipients[public_key]
 
-    def _cannot(self, problem: str) -> NotWrappable:
+    def _build_not_wrappable_error(self, problem: str) -> NotWrappable:
         return NotWrappable(f"the token {self._label!r} {problem}, so no key can be archived from it")
 
 
@@ -194,26 +198,26 @@ def require_wrappable(session: Any, label: str, handle: Any, name: str) -> None:
     Wrapper(session, label).wrap(handle, name)
 
 
-def make_oaep(hash_name: str) -> dict[str, Any]:
+def build_oaep_arguments(hash_name: str) -> dict[str, Any]:
     """Return the python-pkcs11 arguments for RSA-OAEP without a label, with this hash also in MGF1."""
     by_name = {"sha256": (Mechanism.SHA256, MGF.SHA256), "sha1": (Mechanism.SHA_1, MGF.SHA1)}
     hash_mechanism, mask = by_name[hash_name]
     return {"mechanism": Mechanism.RSA_PKCS_OAEP, "mechanism_param": (hash_mechanism, mask, None)}
 
 
-def mechanisms_of(wrapping: str) -> Iterator[Any]:
+def list_unwrap_mechanisms(wrapping: str) -> Iterator[Any]:
     """Yield the PKCS#11 mechanisms that may unwrap a key in this wrapping format."""
-    for name, mechanism, _size in _WAYS:
+    for name, mechanism, _size in _FORMATS:
         if name == wrapping and hasattr(Mechanism, mechanism):
             yield getattr(Mechanism, mechanism)
 
 
-def unwrap_parameters(wrapping: str, blob: bytes) -> tuple[bytes | None, bytes]:
+def split_iv(wrapping: str, blob: bytes) -> tuple[bytes | None, bytes]:
     """Split a wrapped key into its initialization vector, or None, and its ciphertext."""
     if wrapping == "aes-cbc-pad":
         return blob[:_IV_SIZE], blob[_IV_SIZE:]
     return None, blob
 
 
-def _bytes_of(number: int) -> bytes:
+def _int_to_bytes(number: int) -> bytes:
     return number.to_bytes((number.bit_length() + 7) // 8, "big")

@@ -17,28 +17,28 @@ import re
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: One label of a host name (RFC 1035 section 2.3.4).
 _LABEL = r"[A-Za-z0-9_](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?"
 DNS_NAME = re.compile(rf"(?:\*\.)?{_LABEL}(?:\.{_LABEL})*")
 EMAIL = re.compile(r"[!-?A-~]+@[!-?A-~]+")
 _URI = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*:[!-~]+")
-_OTHER = re.compile(r"([0-2](?:\.(?:0|[1-9][0-9]*))+);DER:((?:[0-9A-Fa-f]{2}:?)+)")
+_OTHER_NAME = re.compile(r"([0-2](?:\.(?:0|[1-9][0-9]*))+);DER:((?:[0-9A-Fa-f]{2}:?)+)")
 #: szOID_NT_PRINCIPAL_NAME ([MS-WCCE]): a UTF8String like user@domain.
 _UPN = "1.3.6.1.4.1.311.20.2.3"
 _UTF8_STRING = 0x0C
 _PRINCIPAL = re.compile(r"[^\s@]+@[^\s@]+")
 
 
-def read(text: str) -> x509.GeneralName:
+def parse(text: str) -> x509.GeneralName:
     """Parse a subject alternative name such as ``DNS:example.com``, or raise OptionError."""
     kind, _colon, value = text.partition(":")
     if kind == "DNS" and len(value) <= 253 and DNS_NAME.fullmatch(value):
@@ -53,7 +53,7 @@ def read(text: str) -> x509.GeneralName:
     try:
         if kind == "IP":
             return x509.IPAddress(ipaddress.ip_address(value))
-        other = _OTHER.fullmatch(value)
+        other = _OTHER_NAME.fullmatch(value)
         if kind == "otherName" and other:
             content = bytes.fromhex(other[2].replace(":", ""))
             return x509.OtherName(x509.ObjectIdentifier(other[1]), der.read(content).whole)
@@ -66,16 +66,16 @@ def read(text: str) -> x509.GeneralName:
     )
 
 
-def show(name: x509.GeneralName) -> str:
+def format_name(name: x509.GeneralName) -> str:
     """Format a subject alternative name in the syntax of the option, or with ``repr`` if its type has none."""
     if isinstance(name, x509.OtherName):
-        return _show_other(name.type_id.dotted_string, name.value)
+        return _format_other_name(name.type_id.dotted_string, name.value)
     kinds = {x509.DNSName: "DNS", x509.RFC822Name: "email", x509.UniformResourceIdentifier: "URI", x509.IPAddress: "IP"}
     kind = kinds.get(type(name))
     return f"{kind}:{name.value}" if kind else repr(name)
 
 
-def _show_other(oid: str, value: bytes) -> str:
+def _format_other_name(oid: str, value: bytes) -> str:
     text = ""
     if oid == _UPN:
         with contextlib.suppress(FormatError, ValueError):

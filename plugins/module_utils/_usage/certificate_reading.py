@@ -31,7 +31,7 @@ _BASIC_CONSTRAINTS = "2.5.29.19"
 #: szOID_APPLICATION_CERT_POLICIES: Windows gives it precedence over the extended key usage.
 _APPLICATION_POLICIES = "1.3.6.1.4.1.311.21.10"
 #: The standard defines only nine bits.
-_LONGEST_USAGE = 9
+_MAX_KEY_USAGE_BYTES = 9
 _BOOLEAN = 0x01
 
 
@@ -58,12 +58,12 @@ def parse(data: bytes, source: str) -> tuple[CertificateFacts, ...]:
     else:
         try:
             # The DER, not the label, determines a block's type.
-            blocks = pem.read_contents(data, pem.CERTIFICATE + pem.REQUEST)
+            blocks = pem.read_contents(data, pem.CERTIFICATE + pem.CSR)
         except FormatError as error:
             raise FormatError(f"{source}: no certificate or CSR can be read from it: {error}") from error
 
     try:
-        return tuple(_read_facts(block, source, tolerant=False) for block in blocks)
+        return tuple(_parse_certificate_or_csr(block, source, tolerant=False) for block in blocks)
     except FormatError as error:
         raise FormatError(f"{source}: invalid certificate or CSR: {error}") from error
 
@@ -74,7 +74,7 @@ def read_tolerantly(data: bytes, source: str) -> CertificateFacts:
     Raises:
         FormatError: The data is neither a certificate nor a CSR, or its public key is unreadable.
     """
-    return _read_facts(data, source, tolerant=True)
+    return _parse_certificate_or_csr(data, source, tolerant=True)
 
 
 def read_der(data: bytes, source: str) -> CertificateFacts:
@@ -94,7 +94,7 @@ def _is_der(data: bytes) -> bool:
         return False
 
 
-def _read_facts(data: bytes, source: str, tolerant: bool) -> CertificateFacts:
+def _parse_certificate_or_csr(data: bytes, source: str, tolerant: bool) -> CertificateFacts:
     """Parse a DER certificate or CSR. With ``tolerant``, unreadable extensions count as absent."""
     parts = certificate_parts.read(data, tolerant)
     facts = CertificateFacts(
@@ -118,15 +118,15 @@ def _read_usages(extensions: dict[str, bytes]) -> _Usages:
     """Return the key usage, extended key usage and CA flag from DER extension values by OID."""
     key_usage = None
     if _KEY_USAGE in extensions:
-        key_usage = _set_bits(der.read(extensions[_KEY_USAGE]).expect(der.BIT_STRING).body)
+        key_usage = _read_key_usage_bits(der.read(extensions[_KEY_USAGE]).expect(der.BIT_STRING).body)
 
     purposes = None
     if _EXTENDED_KEY_USAGE in extensions:
-        purposes = tuple(der.read_dotted(purpose) for purpose in der.read_sequence(extensions[_EXTENDED_KEY_USAGE]))
+        purposes = tuple(der.read_oid(purpose) for purpose in der.read_sequence(extensions[_EXTENDED_KEY_USAGE]))
         if key_usage is None:  # only the purposes limit the key, so all of them count
             policies = _read_application_policies(extensions)
             purposes = tuple(dict.fromkeys([*purposes, *policies]))
-    return {"key_usage": key_usage, "extended_key_usage": purposes, "is_authority": _is_authority(extensions)}
+    return {"key_usage": key_usage, "extended_key_usage": purposes, "is_authority": _is_ca(extensions)}
 
 
 def _read_application_policies(extensions: dict[str, bytes]) -> list[str]:
@@ -138,10 +138,10 @@ def _read_application_policies(extensions: dict[str, bytes]) -> list[str]:
     ]
     if not policies or not all(policies):
         raise FormatError("its application policies are malformed")
-    return [der.read_dotted(policy[0]) for policy in policies]
+    return [der.read_oid(policy[0]) for policy in policies]
 
 
-def _is_authority(extensions: dict[str, bytes]) -> bool:
+def _is_ca(extensions: dict[str, bytes]) -> bool:
     """Return the CA flag of basicConstraints, or True if it is unreadable, which only makes a key less archivable."""
     try:
         fields = der.read_sequence(extensions.get(_BASIC_CONSTRAINTS, b"\x30\x00"))
@@ -150,9 +150,9 @@ def _is_authority(extensions: dict[str, bytes]) -> bool:
     return bool(fields) and fields[0].tag == _BOOLEAN and fields[0].body not in (b"", b"\x00")
 
 
-def _set_bits(body: bytes) -> tuple[str, ...]:
+def _read_key_usage_bits(body: bytes) -> tuple[str, ...]:
     """Return the names of the bits that are set in the body of a keyUsage BIT STRING."""
-    if not 0 < len(body) <= _LONGEST_USAGE or body[0] > 7 or (body[0] and len(body) == 1):
+    if not 0 < len(body) <= _MAX_KEY_USAGE_BYTES or body[0] > 7 or (body[0] and len(body) == 1):
         raise FormatError("its key usage is not a bit string")
 
     unused_bits = body[0]

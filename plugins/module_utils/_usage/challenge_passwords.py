@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 _OID = der.oid("1.2.840.113549.1.9.7")
-_ATTRIBUTES = 0xA0
+_ATTRIBUTES_TAG = 0xA0
 _UTF8_STRING = 0x0C
 _PRINTABLE_STRING = 0x13
 _PRINTABLE = re.compile(rb"[A-Za-z0-9 '()+,./:=?-]+")
@@ -36,10 +36,10 @@ def add(attributes: der.Element, password: bytes) -> der.Element:
     value = der.write(tag, password)
     encoded = [attribute.whole for attribute in attributes.children()]
     encoded.append(der.write(der.SEQUENCE, _OID, der.write(der.SET, value)))
-    return der.read(der.write(_ATTRIBUTES, *sorted(encoded)))
+    return der.read(der.write(_ATTRIBUTES_TAG, *sorted(encoded)))
 
 
-def is_in(data: bytes) -> bool:
+def occurs_in(data: bytes) -> bool:
     """Return whether the challengePassword OID occurs anywhere in the data, which need not be valid DER."""
     return _OID in data
 
@@ -60,13 +60,13 @@ def find(csr: bytes) -> bytes | None:
 
 def remove(csr: bytes) -> bytes:
     """Return a DER CSR with its challenge password emptied. It can still be parsed, but its signature is invalid."""
-    if not is_in(csr) or find(csr) is None:
+    if not occurs_in(csr) or find(csr) is None:
         return csr
 
     info, *signature = der.read_sequence(csr)
     *fields, attributes = info.children()
     others = [attribute.whole for attribute in attributes.children() if not attribute.body.startswith(_OID)]
-    without_password = der.read(der.write(_ATTRIBUTES, *others))
+    without_password = der.read(der.write(_ATTRIBUTES_TAG, *others))
     fields.append(add(without_password, b""))
     emptied = der.write(der.SEQUENCE, *(field.whole for field in fields))
     return der.write(der.SEQUENCE, emptied, *(part.whole for part in signature))

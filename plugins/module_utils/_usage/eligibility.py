@@ -36,7 +36,7 @@ list to usage.md.
 17. PolicyRefused: the task's policy forbids archiving keys with this usage.
 
 ``judge`` runs steps 1 to 14 on the host. The controller runs the rest, since it knows the policy and the vault
-(``judge_against_vault``). The rules for steps 9 and 10 are in usages.py.
+(``check_against_vault``). The rules for steps 9 and 10 are in usages.py.
 
 Each of steps 8 to 11 checks all of the key's certificates, named or found, before the next step begins. A named file
 may also contain a chain. Every rule is an allow-list: anything unknown is refused.
@@ -70,31 +70,31 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UsageAlgorithmRefused,
     UsageConflictRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, usage_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
 
 
-def judge(evidence: Evidence) -> str:
+def check_archivable(evidence: Evidence) -> str:
     """Check that a key may be archived, and return its nonsigning usage.
 
     Raises:
         ArchiveRefusal: The subclass of the first step that fails.
     """
-    _judge_type(evidence)  # 1
-    _judge_ssh(evidence)  # 2, 3
-    usage = _judge_usage(evidence)  # 4, 5, 6, 7
-    certificates = evidence.own
-    _judge_key_usages(certificates)  # 8, 9
-    _judge_extended_key_usages(certificates)  # 10
-    _judge_agreement(certificates, usage)  # 11
-    _judge_named(evidence)  # 12
-    _judge_not_readable(evidence)  # 13
-    _judge_confirmation(evidence, certificates)  # 14
+    _check_key_type(evidence)  # 1
+    _check_not_ssh_key(evidence)  # 2, 3
+    usage = _determine_usage(evidence)  # 4, 5, 6, 7
+    certificates = evidence.own_certificates
+    _check_key_usages(certificates)  # 8, 9
+    _check_extended_key_usages(certificates)  # 10
+    _check_certificates_match_usage(certificates, usage)  # 11
+    _check_named_files(evidence)  # 12
+    _check_evidence_readable(evidence)  # 13
+    _check_usage_confirmed(evidence, certificates)  # 14
     return usage
 
 
-def judge_without_mark(evidence: Evidence) -> ArchiveRefusal | None:
+def find_refusal_ignoring_stored_usage(evidence: Evidence) -> ArchiveRefusal | None:
     """Return why a key could not be archived even if the usage stored in it were ignored, or None.
 
     For a key whose token allows every operation, only such a refusal may raise an alarm.
@@ -102,19 +102,19 @@ def judge_without_mark(evidence: Evidence) -> ArchiveRefusal | None:
     declared = evidence.declared_usage or _algorithms.find_nonsigning_usage(evidence.facts.algorithm)
     facts = replace(evidence.facts, bound_usage=None)
     try:
-        judge(replace(evidence, facts=facts, declared_usage=declared))
+        check_archivable(replace(evidence, facts=facts, declared_usage=declared))
     except ArchiveRefusal as refusal:
         return refusal
     return None
 
 
-def judge_declared(name: str, usage: str | None) -> None:
+def check_declared_usage(name: str, usage: str | None) -> None:
     """Raise SigningUsageRefused if a key that does not exist yet is declared with a signing usage (step 4)."""
     if usage is not None:
-        _judge_signing(name, "the declared usage", usage)
+        _refuse_signing_usage(name, "the declared usage", usage)
 
 
-def judge_against_vault(key_id: str, registered: bool, frozen: str | None) -> None:
+def check_against_vault(key_id: str, registered: bool, frozen: str | None) -> None:
     """Refuse to archive a key that is in the vault's signing register or is frozen, in that order.
 
     Args:
@@ -126,38 +126,39 @@ def judge_against_vault(key_id: str, registered: bool, frozen: str | None) -> No
     """
     if registered:
         raise SigningRegisterRefused(
-            f"{_shorten(key_id)}: this key is in the vault's signing register. A signing key is never archived; for "
-            "encryption, generate a new key with the usage key_transport or key_agreement."
+            f"{_shorten_key_id(key_id)}: this key is in the vault's signing register. A signing key is never "
+            "archived; for encryption, generate a new key with the usage key_transport or key_agreement."
         )
     if frozen is not None:
         raise FrozenRefused(
-            f"{_shorten(key_id)}: this key is frozen ({frozen}). Review the evidence in the event log, revoke the "
-            "key's certificates, and generate a new key."
+            f"{_shorten_key_id(key_id)}: this key is frozen ({frozen}). Review the evidence in the event log, revoke "
+            "the key's certificates, and generate a new key."
         )
 
 
-def _judge_type(evidence: Evidence) -> None:
+def _check_key_type(evidence: Evidence) -> None:
     """Refuse a key whose algorithm can only sign."""
     algorithm = evidence.facts.algorithm
     if _algorithms.can_only_sign(algorithm):
         raise SigningOnlyTypeRefused(
-            f"{_name(evidence)}: keys of the type {algorithm} can only sign, and a signing key is never archived. For "
-            "encryption, generate a key with the algorithm rsa-3072 (key_transport), ec-p256 or x25519 "
+            f"{_describe_key(evidence)}: keys of the type {algorithm} can only sign, and a signing key is never "
+            "archived. For encryption, generate a key with the algorithm rsa-3072 (key_transport), ec-p256 or x25519 "
             "(key_agreement)."
         )
 
 
-def _judge_ssh(evidence: Evidence) -> None:
+def _check_not_ssh_key(evidence: Evidence) -> None:
     """Refuse a key that is in OpenSSH format or is used for SSH."""
     if evidence.facts.container == "openssh":
         raise OpenSshKeyRefused(
-            f"{_name(evidence)}: this key is in OpenSSH format, so it is an authentication key, which is never "
+            f"{_describe_key(evidence)}: this key is in OpenSSH format, so it is an authentication key, which is never "
             "archived. Generate a new key for encryption."
         )
     if evidence.ssh_uses:
         raise SshUseRefused(
-            f"{_name(evidence)}: the key appears in {_list_some(evidence.ssh_uses)}, so it authenticates for SSH, and "
-            "such a key is never archived. Generate a new key for encryption, outside the SSH directories."
+            f"{_describe_key(evidence)}: the key appears in {_format_first_items(evidence.ssh_uses)}, so it "
+            "authenticates for SSH, and such a key is never archived. Generate a new key for encryption, outside the "
+            "SSH directories."
         )
 
 
@@ -167,42 +168,43 @@ def _list_stated_usages(evidence: Evidence) -> dict[str, str]:
         "the usage in the key itself": evidence.facts.bound_usage,
         "the declared usage": evidence.declared_usage,
         "the usage in this host's receipt": evidence.receipt_usage,
-        "the usage of its type": _algorithms.find_usage_of_type(evidence.facts.algorithm),
+        "the usage of its type": _algorithms.find_only_usage(evidence.facts.algorithm),
     }
     return {source: usage for source, usage in stated.items() if usage is not None}
 
 
-def _judge_usage(evidence: Evidence) -> str:
+def _determine_usage(evidence: Evidence) -> str:
     """Return the key's usage; refuse one that signs, is unknown or ambiguous, or does not suit the algorithm."""
     stated = _list_stated_usages(evidence)
     if evidence.facts.container == "token" and evidence.facts.bound_usage in usages.SIGNING:
         raise SigningAttributeRefused(
-            f"{_name(evidence)}: the token lets this key sign (SIGN or SIGN_RECOVER is set), so it may have signed, "
-            "and a signing key is never archived. Generate a new key with the usage key_transport or key_agreement."
+            f"{_describe_key(evidence)}: the token lets this key sign (SIGN or SIGN_RECOVER is set), so it may have "
+            "signed, and a signing key is never archived. Generate a new key with the usage key_transport or "
+            "key_agreement."
         )
 
     for source, usage in stated.items():
-        _judge_signing(_name(evidence), source, usage)
+        _refuse_signing_usage(_describe_key(evidence), source, usage)
     if not stated:
         raise UnknownUsageRefused(
-            f"{_name(evidence)}: the usage of this key is unknown. If it has never signed, declare usage: "
+            f"{_describe_key(evidence)}: the usage of this key is unknown. If it has never signed, declare usage: "
             "key_transport or key_agreement, and list its certificates."
         )
 
     for source, usage in stated.items():
         if usage != CONFLICT:
-            _judge_algorithm(evidence, source, usage)
+            _check_algorithm_supports_usage(evidence, source, usage)
     if CONFLICT in stated.values():
         raise UsageConflictRefused(
-            f"{_name(evidence)}: the key itself carries several usages, or one that cannot be read. A key must have "
-            "exactly one usage: generate a new key."
+            f"{_describe_key(evidence)}: the key itself carries several usages, or one that cannot be read. A key "
+            "must have exactly one usage: generate a new key."
         )
 
     # The remaining usages are all equal, since each key type has only one nonsigning usage.
     return next(iter(stated.values()))
 
 
-def _judge_signing(name: str, source: str, usage: str) -> None:
+def _refuse_signing_usage(name: str, source: str, usage: str) -> None:
     if usage in usages.SIGNING:
         raise SigningUsageRefused(
             f"{name}: {source} is {usage}, and a key that signs or authenticates is never archived. If it is lost, "
@@ -210,114 +212,117 @@ def _judge_signing(name: str, source: str, usage: str) -> None:
         )
 
 
-def _judge_algorithm(evidence: Evidence, source: str, usage: str) -> None:
+def _check_algorithm_supports_usage(evidence: Evidence, source: str, usage: str) -> None:
     """Refuse a usage that the key's algorithm does not support."""
     try:
         _algorithms.check_usage(usage, evidence.facts.algorithm)
     except AlgorithmError as error:
         raise UsageAlgorithmRefused(
-            f"{_name(evidence)}: {source} is {usage}, which a key of the type {evidence.facts.algorithm} cannot have. "
-            f"RSA keys can have key_transport; {_algorithms.list_fitting('key_agreement')} can have key_agreement."
+            f"{_describe_key(evidence)}: {source} is {usage}, which a key of the type {evidence.facts.algorithm} "
+            "cannot have. RSA keys can have key_transport; "
+            f"{_algorithms.format_algorithms_for_usage('key_agreement')} can have key_agreement."
         ) from error
 
 
-def _judge_key_usages(certificates: tuple[CertificateFacts, ...]) -> None:
+def _check_key_usages(certificates: tuple[CertificateFacts, ...]) -> None:
     """Refuse a key if one of its certificates or CSRs allows signing or lacks a key usage."""
     for certificate in certificates:
         signing = [bit for bit in certificate.key_usage or () if bit not in usages.NONSIGNING_BITS]
         if signing:
             raise SigningCertificateRefused(
-                f"{_show(certificate)} allows {_list_some(signing)}, so the key may have signed, and a signing key is "
-                "never archived. Generate a second key with the usage key_transport, and ask the CA for an "
-                "encryption-only certificate for it. Keep this key until all data encrypted to it has been decrypted "
-                "(docs/reference/usage.md, Keys that sign and encrypt)."
+                f"{_describe_certificate(certificate)} allows {_format_first_items(signing)}, so the key may have "
+                "signed, and a signing key is never archived. Generate a second key with the usage key_transport, "
+                "and ask the CA for an encryption-only certificate for it. Keep this key until all data encrypted to "
+                "it has been decrypted (docs/reference/usage.md, Keys that sign and encrypt)."
             )
     for certificate in certificates:
         if not certificate.key_usage and not certificate.is_for_efs:
             raise NoKeyUsageRefused(
-                f"{_show(certificate)} has no readable key usage, so it allows every use, including signing. Generate "
-                "a new key for encryption and have it certified with keyEncipherment or keyAgreement."
+                f"{_describe_certificate(certificate)} has no readable key usage, so it allows every use, including "
+                "signing. Generate a new key for encryption and have it certified with keyEncipherment or "
+                "keyAgreement."
             )
 
 
-def _judge_extended_key_usages(certificates: tuple[CertificateFacts, ...]) -> None:
+def _check_extended_key_usages(certificates: tuple[CertificateFacts, ...]) -> None:
     """Refuse a key if one of its certificates or CSRs has an extended key usage that is not only for encryption."""
     for certificate in certificates:
         if certificate.extended_key_usage is None:
             continue
-        forbidden = usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage)
+        forbidden = usages.list_non_encryption_purposes(certificate.key_usage, certificate.extended_key_usage)
         if forbidden or not certificate.extended_key_usage:
-            names = [usages.name_extended_key_usage(oid) for oid in forbidden]
-            text = _list_some(names) if names else "none"
+            names = [usages.format_extended_key_usage(oid) for oid in forbidden]
+            text = _format_first_items(names) if names else "none"
             raise ExtendedKeyUsageRefused(
-                f"{_show(certificate)} has the extended key usage {text}, which is not only for encryption. Generate "
-                "a new key and have it certified for encryption only."
+                f"{_describe_certificate(certificate)} has the extended key usage {text}, which is not only for "
+                "encryption. Generate a new key and have it certified for encryption only."
             )
 
 
-def _judge_agreement(certificates: tuple[CertificateFacts, ...], usage: str) -> None:
+def _check_certificates_match_usage(certificates: tuple[CertificateFacts, ...], usage: str) -> None:
     """Refuse a key if one of its certificates or CSRs allows a kind of encryption other than ``usage``."""
     for certificate in certificates:
         # RSA has no key agreement, and EC has no key transport (RFC 3279 section 2.3.1, RFC 8813 section 3).
-        if not certificate.is_for_efs and usage_of(frozenset(certificate.key_usage or ())) != usage:
+        if not certificate.is_for_efs and classify_bits(frozenset(certificate.key_usage or ())) != usage:
             bits = " and ".join(usages.list_key_usage_bits(usage))
             raise UsageConflictRefused(
-                f"{_show(certificate)} allows {_list_some(certificate.key_usage or ())}, but this key is for {usage}, "
-                f"which permits only {bits}. Have the key certified for that, or generate a new key."
+                f"{_describe_certificate(certificate)} allows {_format_first_items(certificate.key_usage or ())}, but "
+                f"this key is for {usage}, which permits only {bits}. Have the key certified for that, or generate a "
+                "new key."
             )
 
 
-def _judge_named(evidence: Evidence) -> None:
+def _check_named_files(evidence: Evidence) -> None:
     """Refuse a key if a certificate file that the user named for it contains nothing for this key."""
-    matching_files = {certificate.source for certificate in evidence.own}
+    matching_files = {certificate.source for certificate in evidence.own_certificates}
     for certificate in evidence.named:
         if certificate.source not in matching_files:
             raise ForeignCertificateRefused(
-                f"certificates: {certificate.source} was given for {_name(evidence)}, but contains a "
-                f"{certificate.kind} for the key {_shorten(certificate.key_id)} and none for this key. List the "
+                f"certificates: {certificate.source} was given for {_describe_key(evidence)}, but contains a "
+                f"{certificate.kind} for the key {_shorten_key_id(certificate.key_id)} and none for this key. List the "
                 "certificates of this key."
             )
 
 
-def _judge_not_readable(evidence: Evidence) -> None:
+def _check_evidence_readable(evidence: Evidence) -> None:
     """Refuse a key if an unreadable file in its directory may be a certificate."""
     if evidence.not_readable:
         raise EvidenceNotReadable(
-            f"{_name(evidence)}: the key's directory contains an unreadable file that may be a certificate that "
-            f"allows signing: {evidence.obstacles}"
+            f"{_describe_key(evidence)}: the key's directory contains an unreadable file that may be a certificate "
+            f"that allows signing: {evidence.unreadable_message}"
         )
 
 
-def _judge_confirmation(evidence: Evidence, certificates: tuple[CertificateFacts, ...]) -> None:
+def _check_usage_confirmed(evidence: Evidence, certificates: tuple[CertificateFacts, ...]) -> None:
     """Refuse a key if nothing confirms its declared usage."""
     if evidence.facts.allows_everything and not any(facts.kind == "certificate" for facts in certificates):
         raise DeclaredUsageOnlyRefused(
-            f"{_name(evidence)}: Windows has marked this key for both signing and encryption, so only a certificate "
-            "can show its usage. Give one that allows encryption only."
+            f"{_describe_key(evidence)}: Windows has marked this key for both signing and encryption, so only a "
+            "certificate can show its usage. Give one that allows encryption only."
         )
     confirmed = (
-        evidence.facts.bound_usage or evidence.receipt_usage or _algorithms.find_usage_of_type(evidence.facts.algorithm)
+        evidence.facts.bound_usage or evidence.receipt_usage or _algorithms.find_only_usage(evidence.facts.algorithm)
     )
     if not (confirmed or certificates or evidence.accept_declared_usage):
         raise DeclaredUsageOnlyRefused(
-            f"{_name(evidence)}: only the declared usage indicates that this key has never signed. Give a certificate "
-            "or CSR for it that allows encryption only, or vouch for it with accept_declared_usage: true."
+            f"{_describe_key(evidence)}: only the declared usage indicates that this key has never signed. Give a "
+            "certificate or CSR for it that allows encryption only, or vouch for it with accept_declared_usage: true."
         )
 
 
-def _show(certificate: CertificateFacts) -> str:
+def _describe_certificate(certificate: CertificateFacts) -> str:
     return f"{certificate.source}: this {certificate.kind} for the key"
 
 
-def _name(evidence: Evidence) -> str:
-    return f"key {_shorten(evidence.facts.key_id)}"
+def _describe_key(evidence: Evidence) -> str:
+    return f"key {_shorten_key_id(evidence.facts.key_id)}"
 
 
-def _shorten(key_id: str) -> str:
+def _shorten_key_id(key_id: str) -> str:
     return key_id[:16]
 
 
-def _list_some(items: tuple[str, ...] | list[str]) -> str:
+def _format_first_items(items: tuple[str, ...] | list[str]) -> str:
     """Join at most three items for a message, since their number comes from an untrusted file."""
     more = f" and {len(items) - 3} more" if len(items) > 3 else ""
     return ", ".join(items[:3]) + more

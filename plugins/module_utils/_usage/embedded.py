@@ -24,13 +24,13 @@ from typing import Union
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
 
-_LONG = rb"\x30(?:\x81.|\x82..|\x83...)"
-_ANY = rb"\x30(?:[\x00-\x7f]|\x81.|\x82..|\x83...)"
+_LONG_SEQUENCE = rb"\x30(?:\x81.|\x82..|\x83...)"
+_ANY_SEQUENCE = rb"\x30(?:[\x00-\x7f]|\x81.|\x82..|\x83...)"
 #: The first fields, inside two SEQUENCEs, of a certificate, a CSR, or a version 1 certificate. The last alternative
 #: also matches a CRL, whose version field is 1.
 _FIRST_FIELDS = rb"(?:\xa0\x03\x02\x01.\x02|\x02\x01\x00\x30|\x02[\x01-\x15].{1,21}?\x30.\x06)"
-_START = re.compile(_LONG + rb"(?=" + _ANY + _FIRST_FIELDS + rb")", re.S)
-_REVOCATION_LIST = re.compile(_LONG + _ANY + rb"\x02\x01\x01\x30", re.S)
+_CERTIFICATE_START = re.compile(_LONG_SEQUENCE + rb"(?=" + _ANY_SEQUENCE + _FIRST_FIELDS + rb")", re.S)
+_REVOCATION_LIST = re.compile(_LONG_SEQUENCE + _ANY_SEQUENCE + rb"\x02\x01\x01\x30", re.S)
 _PKCS12 = re.compile(rb"\x30(?:\x80|\x81.|\x82..|\x83...)\x02\x01\x03\x30", re.S)
 _SIGNED_DATA = re.compile(rb"\x30(?:\x80|\x81.|\x82..|\x83...)\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02", re.S)
 
@@ -39,71 +39,71 @@ _JKS = b"\xfe\xed\xfe\xed"
 _JCEKS = b"\xce\xce\xce\xce"
 
 #: Base64 of a long SEQUENCE, of PEM, or of a Java keystore. It may contain line breaks and quoting characters.
-_ENCODED = re.compile(rb"(?<![A-Za-z0-9+/])(?:MI[A-P]|LS0tLS1CRUdJTi|/u3\+7Q)[A-Za-z0-9+/\s>|\"',#*]{40,}")
+_BASE64_RUN = re.compile(rb"(?<![A-Za-z0-9+/])(?:MI[A-P]|LS0tLS1CRUdJTi|/u3\+7Q)[A-Za-z0-9+/\s>|\"',#*]{40,}")
 _BASE64 = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
-_NO_BASE64 = bytes(set(range(256)) - set(_BASE64))
-_ANNOUNCED = re.compile(rb"BEGIN (?!ATTRIBUTE )(?:[A-Z0-9]+ )?(?:(CERTIFICATE)|PKCS ?#?7|CMS)")
+_NON_BASE64 = bytes(set(range(256)) - set(_BASE64))
+_BEGIN_MARKER = re.compile(rb"BEGIN (?!ATTRIBUTE )(?:[A-Z0-9]+ )?(?:(CERTIFICATE)|PKCS ?#?7|CMS)")
 _BASE64_LINE = re.compile(rb"^[ \t>|\"',#*]*[A-Za-z0-9+/]{16,}[= \t>|\"',#*]*$", re.M)
 _NEXT_MARKER = re.compile(rb"-----(?:BEGIN|END) |\Z")
 #: An ellipsis in an abbreviated example: directly after the base64, or before the block's END line. (A line of dots
 #: also ends a YAML document.)
-_DOTS = rb"[\[(<]?(?:\.\.\.|\xe2\x80\xa6)"
-_LEFT_OUT = re.compile(rb"(?<=[A-Za-z0-9+/])" + _DOTS + rb"|" + _DOTS + rb"[^-]*-----END ")
+_ELLIPSIS = rb"[\[(<]?(?:\.\.\.|\xe2\x80\xa6)"
+_ABBREVIATION = re.compile(rb"(?<=[A-Za-z0-9+/])" + _ELLIPSIS + rb"|" + _ELLIPSIS + rb"[^-]*-----END ")
 #: PEM in base64 in PEM is the deepest nesting in practice.
-_DEEPEST = 3
+_MAX_DEPTH = 3
 #: Per file; one is enough to refuse a key.
-_MOST_DAMAGED = 100
+_MAX_DAMAGED = 100
 
 #: The number of bytes examined to distinguish text from binary files.
-_HEAD = 512
+_HEAD_SIZE = 512
 #: Bytes that an editor may put before DER: byte-order marks, NULs, white space.
-_BEFORE = b"\xef\xbb\xbf\xfe\xff\0 \t\r\n"
+_LEADING_BYTES = b"\xef\xbb\xbf\xfe\xff\0 \t\r\n"
 #: The header and application ID of a vault file (_vault/sqlite.py). SQLite splits long values across pages.
 _SQLITE = b"SQLite format 3\0"
-_VAULT = b"kov1"
-_VAULT_AT = 68
+_VAULT_ID = b"kov1"
+_VAULT_ID_OFFSET = 68
 _WAL = (b"\x37\x7f\x06\x82", b"\x37\x7f\x06\x83")
-_CONTROLS = re.compile(rb"[\x01-\x06\x0e-\x19\x1c-\x1f]")
+_CONTROL_CHARACTERS = re.compile(rb"[\x01-\x06\x0e-\x19\x1c-\x1f]")
 
 
 @dataclass(frozen=True)
 class Damaged:
-    """Unreadable data that may be a certificate; ``what`` describes it for a message."""
+    """Unreadable data that may be a certificate; ``description`` describes it for a message."""
 
-    what: str
+    description: str
 
 
 @dataclass(frozen=True)
-class Locked:
-    """A PKCS#12 file with encrypted parts other than keys, which may be certificates (closed_pkcs12.py)."""
+class EncryptedPkcs12:
+    """A PKCS#12 file with encrypted parts other than keys, which may be certificates (encrypted_pkcs12.py)."""
 
     content: bytes = field(repr=False)
 
 
-Piece = Union[bytes, Damaged, Locked]
+Piece = Union[bytes, Damaged, EncryptedPkcs12]
 
 
-def may_hold(head: bytes) -> bool:
+def may_contain_certificates(head: bytes) -> bool:
     """Return whether a file with these first bytes is text in any encoding, DER, BER or a keystore."""
-    head = head[:_HEAD]
-    start = head.lstrip(_BEFORE)
+    head = head[:_HEAD_SIZE]
+    start = head.lstrip(_LEADING_BYTES)
     if start[:1] == b"\x30" and start[1:2] >= b"\x80":
         return True
-    return head[:4] in (_JKS, _JCEKS) or (bool(head) and _CONTROLS.search(head) is None)
+    return head[:4] in (_JKS, _JCEKS) or (bool(head) and _CONTROL_CHARACTERS.search(head) is None)
 
 
 def find(data: bytes) -> tuple[Piece, ...]:
     """Return each distinct DER certificate and CSR in the data, and each damaged or encrypted part that may be one."""
     # Programs contain PEM header lines, which are not damaged certificates.
-    is_program = not may_hold(data)
+    is_program = not may_contain_certificates(data)
     pieces: dict[Piece, None] = {}
-    for piece in _find(data, 0):
+    for piece in _search(data, 0):
         if not (is_program and isinstance(piece, Damaged)):
             pieces[piece] = None
 
     # Editors end lines with NUL in their swap files.
     if b"\0" in data:
-        for piece in _in_base64(data.replace(b"\0", b"\n"), 0):
+        for piece in _search_base64(data.replace(b"\0", b"\n"), 0):
             pieces[piece] = None
 
     # The controller knows its vault's content. In any other database, a damaged certificate may be this key's.
@@ -116,46 +116,46 @@ def _is_vault(data: bytes) -> bool:
     """Return whether the data is an SQLite vault or its write-ahead log, which has the first page once it grows."""
     if data.startswith(_WAL):
         offset = max(data.find(_SQLITE), 0)
-        header = data[offset : offset + _HEAD]
+        header = data[offset : offset + _HEAD_SIZE]
     else:
-        header = data[:_HEAD].lstrip(_BEFORE)
-    return header.startswith(_SQLITE) and header[_VAULT_AT:].startswith(_VAULT)
+        header = data[:_HEAD_SIZE].lstrip(_LEADING_BYTES)
+    return header.startswith(_SQLITE) and header[_VAULT_ID_OFFSET:].startswith(_VAULT_ID)
 
 
-def _find(data: bytes, depth: int) -> Iterator[Piece]:
+def _search(data: bytes, depth: int) -> Iterator[Piece]:
     """Search the data for certificates as binary and as text. ``depth`` counts the base64 layers already decoded."""
-    yield from _in_bytes(data)
+    yield from _search_binary(data)
 
     # Text in UTF-16 or UTF-32 is the same text with NULs; JSON writes line breaks as \n.
     text = data.replace(b"\0", b"").replace(b"\\r", b"").replace(b"\\n", b"\n").replace(b"\r", b"\n")
-    markers = list(_ANNOUNCED.finditer(text))
+    markers = list(_BEGIN_MARKER.finditer(text))
     # Each block ends at the next BEGIN line. The first block is the text before any.
     boundaries = [marker.start() for marker in markers]
     boundaries.append(len(text))
-    yield from _in_base64(text[: boundaries[0]], depth)
+    yield from _search_base64(text[: boundaries[0]], depth)
 
     for marker, end in zip(markers, boundaries[1:]):
         block = text[marker.start() : end]
-        certificates = list(_in_base64(block, depth))
+        certificates = list(_search_base64(block, depth))
         yield from certificates
         if not certificates and _is_damaged(block, is_certificate=marker.group(1) is not None):
             yield Damaged("it contains an unreadable PEM certificate")
 
 
-def _in_base64(text: bytes, depth: int) -> Iterator[Piece]:
+def _search_base64(text: bytes, depth: int) -> Iterator[Piece]:
     """Decode each run of base64 in the text, and search it for certificates."""
-    if depth >= _DEEPEST:
+    if depth >= _MAX_DEPTH:
         return
-    for run in _ENCODED.finditer(text):
-        is_abbreviated = _LEFT_OUT.match(text, run.end()) is not None
-        for piece in _find(_decode(run.group()), depth + 1):
+    for run in _BASE64_RUN.finditer(text):
+        is_abbreviated = _ABBREVIATION.match(text, run.end()) is not None
+        for piece in _search(_decode_base64(run.group()), depth + 1):
             if not (is_abbreviated and isinstance(piece, Damaged)):
                 yield piece
 
 
-def _decode(text: bytes) -> bytes:
+def _decode_base64(text: bytes) -> bytes:
     """Decode base64 that may be truncated or contain other characters."""
-    digits = text.translate(None, _NO_BASE64)
+    digits = text.translate(None, _NON_BASE64)
     if len(digits) % 4 == 1:
         digits = digits[:-1]
     return base64.b64decode(digits + b"==")
@@ -173,25 +173,25 @@ def _is_damaged(block: bytes, is_certificate: bool) -> bool:
     start = line_end + 1
     end = _NEXT_MARKER.search(block, start)
     body = block[start : end.end() if end else None]
-    if _LEFT_OUT.search(body) or not _BASE64_LINE.search(body):
+    if _ABBREVIATION.search(body) or not _BASE64_LINE.search(body):
         return False
-    return is_certificate or not _ENCODED.search(body)
+    return is_certificate or not _BASE64_RUN.search(body)
 
 
-def _in_bytes(data: bytes) -> Iterator[Piece]:
+def _search_binary(data: bytes) -> Iterator[Piece]:
     """Search binary data for DER certificates and CSRs, and report damaged ones and damaged containers."""
-    start = data.lstrip(_BEFORE)
+    start = data.lstrip(_LEADING_BYTES)
     if _PKCS12.match(start):
-        yield from _in_pkcs12(start)
+        yield from _search_pkcs12(start)
         return
-    if data[:4] == _JKS and _is_cut_off(data):
+    if data[:4] == _JKS and _is_truncated_keystore(data):
         yield Damaged("it is a truncated Java keystore")
-    if _SIGNED_DATA.match(start) and not _is_whole(start):
+    if _SIGNED_DATA.match(start) and not _is_valid_ber(start):
         yield Damaged("it is a truncated or damaged PKCS#7 file")
 
     offset = 0
     damaged = 0
-    while match := _START.search(data, offset):
+    while match := _CERTIFICATE_START.search(data, offset):
         try:
             encoded = der.read_first(data, match.start()).whole
             certificate_parts.read(encoded, tolerant=True)
@@ -200,21 +200,21 @@ def _in_bytes(data: bytes) -> Iterator[Piece]:
         except FormatError:
             offset = match.end()
             damaged += 1
-            if damaged > _MOST_DAMAGED:
+            if damaged > _MAX_DAMAGED:
                 yield Damaged("it contains too many damaged certificates")
                 return
             if _REVOCATION_LIST.match(data, match.start()) is None:
                 yield Damaged("it contains a damaged certificate or CSR")
 
 
-def _is_cut_off(data: bytes) -> bool:
+def _is_truncated_keystore(data: bytes) -> bool:
     # Imported lazily: few key directories have a Java keystore.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import keystore
 
-    return not keystore.read(data).whole
+    return not keystore.read(data).is_complete
 
 
-def _is_whole(data: bytes) -> bool:
+def _is_valid_ber(data: bytes) -> bool:
     # Imported lazily: few key directories have a PKCS#7 file.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber
 
@@ -225,7 +225,7 @@ def _is_whole(data: bytes) -> bool:
     return True
 
 
-def _in_pkcs12(data: bytes) -> Iterator[Piece]:
+def _search_pkcs12(data: bytes) -> Iterator[Piece]:
     # Imported lazily: few key directories have a PKCS#12 file.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
 
@@ -235,5 +235,5 @@ def _in_pkcs12(data: bytes) -> Iterator[Piece]:
         yield Damaged("it is a damaged PKCS#12 file")
         return
     yield from contents.certificates
-    if contents.closed_rows:
-        yield Locked(data)
+    if contents.undecrypted_sizes:
+        yield EncryptedPkcs12(data)

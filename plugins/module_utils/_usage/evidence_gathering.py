@@ -25,24 +25,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import iden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     certificate_reading,
-    folder_certificates,
-    reading,
+    directory_certificates,
     ssh,
+    untrusted_files,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import (
     CertificateFacts,
     Evidence,
-    Obstacle,
+    UnreadableEvidence,
 )
 
 
 @dataclass(frozen=True)
-class Subject:
+class KeyToExamine:
     """A key for which evidence is gathered.
 
     Attributes:
         path: The absolute path of the key file as the user wrote it; empty for a key on a token.
-        named: The certificates that the user names, from ``read_named``.
+        named: The certificates that the user names, from ``read_named_certificates``.
         accept_declared_usage: Whether the user vouches for the declared usage of a key that was not generated here.
     """
 
@@ -54,7 +54,7 @@ class Subject:
 
 
 @dataclass(frozen=True)
-class Gathered:
+class GatheredEvidence:
     """The evidence and this host's receipt for each key, in the order of the keys.
 
     Attributes:
@@ -66,7 +66,7 @@ class Gathered:
     not_looked_at: tuple[str, ...] = ()
 
 
-def read_named(paths: Sequence[str]) -> tuple[CertificateFacts, ...]:
+def read_named_certificates(paths: Sequence[str]) -> tuple[CertificateFacts, ...]:
     """Return the certificates and CSRs in the files that the user names for one key.
 
     Raises:
@@ -75,65 +75,67 @@ def read_named(paths: Sequence[str]) -> tuple[CertificateFacts, ...]:
     """
     certificates: list[CertificateFacts] = []
     for path in paths:
-        content = safe_files.read_file(path, reading.MAX_SIZE, follow_links=True)
+        content = safe_files.read_file(path, untrusted_files.MAX_SIZE, follow_links=True)
         certificates += certificate_reading.parse(content, path)
     return tuple(certificates)
 
 
 def gather(
-    subjects: Sequence[Subject],
+    subjects: Sequence[KeyToExamine],
     state_dir: str,
     search: Iterable[str] = (),
-    places: ssh.SshPlaces | None = None,
-    findings: folder_certificates.Findings | None = None,
-) -> Gathered:
+    ssh_paths: ssh.SshPaths | None = None,
+    findings: directory_certificates.Findings | None = None,
+) -> GatheredEvidence:
     """Collect the certificates, CSRs, SSH files and receipts that show how each key has been used.
 
     Args:
         subjects: The keys.
         state_dir: The directory with this host's receipts.
         search: Additional directories to search recursively for certificates.
-        places: The SSH files to read; None for the defaults.
+        ssh_paths: The SSH files to read; None for the defaults.
         findings: The result of the caller's own search, which also counts as evidence.
 
     Raises:
         FileError: A file of ``places.extra`` or the state directory cannot be read.
     """
     if not subjects:
-        return Gathered(())
-    findings = findings or folder_certificates.Findings()
-    places = places or ssh.SshPlaces()
+        return GatheredEvidence(())
+    findings = findings or directory_certificates.Findings()
+    ssh_paths = ssh_paths or ssh.SshPaths()
     problems: list[str] = []
 
     real_paths: dict[str, str] = {}
-    directories_per_key = [_list_folders(subject, real_paths) for subject in subjects]
+    directories_per_key = [_list_key_directories(subject, real_paths) for subject in subjects]
     directories = list(dict.fromkeys(chain.from_iterable(directories_per_key)))
-    unread = [directory for directory in directories if directory not in findings.read_folders]
-    exported = _read_exported(state_dir, problems)
-    nearby = folder_certificates.search(search, own=unread, exported=exported, opened=findings.opened)
+    unread = [directory for directory in directories if directory not in findings.searched_directories]
+    exported = _read_exported_digests(state_dir, problems)
+    nearby = directory_certificates.search(
+        search, key_directories=unread, exported=exported, known_pkcs12_digests=findings.opened
+    )
 
-    ssh_keys = ssh.collect(places, directories)
-    ssh_directories = {directory for directory in directories if ssh.is_own_folder(directory, places)}
+    ssh_keys = ssh.collect(ssh_paths, directories)
+    ssh_directories = {directory for directory in directories if ssh.is_ssh_directory(directory, ssh_paths)}
 
-    by_secret = _sort_by_key(nearby.certificates + findings.certificates)
-    obstacles = nearby.obstacles + ssh_keys.obstacles
+    by_secret = _group_by_key(nearby.certificates + findings.certificates)
+    obstacles = nearby.unreadable + ssh_keys.unreadable
     problems += nearby.not_looked_at
     problems += ssh_keys.not_looked_at
     receipts = tuple(_read_receipt(state_dir, subject, problems) for subject in subjects)
 
     results = []
     for subject, receipt, key_directories in zip(subjects, receipts, directories_per_key):
-        evidence = _make_evidence(subject, receipt, by_secret)
-        ssh_uses = ssh_keys.places.get(identity.secret_id(subject.facts.public_key), ())
+        evidence = _build_evidence(subject, receipt, by_secret)
+        ssh_uses = ssh_keys.paths.get(identity.secret_id(subject.facts.public_key), ())
         for directory in key_directories:
             if directory in ssh_directories:
-                ssh_uses += (reading.show(directory),)
-        not_readable = _explain_not_readable(key_directories, obstacles)
+                ssh_uses += (untrusted_files.format_path(directory),)
+        not_readable = _select_unreadable(key_directories, obstacles)
         results.append(replace(evidence, ssh_uses=ssh_uses, not_readable=not_readable))
-    return Gathered(tuple(results), receipts, tuple(dict.fromkeys(problems)))
+    return GatheredEvidence(tuple(results), receipts, tuple(dict.fromkeys(problems)))
 
 
-def _read_exported(state_dir: str, problems: list[str]) -> Iterator[str]:
+def _read_exported_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
     """Yield the SHA-256 of every file that this host is known to have exported."""
     # Imported lazily: only needed for a PKCS#12 file whose certificates stay encrypted.
     from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports
@@ -141,7 +143,7 @@ def _read_exported(state_dir: str, problems: list[str]) -> Iterator[str]:
     yield from _exports.read_digests(state_dir, problems)
 
 
-def _read_receipt(state_dir: str, subject: Subject, problems: list[str]) -> Receipt | None:
+def _read_receipt(state_dir: str, subject: KeyToExamine, problems: list[str]) -> Receipt | None:
     """Return the key's archive receipt. A damaged one is reported and ignored, so that archiving again repairs it."""
     try:
         return _receipts.read_receipt(state_dir, subject.facts.key_id)
@@ -150,7 +152,7 @@ def _read_receipt(state_dir: str, subject: Subject, problems: list[str]) -> Rece
         return None
 
 
-def _list_folders(subject: Subject, real_paths: dict[str, str]) -> list[str]:
+def _list_key_directories(subject: KeyToExamine, real_paths: dict[str, str]) -> list[str]:
     """Return a key file's directory as written and with links resolved. ``real_paths`` caches resolved directories."""
     if not subject.path:
         return []
@@ -168,7 +170,7 @@ def _list_folders(subject: Subject, real_paths: dict[str, str]) -> list[str]:
     return [directory, resolved]
 
 
-def _sort_by_key(certificates: Iterable[CertificateFacts]) -> dict[str, dict[bytes, CertificateFacts]]:
+def _group_by_key(certificates: Iterable[CertificateFacts]) -> dict[str, dict[bytes, CertificateFacts]]:
     """Group certificates by private key (``secret_id``), then by DER, and keep the first copy of each."""
     by_secret: dict[str, dict[bytes, CertificateFacts]] = {}
     for certificate in certificates:
@@ -177,8 +179,8 @@ def _sort_by_key(certificates: Iterable[CertificateFacts]) -> dict[str, dict[byt
     return by_secret
 
 
-def _make_evidence(
-    subject: Subject, receipt: Receipt | None, by_secret: dict[str, dict[bytes, CertificateFacts]]
+def _build_evidence(
+    subject: KeyToExamine, receipt: Receipt | None, by_secret: dict[str, dict[bytes, CertificateFacts]]
 ) -> Evidence:
     """Combine a key's declaration, receipt and certificates into its usage evidence."""
     found = by_secret.get(identity.secret_id(subject.facts.public_key), {})
@@ -193,9 +195,11 @@ def _make_evidence(
     )
 
 
-def _explain_not_readable(directories: Sequence[str], obstacles: Sequence[Obstacle]) -> tuple[Obstacle, ...]:
+def _select_unreadable(
+    directories: Sequence[str], obstacles: Sequence[UnreadableEvidence]
+) -> tuple[UnreadableEvidence, ...]:
     """Return the unreadable files that are in the given directories."""
     if not obstacles:
         return ()
     real_paths = {os.path.realpath(directory) for directory in directories}
-    return tuple(obstacle for obstacle in obstacles if obstacle.folder in real_paths)
+    return tuple(obstacle for obstacle in obstacles if obstacle.directory in real_paths)

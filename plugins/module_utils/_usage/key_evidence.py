@@ -36,14 +36,14 @@ class CertificateFacts:
     is_authority: bool = False
 
     @property
-    def has_secret(self) -> bool:
+    def has_challenge_password(self) -> bool:
         """Whether this is a CSR with a challenge password."""
-        return self.kind != "certificate" and challenge_passwords.is_in(self.der)
+        return self.kind != "certificate" and challenge_passwords.occurs_in(self.der)
 
     @property
     def public_der(self) -> bytes:
         """The DER without any challenge password, which may leave the host."""
-        return challenge_passwords.remove(self.der) if self.has_secret else self.der
+        return challenge_passwords.remove(self.der) if self.has_challenge_password else self.der
 
     @property
     def is_for_efs(self) -> bool:
@@ -53,26 +53,28 @@ class CertificateFacts:
 
 
 #: Remedies for an unreadable file in a key's directory that may be its certificate.
-AS_ROOT = "Archive as root (become: true), or move the file to another directory if it does not belong to this key."
-MEND = (
+RUN_AS_ROOT_REMEDY = (
+    "Archive as root (become: true), or move the file to another directory if it does not belong to this key."
+)
+REPAIR_REMEDY = (
     "Repair the file, or move it to another directory if it is obsolete or does not belong to this key. Do not delete "
     "it if it may be the only copy of a key."
 )
 
 
 @dataclass(frozen=True)
-class Obstacle:
+class UnreadableEvidence:
     """An unreadable item in a key's directory that may be its certificate.
 
     Attributes:
-        folder: The real path of the directory.
+        directory: The real path of the directory.
         text: The item's path and the reason why it is unreadable.
         remedy: A sentence of advice for the user.
     """
 
-    folder: str
+    directory: str
     text: str
-    remedy: str = MEND
+    remedy: str = REPAIR_REMEDY
 
 
 @dataclass(frozen=True)
@@ -94,17 +96,17 @@ class Evidence:
     named: tuple[CertificateFacts, ...] = ()
     nearby: tuple[CertificateFacts, ...] = ()
     ssh_uses: tuple[str, ...] = ()
-    not_readable: tuple[Obstacle, ...] = ()
+    not_readable: tuple[UnreadableEvidence, ...] = ()
     accept_declared_usage: bool = False
 
     @property
-    def own(self) -> tuple[CertificateFacts, ...]:
+    def own_certificates(self) -> tuple[CertificateFacts, ...]:
         """The certificates and CSRs for this key."""
         secret_id = identity.secret_id(self.facts.public_key)
         return tuple(certificate for certificate in self.named + self.nearby if certificate.secret_id == secret_id)
 
     @property
-    def obstacles(self) -> str:
+    def unreadable_message(self) -> str:
         """The first three unreadable files and their remedies, as the end of a message."""
         first = self.not_readable[:3]
         more = f" and {len(self.not_readable) - 3} more" if len(self.not_readable) > 3 else ""

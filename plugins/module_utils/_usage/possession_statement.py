@@ -20,10 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
     TokenMisbehaved,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import foreign_request, request_profiles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr
 
 try:
     from cryptography import x509
@@ -31,7 +31,7 @@ try:
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric import ec, padding
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: id-at-statementOfPossession (RFC 9883, section 3).
 _ATTRIBUTE = "1.3.6.1.4.1.22112.2.1"
@@ -69,7 +69,7 @@ class Statement:
         """The name of the signature's hash, or None for Ed25519."""
         return _algorithms.choose_signature_hash(self.algorithm)
 
-    def wanted(self, content: request_profiles.Content) -> request_profiles.Content:
+    def adapt_content(self, content: csr_profiles.Content) -> csr_profiles.Content:
         """Return the CSR content with the signer's hash; raise OptionError unless it has the signer's subject."""
         subject = x509.load_der_x509_certificate(self.certificate).subject
         if content.subject != subject:
@@ -79,41 +79,41 @@ class Statement:
             )
         return dataclasses.replace(content, signature_hash=self.hash_name)
 
-    def write(self, content: request_profiles.Content, public_key: bytes) -> bytes:
+    def write(self, content: csr_profiles.Content, public_key: bytes) -> bytes:
         """Return a PEM CSR with a statement of possession (RFC 9883).
 
         Args:
             content: The result of ``wanted``.
             public_key: The DER SubjectPublicKeyInfo of the key that cannot sign.
         """
-        version, subject, _throwaway_key, attributes = foreign_request.make_pattern(content)
+        version, subject, _throwaway_key, attributes = external_csr.build_template(content)
         encoded = [attribute.whole for attribute in attributes.children()]
-        encoded.append(self._make_attribute())
+        encoded.append(self._build_attribute())
         encoded.sort()  # DER sorts a SET OF
         info = der.write(der.SEQUENCE, version.whole, subject.whole, public_key, der.write(_ATTRIBUTES_TAG, *encoded))
 
         signature = der.write(der.BIT_STRING, b"\0", self.signer.sign(info, self.hash_name))
-        identifier = foreign_request.encode_identifier(self.algorithm, self.hash_name)
+        identifier = external_csr.encode_signature_algorithm(self.algorithm, self.hash_name)
         csr_pem = pem.write("CERTIFICATE REQUEST", der.write(der.SEQUENCE, info, identifier, signature))
         if self.read(csr_pem) != content:
             raise TokenMisbehaved("the signature over the CSR does not verify")
         return csr_pem
 
-    def read(self, data: bytes) -> request_profiles.Content | None:
+    def read(self, data: bytes) -> csr_profiles.Content | None:
         """Return the content of a PEM CSR, or None unless this signer signed it and it names this certificate.
 
         Raises:
             FormatError: The data is not a PEM CSR.
         """
-        csr = request_profiles.load(data)
+        csr = csr_profiles.load(data)
         try:
             info, identifier, signature = der.read_sequence(csr.public_bytes(serialization.Encoding.DER))
             attributes = info.children()[3].expect(_ATTRIBUTES_TAG).children()
-            if identifier.whole != foreign_request.encode_identifier(self.algorithm, self.hash_name):
+            if identifier.whole != external_csr.encode_signature_algorithm(self.algorithm, self.hash_name):
                 return None
-            self._verify(signature.bits(), info.whole)
-            has_statement = self._make_attribute() in [attribute.whole for attribute in attributes]
-            content = request_profiles.content_of(csr)
+            self._verify_signature(signature.bits(), info.whole)
+            has_statement = self._build_attribute() in [attribute.whole for attribute in attributes]
+            content = csr_profiles.extract_content(csr)
         except (FormatError, InvalidSignature, IndexError, ValueError, UnsupportedAlgorithm):
             return None
 
@@ -123,7 +123,7 @@ class Statement:
             return None
         return content
 
-    def _make_attribute(self) -> bytes:
+    def _build_attribute(self) -> bytes:
         """Return the DER attribute statementOfPossession for the signer's certificate."""
         fields = der.read_sequence(self.certificate)[0].children()
         if fields[0].tag == 0xA0:  # the optional version (RFC 5280 section 4.1)
@@ -134,23 +134,23 @@ class Statement:
         statement = der.write(der.SEQUENCE, signer, self.certificate)
         return der.write(der.SEQUENCE, der.oid(_ATTRIBUTE), der.write(der.SET, statement))
 
-    def _verify(self, signature: bytes, message: bytes) -> None:
+    def _verify_signature(self, signature: bytes, message: bytes) -> None:
         key = self.signer.public_key
         if self.hash_name is None:
             key.verify(signature, message)
         elif _algorithms.find_signature_scheme(key, "Public") == _algorithms.RSA_SIGNATURE:
-            key.verify(signature, message, padding.PKCS1v15(), request_profiles.hash_object(self.hash_name))
+            key.verify(signature, message, padding.PKCS1v15(), csr_profiles.get_hash_algorithm(self.hash_name))
         else:
-            key.verify(signature, message, ec.ECDSA(request_profiles.hash_object(self.hash_name)))
+            key.verify(signature, message, ec.ECDSA(csr_profiles.get_hash_algorithm(self.hash_name)))
 
 
-def signer_of(private_key: Any) -> Signer:
+def build_signer(private_key: Any) -> Signer:
     """Wrap a private key object of cryptography as a ``Signer``."""
 
     def sign(message: bytes, hash_name: str | None) -> bytes:
         if hash_name is None:
             return bytes(private_key.sign(message))
-        digest = request_profiles.hash_object(hash_name)
+        digest = csr_profiles.get_hash_algorithm(hash_name)
         if _algorithms.find_signature_scheme(private_key, "Private") == _algorithms.RSA_SIGNATURE:
             return bytes(private_key.sign(message, padding.PKCS1v15(), digest))
         return bytes(private_key.sign(message, ec.ECDSA(digest)))
@@ -173,7 +173,7 @@ def read_statement(signer: Signer, certificate_pem: bytes) -> Statement:
         raise OptionError("key: this type of key cannot sign statements; use RSA, P-256, P-384, P-521 or Ed25519")
     public_key = _encode_public_key(signer.public_key)
     der_certificate = certificate.public_bytes(serialization.Encoding.DER)
-    if public_key != identity.make_canonical(identity.public_key_of_certificate(der_certificate)):
+    if public_key != identity.canonicalize(identity.public_key_of_certificate(der_certificate)):
         raise OptionError("certificate: it does not match the signing key")
     try:
         usage: Any = certificate.extensions.get_extension_for_class(x509.KeyUsage).value
@@ -181,7 +181,7 @@ def read_statement(signer: Signer, certificate_pem: bytes) -> Statement:
             raise OptionError("certificate: its key usage does not allow signatures (digitalSignature)")
     except x509.ExtensionNotFound:
         pass  # without a key usage, the certificate does not limit the key
-    return Statement(signer, der_certificate, identity.algorithm_of(identity.make_canonical(public_key)))
+    return Statement(signer, der_certificate, identity.read_algorithm_name(identity.canonicalize(public_key)))
 
 
 def _encode_public_key(public_key: Any) -> bytes:

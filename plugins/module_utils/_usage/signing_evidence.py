@@ -38,9 +38,9 @@ def check(evidence: Evidence, usage: str, name: str) -> None:
     if evidence.not_readable:
         raise EvidenceNotReadable(
             f"{name}: the key's directory contains an unreadable file that may be a certificate that allows other "
-            f"uses: {evidence.obstacles}"
+            f"uses: {evidence.unreadable_message}"
         )
-    if not (evidence.facts.bound_usage or evidence.own or evidence.accept_declared_usage):
+    if not (evidence.facts.bound_usage or evidence.own_certificates or evidence.accept_declared_usage):
         raise DeclaredUsageOnlyRefused(
             f"{name}: only the task states that its usage is {usage}. Give a certificate for it that allows nothing "
             "else, or vouch for it with accept_declared_usage: true"
@@ -58,7 +58,7 @@ def find_explicit_usage(evidence: Evidence) -> str | None:
         return facts.bound_usage
 
     bits: set[str] = set()
-    for certificate in evidence.own:
+    for certificate in evidence.own_certificates:
         bits.update(certificate.key_usage or ())
     for usage in ("certificate_signing", "signature"):
         if bits.intersection(USAGE_BITS[usage]):
@@ -82,13 +82,13 @@ def _find_conflicts(evidence: Evidence, usage: str) -> Iterator[str]:
             yield f"{source} says {stated_usage}"
     if evidence.ssh_uses and usage != "authentication":
         yield f"it appears in {evidence.ssh_uses[0]}, so it authenticates"
-    for certificate in evidence.own:
+    for certificate in evidence.own_certificates:
         source = f"{certificate.source}: this {certificate.kind} for it"
-        for text in _find_beyond(certificate, usage):
+        for text in _find_excess_usages(certificate, usage):
             yield f"{source} {text}"
 
 
-def _find_beyond(certificate: CertificateFacts, usage: str) -> Iterator[str]:
+def _find_excess_usages(certificate: CertificateFacts, usage: str) -> Iterator[str]:
     """Yield a message for each way in which a certificate or CSR allows more than the usage."""
     if not certificate.key_usage:
         yield "has no readable key usage, which allows everything"
@@ -99,6 +99,6 @@ def _find_beyond(certificate: CertificateFacts, usage: str) -> Iterator[str]:
     if certificate.extended_key_usage is None:
         return
     allowed = {usages.EXTENDED_KEY_USAGES[name] for name in usages.ALLOWED_EXTENDED_KEY_USAGES[usage]}
-    purposes = [usages.name_extended_key_usage(oid) for oid in certificate.extended_key_usage if oid not in allowed]
+    purposes = [usages.format_extended_key_usage(oid) for oid in certificate.extended_key_usage if oid not in allowed]
     if purposes or not certificate.extended_key_usage:
         yield f"has the extended key usage {', '.join(purposes[:3]) or 'none'}"

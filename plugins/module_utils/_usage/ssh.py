@@ -29,8 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import reading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Obstacle
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import UnreadableEvidence
 
 MAX_SIZE = 1 << 20
 MAX_ACCOUNTS = 20_000
@@ -41,26 +41,26 @@ _PATTERN_LINE = re.compile(rb"^[ \t]*AuthorizedKeysFile[ \t=]+([^\r\n]+)", re.I 
 _BLOB = re.compile(rb"(?<![A-Za-z0-9+/])AAAA[A-Za-z0-9+/]{16,32768}={0,2}")
 
 #: Key types that can also encrypt. A line that names one but contains no key is damaged.
-_NAMED = re.compile(rb"ssh-rsa|ecdsa-sha2-|BEGIN SSH2 PUBLIC KEY")
+_ENCRYPTING_KEY_TYPE = re.compile(rb"ssh-rsa|ecdsa-sha2-|BEGIN SSH2 PUBLIC KEY")
 #: RFC 4716, which ``ssh-keygen -e`` and PuTTY write, breaks the lines of a key.
-_BROKEN_LINE = re.compile(rb"(?<=[A-Za-z0-9+/]{60})[\s>]+(?=[A-Za-z0-9+/=])")
+_LINE_BREAK = re.compile(rb"(?<=[A-Za-z0-9+/]{60})[\s>]+(?=[A-Za-z0-9+/=])")
 
 #: The start of a DSA blob in base64. Such keys have no key ID here, and cannot encrypt.
 _DSA = b"AAAAB3NzaC1kc3"
 
 
 @dataclass(frozen=True)
-class SshPlaces:
+class SshPaths:
     """The paths to search for SSH keys.
 
     Attributes:
         accounts: This host's accounts, in passwd(5) format.
-        folder: The directory of sshd's configuration and host keys.
+        directory: The directory of sshd's configuration and host keys.
         extra: Additional files in authorized_keys format (the option ``authorized_keys``).
     """
 
     accounts: str = "/etc/passwd"
-    folder: str = "/etc/ssh"
+    directory: str = "/etc/ssh"
     extra: tuple[str, ...] = ()
 
 
@@ -69,25 +69,25 @@ class SshKeys:
     """The SSH public keys that were found.
 
     Attributes:
-        places: The paths that list each key, by ``identity.secret_id``.
+        paths: The paths that list each key, by ``identity.secret_id``.
         not_looked_at: A message for each existing file or directory that could not be read.
-        obstacles: The damaged public key files in the keys' directories.
+        unreadable: The damaged public key files in the keys' directories.
     """
 
-    places: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    paths: dict[str, tuple[str, ...]] = field(default_factory=dict)
     not_looked_at: tuple[str, ...] = ()
-    obstacles: tuple[Obstacle, ...] = ()
+    unreadable: tuple[UnreadableEvidence, ...] = ()
 
 
-def is_own_folder(directory: str, ssh_paths: SshPlaces) -> bool:
+def is_ssh_directory(directory: str, ssh_paths: SshPaths) -> bool:
     """Return whether a directory is, or is under, a ``.ssh`` directory or sshd's configuration directory."""
     if ".ssh" in os.path.normpath(directory).split(os.sep):
         return True
-    roots = (os.path.normpath(ssh_paths.folder) + os.sep, os.path.realpath(ssh_paths.folder) + os.sep)
+    roots = (os.path.normpath(ssh_paths.directory) + os.sep, os.path.realpath(ssh_paths.directory) + os.sep)
     return (directory + os.sep).startswith(roots)
 
 
-def collect(ssh_paths: SshPlaces, key_directories: Iterable[str] = ()) -> SshKeys:
+def collect(ssh_paths: SshPaths, key_directories: Iterable[str] = ()) -> SshKeys:
     """Read this host's SSH public keys, and the ``.pub`` and ``authorized_keys`` files in the key directories.
 
     Raises:
@@ -96,29 +96,29 @@ def collect(ssh_paths: SshPlaces, key_directories: Iterable[str] = ()) -> SshKey
     problems: list[str] = []
     files = [(path, safe_files.read_file(path, MAX_SIZE, follow_links=True)) for path in ssh_paths.extra]
     nearby = _list_nearby_files(key_directories, problems)
-    paths = _list_server_files(ssh_paths.folder, problems)
+    paths = _list_server_files(ssh_paths.directory, problems)
     paths += _list_account_files(ssh_paths, problems)
     paths += nearby
-    files += reading.read_present(dict.fromkeys(paths), MAX_SIZE, problems)
+    files += untrusted_files.read_existing_files(dict.fromkeys(paths), MAX_SIZE, problems)
 
     found: dict[str, list[str]] = {}
-    obstacles: list[Obstacle] = []
+    obstacles: list[UnreadableEvidence] = []
     for path, data in files:
         for public_key in dict.fromkeys(_read_public_keys(data)):
             if public_key is not None:
-                found.setdefault(identity.secret_id(public_key), []).append(reading.show(path))
+                found.setdefault(identity.secret_id(public_key), []).append(untrusted_files.format_path(path))
             elif path in nearby:
-                text = f"{reading.show(path)}: not looked at, an SSH public key in it is damaged"
-                obstacles.append(Obstacle(os.path.dirname(path), text))
+                text = f"{untrusted_files.format_path(path)}: not looked at, an SSH public key in it is damaged"
+                obstacles.append(UnreadableEvidence(os.path.dirname(path), text))
                 problems.append(text)
 
     by_secret = {secret_id: tuple(key_paths) for secret_id, key_paths in found.items()}
     return SshKeys(by_secret, tuple(dict.fromkeys(problems)), tuple(obstacles))
 
 
-def list_authorized_files(ssh_paths: SshPlaces, problems: list[str]) -> list[str]:
+def list_authorized_files(ssh_paths: SshPaths, problems: list[str]) -> list[str]:
     """Return the paths, existing or not, where sshd reads authorized keys. Add read errors to ``problems``."""
-    paths = [path for path in _list_server_files(ssh_paths.folder, problems) if not path.endswith(".pub")]
+    paths = [path for path in _list_server_files(ssh_paths.directory, problems) if not path.endswith(".pub")]
     paths += _list_account_files(ssh_paths, problems)
     return list(dict.fromkeys(paths))
 
@@ -136,7 +136,7 @@ def _read_public_keys(data: bytes) -> Iterator[bytes | None]:
     """Yield each SSH public key as a canonical DER SubjectPublicKeyInfo, and None for a damaged RSA or EC key."""
     text = data.replace(b"\0", b"")  # converts UTF-16
     if b"BEGIN SSH2 PUBLIC KEY" in text:
-        text = _BROKEN_LINE.sub(b"", text)
+        text = _LINE_BREAK.sub(b"", text)
 
     for line in text.splitlines():
         if line.lstrip().startswith(b"#"):
@@ -147,7 +147,7 @@ def _read_public_keys(data: bytes) -> Iterator[bytes | None]:
             if public_key is not None:
                 has_key = True
                 yield public_key
-        if not has_key and _NAMED.search(line):
+        if not has_key and _ENCRYPTING_KEY_TYPE.search(line):
             yield None
 
 
@@ -156,7 +156,7 @@ def _read_blob(text: bytes) -> bytes | None:
     if text.startswith(_DSA):
         return None
     try:
-        return identity.make_canonical(openssh.read_public_key(base64.b64decode(text, validate=True)))
+        return identity.canonicalize(openssh.read_public_key(base64.b64decode(text, validate=True)))
     except (ValueError, binascii.Error, FormatError):
         return None
 
@@ -165,7 +165,7 @@ def _list_nearby_files(directories: Iterable[str], problems: list[str]) -> list[
     """Return the ``.pub`` and ``authorized_keys`` files in the directories."""
     paths = []
     for directory in dict.fromkeys(os.path.realpath(path) for path in directories):
-        for name in reading.names(directory, problems):
+        for name in untrusted_files.list_directory(directory, problems):
             if ".pub" in name or "authorized_keys" in name:
                 paths.append(os.path.join(directory, name))
     return paths
@@ -174,35 +174,35 @@ def _list_nearby_files(directories: Iterable[str], problems: list[str]) -> list[
 def _list_server_files(directory: str, problems: list[str]) -> list[str]:
     """Return the public host keys and ``authorized_keys`` files in sshd's configuration directory."""
     paths = []
-    for name in reading.names(directory, problems):
+    for name in untrusted_files.list_directory(directory, problems):
         path = os.path.join(directory, name)
         if fnmatch.fnmatchcase(name, "ssh_host_*.pub"):
             paths.append(path)
         elif name.startswith("authorized_keys"):
             if os.path.isdir(path):
-                paths += [os.path.join(path, entry) for entry in reading.names(path, problems)]
+                paths += [os.path.join(path, entry) for entry in untrusted_files.list_directory(path, problems)]
             else:
                 paths.append(path)
     return paths
 
 
-def _list_account_files(ssh_paths: SshPlaces, problems: list[str]) -> list[str]:
+def _list_account_files(ssh_paths: SshPaths, problems: list[str]) -> list[str]:
     """Return the possible ``authorized_keys`` paths of every account with a home directory."""
-    patterns = _read_patterns(ssh_paths.folder, problems)
+    patterns = _read_patterns(ssh_paths.directory, problems)
     accounts = []
-    for _path, data in reading.read_present([ssh_paths.accounts], 1 << 24, problems):
+    for _path, data in untrusted_files.read_existing_files([ssh_paths.accounts], 1 << 24, problems):
         for line in data.splitlines():
             fields = line.split(b":")
             if len(fields) == 7 and fields[5].startswith(b"/"):
                 accounts.append(fields)
     if len(accounts) > MAX_ACCOUNTS:
-        source = reading.show(ssh_paths.accounts)
+        source = untrusted_files.format_path(ssh_paths.accounts)
         problems.append(f"{source}: only the first {MAX_ACCOUNTS} of {len(accounts)} accounts were looked at")
 
     paths = []
     for account in accounts[:MAX_ACCOUNTS]:
         for pattern in patterns:
-            paths.append(_expand(pattern, account))
+            paths.append(_expand_pattern(pattern, account))
     return paths
 
 
@@ -210,19 +210,19 @@ def _read_patterns(directory: str, problems: list[str]) -> list[str]:
     """Return the default AuthorizedKeysFile patterns and all in sshd_config and sshd_config.d, in Match blocks too."""
     paths = [os.path.join(directory, "sshd_config")]
     drop_in_directory = os.path.join(directory, "sshd_config.d")
-    for name in reading.names(drop_in_directory, problems):
+    for name in untrusted_files.list_directory(drop_in_directory, problems):
         if name.endswith(".conf"):
             paths.append(os.path.join(drop_in_directory, name))
 
     patterns = list(_DEFAULT_PATTERNS)
-    for _path, data in reading.read_present(paths, MAX_SIZE, problems):
+    for _path, data in untrusted_files.read_existing_files(paths, MAX_SIZE, problems):
         for match in _PATTERN_LINE.finditer(data):
             arguments = match.group(1).split(b"#")[0].split()
             patterns += [os.fsdecode(argument.strip(b'"')) for argument in arguments]
     return [pattern for pattern in dict.fromkeys(patterns) if pattern.lower() != "none"]
 
 
-def _expand(pattern: str, account: list[bytes]) -> str:
+def _expand_pattern(pattern: str, account: list[bytes]) -> str:
     """Expand an AuthorizedKeysFile pattern (sshd_config(5), TOKENS) for a passwd entry, relative to its home."""
     name = os.fsdecode(account[0])
     uid = os.fsdecode(account[2])

@@ -23,13 +23,13 @@ from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: Names of attributes: RFC 4514's and OpenSSL's (RFC 4519, RFC 2985).
 _ATTRIBUTES = {
@@ -63,10 +63,10 @@ _ATTRIBUTES = {
 }
 _COMMON_NAME = "2.5.4.3"
 _UTF8_STRING = 0x0C
-_ATTRIBUTES_OF_REQUEST = 0xA0
+_CSR_ATTRIBUTES_TAG = 0xA0
 _ED25519 = "1.3.101.112"
 #: The longest common name that every version of cryptography accepts.
-_MOST_BYTES = 64
+_MAX_COMMON_NAME_BYTES = 64
 _OID = re.compile(r"[012](\.(0|[1-9][0-9]*))+")
 
 
@@ -77,37 +77,37 @@ def read(value: object) -> x509.Name:
     if isinstance(value, dict):
         attributes = []
         for name, texts in value.items():
-            for text in _make_list(texts):
-                attributes.append(_make_attribute(name, text))
+            for text in _ensure_list(texts):
+                attributes.append(_build_attribute(name, text))
         return x509.Name(attributes)
     if isinstance(value, str):
-        return _from_text(value)
+        return _parse_string(value)
     raise OptionError(
         "subject: must be a dictionary like {CN: mail.example.com} or a string like 'CN=mail.example.com'"
     )
 
 
-def _from_text(text: str) -> x509.Name:
+def _parse_string(text: str) -> x509.Name:
     """Parse a distinguished name in RFC 4514 or OpenSSL form."""
-    parts, stray = _split_text(text)
+    parts, stray = _split_rdns(text)
     problem = f"subject: {stray[:80]!r} has no attribute type, such as CN= or O=" if stray else ""
     rdns = []
     try:
         for part in parts:
-            attributes = [_make_attribute(attribute.name, attribute.value) for attribute in part]
-            rdns.append(_make_part(attributes))
+            attributes = [_build_attribute(attribute.name, attribute.value) for attribute in part]
+            rdns.append(_build_rdn(attributes))
     except OptionError as error:
         if not problem:
             raise
         raise OptionError(f"{problem}; and {error}") from error
 
     if problem:
-        suggestion = _write_dictionary(list(chain.from_iterable(parts)))
+        suggestion = _format_as_yaml(list(chain.from_iterable(parts)))
         raise OptionError(f"{problem}. If it is part of a value, write the subject as a dictionary: {suggestion}")
     return x509.Name(rdns)
 
 
-def _write_dictionary(attributes: Sequence[_Part]) -> str:
+def _format_as_yaml(attributes: Sequence[_RawAttribute]) -> str:
     """Format subject attributes as a YAML dictionary, quoted so that the country NO is not a boolean."""
     values: dict[str, list[str]] = {}
     for attribute in attributes:
@@ -121,7 +121,7 @@ def _write_dictionary(attributes: Sequence[_Part]) -> str:
     return "{" + ", ".join(entries) + "}"
 
 
-def _make_part(attributes: list[x509.NameAttribute[Any]]) -> x509.RelativeDistinguishedName:
+def _build_rdn(attributes: list[x509.NameAttribute[Any]]) -> x509.RelativeDistinguishedName:
     try:
         return x509.RelativeDistinguishedName(attributes)
     except ValueError as error:
@@ -138,11 +138,11 @@ def _find_known_name(name: str) -> str:
     return name
 
 
-def _make_list(value: object) -> list[object]:
+def _ensure_list(value: object) -> list[object]:
     return value if isinstance(value, list) else [value]
 
 
-def _make_attribute(name: str, value: object) -> x509.NameAttribute[Any]:
+def _build_attribute(name: str, value: object) -> x509.NameAttribute[Any]:
     """Return the subject attribute for a type (a name or dotted OID) and value, or raise OptionError."""
     oid = _ATTRIBUTES.get(_find_known_name(name), name)
     if not isinstance(oid, str) or not _OID.fullmatch(oid):
@@ -153,14 +153,14 @@ def _make_attribute(name: str, value: object) -> x509.NameAttribute[Any]:
         )
     _check_limit(name, oid, str(value))
     try:
-        if oid == _COMMON_NAME and len(str(value).encode("utf-8")) > _MOST_BYTES:
-            return _make_long_common_name(str(value))
+        if oid == _COMMON_NAME and len(str(value).encode("utf-8")) > _MAX_COMMON_NAME_BYTES:
+            return _build_long_common_name(str(value))
         return x509.NameAttribute(x509.ObjectIdentifier(oid), str(value))
     except ValueError as error:
         raise OptionError(f"subject: {name} cannot be {str(value)[:80]!r}; leave it out") from error
 
 
-def _make_long_common_name(value: str) -> x509.NameAttribute[Any]:
+def _build_long_common_name(value: str) -> x509.NameAttribute[Any]:
     """Return a common name of up to 64 characters that has more than 64 bytes in UTF-8, as Cyrillic names may.
 
     X.520 counts characters. New versions of cryptography count bytes when they build a name, but only warn when they
@@ -171,7 +171,7 @@ def _make_long_common_name(value: str) -> x509.NameAttribute[Any]:
     algorithm = der.write(der.SEQUENCE, der.oid(_ED25519))
     key = der.write(der.SEQUENCE, algorithm, der.write_bits(bytes(32)))
     name = der.write(der.SEQUENCE, der.write(der.SET, attribute))
-    content = der.write(der.SEQUENCE, der.write_integer(0), name, key, der.write(_ATTRIBUTES_OF_REQUEST))
+    content = der.write(der.SEQUENCE, der.write_integer(0), name, key, der.write(_CSR_ATTRIBUTES_TAG))
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
         csr = x509.load_der_x509_csr(der.write(der.SEQUENCE, content, algorithm, der.write_bits(bytes(64))))
@@ -187,7 +187,7 @@ _HEXADECIMAL = re.compile("#((?:[0-9A-Fa-f]{2})+)")
 
 
 @dataclass(frozen=True)
-class _Part:
+class _RawAttribute:
     """An attribute as the user wrote it. ``joined`` means that a plus sign joins it to the previous one."""
 
     name: str
@@ -195,7 +195,7 @@ class _Part:
     joined: bool = False
 
 
-def _make_piece_pattern(separators: str) -> re.Pattern[str]:
+def _compile_attribute_pattern(separators: str) -> re.Pattern[str]:
     """Return a regular expression for one attribute of a distinguished name and the separator after it."""
     plain = rf"[^\\\0{separators}]"
     value = rf"(?:(?:{_PAIR}|{plain})*(?:{_PAIR}|(?!\s){plain}))?"
@@ -204,11 +204,11 @@ def _make_piece_pattern(separators: str) -> re.Pattern[str]:
     return re.compile(rf"\s*{name}(?P<whole>{quoted}|(?P<value>{value}))\s*(?P<end>[{separators}]|\Z)")
 
 
-_RFC_4514 = _make_piece_pattern(",;+")
-_OPENSSL = _make_piece_pattern("/+")
+_RFC_4514 = _compile_attribute_pattern(",;+")
+_OPENSSL = _compile_attribute_pattern("/+")
 
 
-def _split_text(text: str) -> tuple[list[list[_Part]], str | None]:
+def _split_rdns(text: str) -> tuple[list[list[_RawAttribute]], str | None]:
     """Return the RDNs of a distinguished name in certificate order, and the first value that lacks a type, if any.
 
     Raises:
@@ -220,7 +220,7 @@ def _split_text(text: str) -> tuple[list[list[_Part]], str | None]:
     else:
         attributes, stray = _split_attributes(text, _RFC_4514)
 
-    rdns: list[list[_Part]] = []
+    rdns: list[list[_RawAttribute]] = []
     for attribute in attributes:
         if attribute.joined:
             rdns[-1].append(attribute)
@@ -231,9 +231,9 @@ def _split_text(text: str) -> tuple[list[list[_Part]], str | None]:
     return rdns, stray
 
 
-def _split_attributes(text: str, pattern: re.Pattern[str]) -> tuple[list[_Part], str | None]:
+def _split_attributes(text: str, pattern: re.Pattern[str]) -> tuple[list[_RawAttribute], str | None]:
     """Return the attributes of a distinguished name as written, and the first value that lacks a type, if any."""
-    attributes: list[_Part] = []
+    attributes: list[_RawAttribute] = []
     stray = None
     offset = 0
     separator = "," if text else ""
@@ -247,14 +247,14 @@ def _split_attributes(text: str, pattern: re.Pattern[str]) -> tuple[list[_Part],
 
         value = _unescape(match)
         if match["name"]:
-            attributes.append(_Part(match["name"], value, joined=separator == "+"))
+            attributes.append(_RawAttribute(match["name"], value, joined=separator == "+"))
         elif not value:
             raise OptionError(f"subject: {text[:80]!r} has an empty component; remove the extra separator")
         else:
             if stray is None:
                 stray = value
             if not attributes:
-                attributes.append(_Part("CN", ""))
+                attributes.append(_RawAttribute("CN", ""))
             previous = attributes[-1]
             between = text[offset - 1 : match.start("whole")] if offset else ""
             attributes[-1] = replace(previous, value=f"{previous.value}{between}{value}")
@@ -271,12 +271,12 @@ def _unescape(match: re.Match[str]) -> str:
     try:
         if hexadecimal and not is_quoted:
             return bytes.fromhex(hexadecimal[1]).decode("utf-8")
-        return _ESCAPED.sub(_read_byte, value.encode("utf-8")).decode("utf-8")
+        return _ESCAPED.sub(_decode_escape_sequence, value.encode("utf-8")).decode("utf-8")
     except ValueError as error:
         raise OptionError(f"subject: {value[:40]!r} is not hexadecimal UTF-8") from error
 
 
-def _read_byte(pair: re.Match[bytes]) -> bytes:
+def _decode_escape_sequence(pair: re.Match[bytes]) -> bytes:
     return bytes.fromhex(pair[1].decode("ascii")) if pair[1] else pair[2]
 
 
@@ -287,14 +287,14 @@ def _read_byte(pair: re.Match[bytes]) -> bytes:
 class _Limit:
     """The allowed length of an attribute value, a pattern for one character, and the texts for the error message."""
 
-    least: int
-    most: int
+    min_length: int
+    max_length: int
     description: str
     remedy: str
     character: str = r"[^\0]"
 
 
-def _limit_text(max_length: int) -> _Limit:
+def _build_length_limit(max_length: int) -> _Limit:
     return _Limit(1, max_length, f"1 to {max_length} characters", "shorten it, or omit it if it is empty")
 
 
@@ -314,12 +314,12 @@ _LIMITS = {
     "1.3.6.1.4.1.311.60.2.1.3": _COUNTRY,  # jurisdictionCountryName
     "2.5.4.5": _PRINTABLE,
     "2.5.4.46": _PRINTABLE,  # dnQualifier
-    "2.5.4.7": _limit_text(128),
-    "2.5.4.8": _limit_text(128),
-    "2.5.4.65": _limit_text(128),  # pseudonym
-    "2.5.4.10": _limit_text(64),
-    "2.5.4.11": _limit_text(64),
-    "2.5.4.12": _limit_text(64),
+    "2.5.4.7": _build_length_limit(128),
+    "2.5.4.8": _build_length_limit(128),
+    "2.5.4.65": _build_length_limit(128),  # pseudonym
+    "2.5.4.10": _build_length_limit(64),
+    "2.5.4.11": _build_length_limit(64),
+    "2.5.4.12": _build_length_limit(64),
     "1.2.840.113549.1.9.1": _Limit(
         1,
         255,
@@ -336,5 +336,5 @@ _LIMITS = {
 def _check_limit(name: str, oid: str, value: str) -> None:
     """Raise OptionError if a subject attribute's value has an invalid length or character."""
     limit = _LIMITS.get(oid)
-    if limit and not re.fullmatch(f"{limit.character}{{{limit.least},{limit.most}}}", value):
+    if limit and not re.fullmatch(f"{limit.character}{{{limit.min_length},{limit.max_length}}}", value):
         raise OptionError(f"subject: {name} cannot be {value[:80]!r}; it must have {limit.description}: {limit.remedy}")

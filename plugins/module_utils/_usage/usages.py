@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import (
     KEY_USAGE_BITS,
     USAGE_BITS,
-    usage_of,
+    classify_bits,
 )
 
 SIGNING = frozenset(_algorithms.SIGNING)
@@ -110,7 +110,7 @@ def list_extended_key_usages(usage: str, requested: list[str]) -> tuple[str, ...
     oids = []
     for item in requested:
         oid = EXTENDED_KEY_USAGES.get(item, item)
-        if oid not in allowed.values() and not (usage in SIGNING and is_own(oid)):
+        if oid not in allowed.values() and not (usage in SIGNING and is_custom_oid(oid)):
             choices = ", ".join(allowed)
             if usage in SIGNING:
                 choices += ", or a dotted OID that has no name here"
@@ -124,13 +124,13 @@ def list_extended_key_usages(usage: str, requested: list[str]) -> tuple[str, ...
     return tuple(oids)
 
 
-def is_own(oid: str) -> bool:
+def is_custom_oid(oid: str) -> bool:
     """Return whether a string is a valid OID other than a known extended key usage or anyExtendedKeyUsage."""
     known = (*EXTENDED_KEY_USAGES.values(), ANY_EXTENDED_KEY_USAGE)
     return re.fullmatch(r"[0-2](\.(0|[1-9][0-9]*))+", oid) is not None and oid not in known
 
 
-def name_extended_key_usage(oid: str) -> str:
+def format_extended_key_usage(oid: str) -> str:
     """Return the name of an extended key usage, or its OID if it is unknown."""
     if oid == ANY_EXTENDED_KEY_USAGE:
         return "anyExtendedKeyUsage"
@@ -150,7 +150,7 @@ def is_for_efs(key_usage: Collection[str] | None, purposes: Collection[str] | No
         key_usage: The names of the bits, or None without the extension.
         purposes: The extended key usages as names or dotted OIDs, or None without the extension.
     """
-    return key_usage is None and not is_ca and bool(purposes) and _list_dotted(purposes) <= _EFS
+    return key_usage is None and not is_ca and bool(purposes) and _convert_purposes_to_oids(purposes) <= _EFS
 
 
 def is_for_tls(key_usage: Collection[str] | None, purposes: Collection[str] | None) -> bool:
@@ -160,10 +160,12 @@ def is_for_tls(key_usage: Collection[str] | None, purposes: Collection[str] | No
     with keyEncipherment or keyAgreement. Arguments as in ``is_for_efs``.
     """
     signs = key_usage is None or set(key_usage) - TLS_EXCHANGE_BITS == {"digitalSignature"}
-    return signs and bool(purposes) and _list_dotted(purposes) <= _TLS
+    return signs and bool(purposes) and _convert_purposes_to_oids(purposes) <= _TLS
 
 
-def agrees(usage: str, key_usage: Collection[str] | None, purposes: Collection[str] | None, is_ca: bool) -> bool:
+def certificate_matches_usage(
+    usage: str, key_usage: Collection[str] | None, purposes: Collection[str] | None, is_ca: bool
+) -> bool:
     """Return whether an existing certificate's key usages agree with the declared usage of its key.
 
     One without a key usage, as ``openssl req -x509`` and keytool write them, agrees with ``authentication`` unless it
@@ -171,11 +173,11 @@ def agrees(usage: str, key_usage: Collection[str] | None, purposes: Collection[s
     """
     bits = frozenset(key_usage or ())
     if usage in NONSIGNING:
-        only_encrypts = usage_of(bits) == usage and not list_beyond_encryption(key_usage, purposes)
+        only_encrypts = classify_bits(bits) == usage and not list_non_encryption_purposes(key_usage, purposes)
         return only_encrypts or is_for_efs(key_usage, purposes, is_ca)
 
-    allowed = _list_dotted(ALLOWED_EXTENDED_KEY_USAGES[usage])
-    if not all(oid in allowed or is_own(oid) for oid in _list_dotted(purposes)):
+    allowed = _convert_purposes_to_oids(ALLOWED_EXTENDED_KEY_USAGES[usage])
+    if not all(oid in allowed or is_custom_oid(oid) for oid in _convert_purposes_to_oids(purposes)):
         return False
     if usage == "certificate_signing":
         return is_ca and (key_usage is None or bits - {"digitalSignature", "cRLSign"} == {"keyCertSign"})
@@ -184,7 +186,9 @@ def agrees(usage: str, key_usage: Collection[str] | None, purposes: Collection[s
     return bool(bits) and bits <= USAGE_BITS[usage]
 
 
-def list_beyond_encryption(key_usage: Collection[str] | None, purposes: Collection[str] | None) -> tuple[str, ...]:
+def list_non_encryption_purposes(
+    key_usage: Collection[str] | None, purposes: Collection[str] | None
+) -> tuple[str, ...]:
     """Return a certificate's extended key usages that allow more than encryption, in the form given.
 
     ``clientAuth`` is harmless together with ``emailProtection`` if the key usage is keyEncipherment, perhaps with
@@ -194,10 +198,10 @@ def list_beyond_encryption(key_usage: Collection[str] | None, purposes: Collecti
     allowed = NONSIGNING_EXTENDED_KEY_USAGES
     bits = set(key_usage or ())
     only_enciphers = "keyEncipherment" in bits and bits <= {"keyEncipherment", "dataEncipherment"}
-    if only_enciphers and EXTENDED_KEY_USAGES["emailProtection"] in _list_dotted(purposes):
+    if only_enciphers and EXTENDED_KEY_USAGES["emailProtection"] in _convert_purposes_to_oids(purposes):
         allowed |= {EXTENDED_KEY_USAGES["clientAuth"]}
     return tuple(purpose for purpose in purposes or () if EXTENDED_KEY_USAGES.get(purpose, purpose) not in allowed)
 
 
-def _list_dotted(purposes: Collection[str] | None) -> set[str]:
+def _convert_purposes_to_oids(purposes: Collection[str] | None) -> set[str]:
     return {EXTENDED_KEY_USAGES.get(purpose, purpose) for purpose in purposes or ()}

@@ -72,26 +72,26 @@ class ModuleRunner(ActionBase):
                 "install a supported release (docs/reference/supported.md)"
             )
         ansible_warnings = result.pop("warnings", None) or []
-        warnings = [_read_text(warning) for warning in ansible_warnings] + filtered[-1]
+        warnings = [_get_warning_text(warning) for warning in ansible_warnings] + filtered[-1]
         if warnings:
             return {**result, "warnings": warnings}
         return dict(result)
 
-    def forget_secrets(self, options: dict[str, Any]) -> None:
+    def mask_module_options(self, options: dict[str, Any]) -> None:
         """Mask the secrets in a module's options in place, once they are embedded in the module."""
         raise NotImplementedError
 
     def _parse_returned_data(self, res: Mapping[str, Any], *args: Any, **kwargs: Any) -> Any:
         """Sanitize the host's output before Ansible parses it."""
-        sanitized, warnings = host_output.remove_orders(res)
+        sanitized, warnings = host_output.sanitize(res)
         self._filtered.append(warnings)
         return super()._parse_returned_data(sanitized, *args, **kwargs)
 
     def _configure_module(self, module_name: str, module_args: dict[str, Any], task_vars: dict[str, Any]) -> Any:
         """Build the module's payload, and then mask the secrets in its options."""
-        with _garbage_kept():
+        with _garbage_collector_disabled():
             built = super()._configure_module(module_name, module_args, task_vars)
-        self.forget_secrets(module_args)
+        self.mask_module_options(module_args)
         return built
 
     def _is_pipelining_enabled(self, module_style: str, wrap_async: bool = False) -> bool:
@@ -116,13 +116,15 @@ def require_evaluated(options: Mapping[str, Any]) -> None:
             raise OptionError(str(value[_UNEVALUATED]))
 
 
-def _read_text(warning: Any) -> str:
+def _get_warning_text(warning: Any) -> str:
     """Return the text of one of Ansible's own warnings, which are objects since ansible-core 2.19."""
     event = getattr(warning, "event", None)
     return str(event.msg if event else warning)
 
 
-def variables_of(hosts: Iterable[str], task_vars: Mapping[str, Any]) -> Iterator[tuple[str, dict[str, Any], set[str]]]:
+def iterate_host_variables(
+    hosts: Iterable[str], task_vars: Mapping[str, Any]
+) -> Iterator[tuple[str, dict[str, Any], set[str]]]:
     """Yield each host, its unevaluated variables, and the names of those that are not from the play, role or task."""
     hostvars = task_vars["hostvars"]
     own = hostvars.raw_get(task_vars["inventory_hostname"])
@@ -132,7 +134,7 @@ def variables_of(hosts: Iterable[str], task_vars: Mapping[str, Any]) -> Iterator
         yield host, {**shared, **written}, set(written)
 
 
-def is_loaded(task: Any, option: str, variables: Mapping[str, Any]) -> bool:
+def uses_from_yaml(task: Any, option: str, variables: Mapping[str, Any]) -> bool:
     """Return whether an option's template, or a variable that it uses, applies the filter ``from_yaml``.
 
     That filter turns an empty file into null, and only the template distinguishes it from a null that the user wrote.
@@ -166,7 +168,7 @@ def evaluate(templar: Any, variables: Mapping[str, Any], name: str) -> Any:
         return None
 
 
-def take_ended_task(result: Any) -> tuple[Any, Mapping[str, Any], Mapping[str, Any]]:
+def unpack_callback_result(result: Any) -> tuple[Any, Mapping[str, Any], Mapping[str, Any]]:
     """Return the task, its fields and its return values from the result object that a callback receives."""
     if hasattr(result, "task_fields"):
         return result.task, result.task_fields, result.result
@@ -174,7 +176,7 @@ def take_ended_task(result: Any) -> tuple[Any, Mapping[str, Any], Mapping[str, A
 
 
 @contextlib.contextmanager
-def _garbage_kept() -> Iterator[None]:
+def _garbage_collector_disabled() -> Iterator[None]:
     """Disable the garbage collector while Ansible builds a module's payload.
 
     Ansible parses every file of a module to find its imports, while all other hosts wait. The syntax trees trigger

@@ -28,7 +28,7 @@ _LINE_ENDS = re.compile("[\r\n]+")
 _MULTILINE_MEMBERS = ("exception", "module_stdout", "module_stderr")
 
 
-def remove_orders(output: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
+def sanitize(output: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
     """Return the sanitized output of a command (``stdout``, ``stderr`` and others), and the module's warnings."""
     stdout = _escape_control_characters(str(output.get("stdout", "")))
     stderr = _escape_control_characters(str(output.get("stderr", "")))
@@ -91,11 +91,11 @@ def _sanitize_displayed_members(result: TaskResult) -> TaskResult:
 
 
 def _split_printable_lines(text: str) -> list[str]:
-    return [names.show(line) for line in _LINE_ENDS.split(text)]
+    return [names.escape_controls(line) for line in _LINE_ENDS.split(text)]
 
 
 def _format_as_one_line(value: Any) -> str:
-    return names.show(" ".join(str(value).splitlines()))[:_MAX_MESSAGE_LENGTH]
+    return names.escape_controls(" ".join(str(value).splitlines()))[:_MAX_MESSAGE_LENGTH]
 
 
 def _get_message(warning: Any) -> str:

@@ -70,7 +70,7 @@ class CallStep(Protocol):
 
 
 @contextlib.contextmanager
-def checked_form(what: str) -> Iterator[None]:
+def explain_malformed_reply(what: str) -> Iterator[None]:
     """Add a remedy to any FormatError that the block raises while it validates a host's reply."""
     try:
         yield

@@ -18,7 +18,7 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.known_heads import locate_state
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.known_heads import get_state_directory
 
 #: The path may be masked, too.
 _PAGE = "(docs/reference/supported.md, Masked IDs)"
@@ -37,7 +37,7 @@ def record(module: str, host: str, values: Mapping[str, object], check_mode: boo
     configured_path = os.environ.get("KEYOPS_ID_FILE")
     if not values or (check_mode and not configured_path):
         return None, []
-    path = Path(configured_path or locate_state() / "ids.jsonl")
+    path = Path(configured_path or get_state_directory() / "ids.jsonl")
     now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
     try:
         _append(path, json.dumps({"format": "keyops-ids/1", "time": now, "module": module, "host": host, **values}))

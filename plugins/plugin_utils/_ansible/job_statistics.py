@@ -50,7 +50,7 @@ class Statistics:
             for row in items:
                 self.take(action, row, (row.get("invocation") or {}).get("module_args") or {}, check_mode)
         elif action == LOG:
-            self._take_log(result)
+            self._record_log(result)
         elif action == PROVISION:
             archived = result.get("archived")
             if isinstance(archived, Mapping) and not archived.get("skipped"):
@@ -69,7 +69,7 @@ class Statistics:
             self.keys = {"archived": 0, "present": 0, "refused": 0, "pending": 0}
         self.keys[outcome] += keys
 
-    def _take_log(self, result: Mapping[str, Any]) -> None:
+    def _record_log(self, result: Mapping[str, Any]) -> None:
         """Record the result of verifying the event log."""
         problems = result.get("problems")
         head = result.get("head")

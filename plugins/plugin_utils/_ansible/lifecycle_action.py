@@ -41,14 +41,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     require_libraries,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file, validation, variable_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     ModuleRunner,
     is_in_lockstep,
-    is_loaded,
     require_evaluated,
+    uses_from_yaml,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -59,9 +59,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     add_warnings,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import naming_option
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import rename_option_in_errors
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import (
-    announce_creation,
+    build_creation_warning,
     find_path_to_create,
     open_vault,
 )
@@ -127,7 +127,7 @@ class LifecycleAction(ModuleRunner):
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
         """Validate the options, open the vaults, run the entry file, and return its result or failure."""
         self._variables = task_vars or {}
-        self._user_options = self._take_options()
+        self._user_options = self._take_and_mask_options()
         super().run(tmp, task_vars)
         try:
             with contextlib.ExitStack() as vaults:
@@ -135,11 +135,13 @@ class LifecycleAction(ModuleRunner):
                 require_libraries()
                 if self._requires_connection:
                     self._require_pipelining()
-                return self._finish(self._run_entry_file(self._make_controller_task(vaults)))
+                return self._finish(self._run_entry_file(self._build_controller_task(vaults)))
         except HostFailed as error:
-            return self._finish(self._explain(error.result))
+            return self._finish(self._add_failure_context(error.result))
         except KeyopsError as error:
-            return self._finish(self._explain({"failed": True, "msg": str(error), "error_class": type(error).__name__}))
+            return self._finish(
+                self._add_failure_context({"failed": True, "msg": str(error), "error_class": type(error).__name__})
+            )
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         """Run ``process``. An action that needs the play's variables overrides this."""
@@ -149,7 +151,7 @@ class LifecycleAction(ModuleRunner):
         """Return ``may_make_vault``. An action for which it depends on the options overrides this."""
         return self.may_make_vault
 
-    def _explain(self, failure: TaskResult) -> TaskResult:
+    def _add_failure_context(self, failure: TaskResult) -> TaskResult:
         """Add the changes that the host had already made to a failed result, and warn of mistyped variables.
 
         A mistyped variable leaves a setting missing, which may have caused the failure.
@@ -162,7 +164,7 @@ class LifecycleAction(ModuleRunner):
         mistyped = [variable_names.describe_unknown(name) for name in variable_names.find_unknown(self._variables)]
         return add_warnings(failure, mistyped)
 
-    def _take_options(self) -> dict[str, Any]:
+    def _take_and_mask_options(self) -> dict[str, Any]:
         """Return the task's options, and replace the task's own copy with a masked one."""
         # A retried task (``until``) gets a new action each time, so the options are kept on the task object. That is
         # safe because only the task's declared fields leave this process.
@@ -178,11 +180,11 @@ class LifecycleAction(ModuleRunner):
         """Return a copy of the options without secrets."""
         return _masking.mask(self.argument_spec, options)
 
-    def _make_controller_task(self, open_vaults: contextlib.ExitStack) -> ControllerTask[Any]:
+    def _build_controller_task(self, open_vaults: contextlib.ExitStack) -> ControllerTask[Any]:
         """Validate the options, open the vaults and build the entry file's input; ``open_vaults`` closes the vaults."""
         params = self._validate_options()
-        vault_options = {name: params.pop(name, None) for name in _options.list_vaults(self.argument_spec)}
-        signing_key = _log_signing_key(vault_options)
+        vault_options = {name: params.pop(name, None) for name in _options.list_vault_options(self.argument_spec)}
+        signing_key = _load_log_signing_key(vault_options)
         host = str(self._task.delegate_to or self._variables.get("inventory_hostname", "localhost"))
         inventory = tuple(map(str, self._variables.get("ansible_inventory_sources") or ()))
 
@@ -198,9 +200,12 @@ class LifecycleAction(ModuleRunner):
             new_path = find_path_to_create(vault_options.get("vault") or {})
         if guard and new_path:
             guard.require_no_receipts(new_path)
-        vaults = {name: self._open(open_vaults, name, options) for name, options in vault_options.items()}
+        vaults = {name: self._open_named_vault(open_vaults, name, options) for name, options in vault_options.items()}
         if new_path:
-            self._option_warnings = [*self._option_warnings, announce_creation(new_path, bool(self._task.check_mode))]
+            self._option_warnings = [
+                *self._option_warnings,
+                build_creation_warning(new_path, bool(self._task.check_mode)),
+            ]
         expected = None
         if guard and not new_path:
             expected = guard.watch(vaults["vault"])
@@ -243,7 +248,7 @@ class LifecycleAction(ModuleRunner):
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         """Run one step of the module on the host, and return its reply after verifying the digest."""
-        arguments = _pick_for_host(self.argument_spec, params)
+        arguments = _select_host_options(self.argument_spec, params)
         if step is not None:
             arguments["step"] = step
         if relay is not None:
@@ -260,14 +265,14 @@ class LifecycleAction(ModuleRunner):
         answer = result.pop("relay", None)
         if not isinstance(result.get("results"), list):
             raise FormatError("the host's reply has no results; check the host's Python interpreter, and run again")
-        if result.pop("digest") != digest_of(result["results"], answer):
+        if result.pop("digest") != compute_result_digest(result["results"], answer):
             raise DigestMismatch("the host's reply was altered in transit (digest mismatch) and was discarded")
         if result.get("changed") and not self._task.check_mode:
             changes = {name: result[name] for name in ("changed", "results", "diff") if result.get(name)}
             self._host_changes = {**self._host_changes, **changes}
         return HostReply(bool(result.get("changed")), result["results"], answer, result)
 
-    def forget_secrets(self, options: dict[str, Any]) -> None:
+    def mask_module_options(self, options: dict[str, Any]) -> None:
         """Mask the secrets in a module's options in place, once they are embedded in the module."""
         own = {name: value for name, value in options.items() if name in self.argument_spec}
         options.update(_masking.mask(self.argument_spec, own))
@@ -296,14 +301,14 @@ class LifecycleAction(ModuleRunner):
     def _validate_options(self) -> dict[str, Any]:
         params, self._option_warnings = validation.read(self.argument_spec, self._user_options)
         is_empty = self._user_options.get("policy", {}) in (None, "")
-        if is_empty and is_loaded(self._task, "policy", self._variables):
+        if is_empty and uses_from_yaml(self._task, "policy", self._variables):
             raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
         return params
 
-    def _open(self, open_vaults: contextlib.ExitStack, name: str, options: dict[str, Any] | None) -> Any:
+    def _open_named_vault(self, open_vaults: contextlib.ExitStack, name: str, options: dict[str, Any] | None) -> Any:
         """Open the vault that one option names, and register it with ``open_vaults``. Return None if it is not set."""
-        _mistaken_secrets.refuse_in_header(f"{name}.token", (options or {}).get("token"))
-        with naming_option(name):
+        _mistaken_secrets.check_header_secret(f"{name}.token", (options or {}).get("token"))
+        with rename_option_in_errors(name):
             vault = self._open_vault(name, options)
         if vault is not None:
             open_vaults.callback(vault.close)
@@ -322,7 +327,7 @@ class LifecycleAction(ModuleRunner):
         make = self._may_create_vault() or (self.presumes_vault and check_mode)
         return open_vault(options, check_mode or self.only_reads_vault, make, self.accepts_missing_vault)
 
-    def _record(self, result: TaskResult) -> TaskResult:
+    def _record_ids(self, result: TaskResult) -> TaskResult:
         """Append the return values in ``recorded`` to the ID file, and add that file's path to the result."""
         values = {name: result[name] for name in self.recorded if result.get(name) is not None}
         module = str(self._task.action).rpartition(".")[2]
@@ -336,12 +341,12 @@ class LifecycleAction(ModuleRunner):
     def _finish(self, result: TaskResult) -> TaskResult:
         """Return the final result: without internal members, with masked options, and with all warnings."""
         if self.recorded:
-            result = self._record(result)
+            result = self._record_ids(result)
         internal = {"relay", "digest"}.difference(self.recorded)
         result = {name: value for name, value in result.items() if name not in internal}
         result["invocation"] = {"module_args": self._mask(self._user_options)}
 
-        warnings = list(_supported.list_remarks("the controller", _supported.CONTROLLERS))
+        warnings = list(_supported.list_version_warnings("the controller", _supported.CONTROLLERS))
         warnings += self._option_warnings
         for vault in self._vaults:
             warnings += vault.warnings()
@@ -350,7 +355,7 @@ class LifecycleAction(ModuleRunner):
         return result
 
 
-def _log_signing_key(vaults: Mapping[str, dict[str, Any] | None]) -> Any:
+def _load_log_signing_key(vaults: Mapping[str, dict[str, Any] | None]) -> Any:
     """Load the private key that signs log events, from the first vault whose options name one; or return None."""
     for name, options in vaults.items():
         path = (options or {}).get("log_signing_key")
@@ -359,15 +364,15 @@ def _log_signing_key(vaults: Mapping[str, dict[str, Any] | None]) -> Any:
     return None
 
 
-def _pick_for_host(spec: ArgumentSpec, options: dict[str, Any]) -> dict[str, Any]:
+def _select_host_options(spec: ArgumentSpec, options: dict[str, Any]) -> dict[str, Any]:
     """Return the options to send to a host, without unset ones and ``no_log`` dictionaries such as an issuer."""
 
     def select_suboptions(option: ArgumentSpec, value: Any) -> Any:
         if "options" not in option:
             return value
         if isinstance(value, dict):
-            return _pick_for_host(option["options"], value)
-        return [_pick_for_host(option["options"], item) for item in value]
+            return _select_host_options(option["options"], value)
+        return [_select_host_options(option["options"], item) for item in value]
 
     selected = {}
     for name, option in spec.items():

@@ -25,7 +25,7 @@ _DEFAULT_PATTERN = "all:!localhost"
 _ON_CONTROLLER = "localhost, where this playbook runs"
 _NAME_HOST = "Name a host with -e keyops_host=NAME."
 #: A suggested limit names at most this many hosts one by one.
-_MOST_SUGGESTED = 20
+_MAX_SUGGESTED_HOSTS = 20
 
 
 @dataclass(frozen=True)
@@ -161,7 +161,7 @@ def _suggest_limit(run: Run, missing: str) -> str | None:
     # Ansible applies exclusions and intersections last, so they could remove the added host. A file may contain them.
     if not any(part.startswith(("!", "&", "@")) for part in parts):
         return ",".join([*parts, missing])
-    if len(run.included) <= _MOST_SUGGESTED:
+    if len(run.included) <= _MAX_SUGGESTED_HOSTS:
         return ",".join([*run.included, missing])
     return None
 

@@ -26,9 +26,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import t
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 
 #: The maximum number of errors in one message.
-_NAMED = 5
+_MAX_REPORTED_ERRORS = 5
 #: The options of an item of ``keyops_keys`` that decide which modules receive it.
-_LISTED_KEY = {
+_SELECTING_OPTIONS = {
     "usage": {"type": "str", "choices": _options.USAGES},
     "algorithm": {"type": "str", "choices": _options.ALGORITHMS},
     "state": _options.NEW_KEYS["keys"]["options"]["state"],
@@ -37,7 +37,7 @@ _LISTED_KEY = {
 
 
 @dataclass(frozen=True)
-class _Remarks:
+class _Problems:
     """The errors and warnings that are collected for the options of one task."""
 
     mistakes: list[str] = field(default_factory=list)
@@ -50,12 +50,12 @@ def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any]
     Raises:
         OptionError: Some values are ambiguous or invalid.
     """
-    problems = _Remarks()
+    problems = _Problems()
     options = _read_suboptions(spec, options, "", problems)
     mistakes = list(dict.fromkeys(problems.mistakes))
     if mistakes:
-        more = f"; and {len(mistakes) - _NAMED} more" if len(mistakes) > _NAMED else ""
-        raise OptionError("; ".join(mistakes[:_NAMED]) + more)
+        more = f"; and {len(mistakes) - _MAX_REPORTED_ERRORS} more" if len(mistakes) > _MAX_REPORTED_ERRORS else ""
+        raise OptionError("; ".join(mistakes[:_MAX_REPORTED_ERRORS]) + more)
     return options, list(dict.fromkeys(problems.warnings))
 
 
@@ -65,14 +65,14 @@ def require_keys(keys: object) -> None:
         raise OptionError("a list of keys was expected, each a dictionary of options; a host without keys has []")
 
 
-def read_listed_key(item: Mapping[str, Any]) -> DeclaredKey:
+def normalize_declared_key(item: Mapping[str, Any]) -> DeclaredKey:
     """Return an item of ``keyops_keys`` with its usage, algorithm, state and archive options normalized.
 
     Raises:
         OptionError: One of them is ambiguous or invalid.
     """
-    selectors = {name: item[name] for name in _LISTED_KEY if name in item}
-    normalized, _warnings = read(_LISTED_KEY, selectors)
+    selectors = {name: item[name] for name in _SELECTING_OPTIONS if name in item}
+    normalized, _warnings = read(_SELECTING_OPTIONS, selectors)
     return cast(DeclaredKey, {**item, **normalized})
 
 
@@ -85,7 +85,9 @@ def is_archived(item: DeclaredKey) -> bool:
     )
 
 
-def _read_suboptions(spec: ArgumentSpec, options: Mapping[str, Any], prefix: str, problems: _Remarks) -> dict[str, Any]:
+def _read_suboptions(
+    spec: ArgumentSpec, options: Mapping[str, Any], prefix: str, problems: _Problems
+) -> dict[str, Any]:
     """Normalize a dictionary of options. Unknown ones are kept for Ansible's validator to report."""
     normalized = dict(options)
     for name, value in options.items():
@@ -94,7 +96,7 @@ def _read_suboptions(spec: ArgumentSpec, options: Mapping[str, Any], prefix: str
     return normalized
 
 
-def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Remarks) -> Any:
+def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Problems) -> Any:
     """Normalize one option's value, item by item if it is a list. Secrets are left unchanged."""
     if value is None or option.get("no_log"):
         return value
@@ -112,14 +114,14 @@ def _read_option(option: ArgumentSpec, value: Any, name: str, problems: _Remarks
     return normalized
 
 
-def _read_single(option: ArgumentSpec, value: Any, name: str, problems: _Remarks) -> Any:
+def _read_single(option: ArgumentSpec, value: Any, name: str, problems: _Problems) -> Any:
     """Normalize a value that is not a list: a dictionary of suboptions, or a scalar."""
     if "options" in option and isinstance(value, Mapping):
         return _read_suboptions(option["options"], value, f"{name}.", problems)
     return _try_reading(typed_values.read_single, option, value, name, problems)
 
 
-def _try_reading(reader: Callable[..., Any], option: ArgumentSpec, value: Any, name: str, problems: _Remarks) -> Any:
+def _try_reading(reader: Callable[..., Any], option: ArgumentSpec, value: Any, name: str, problems: _Problems) -> Any:
     """Return the parsed value. On an error, collect it to report with all others, and return the value unchanged."""
     try:
         return reader(option, value, name, problems.warnings.append)

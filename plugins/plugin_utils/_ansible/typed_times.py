@@ -13,7 +13,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import quote_value
 
 Warn = Callable[[str], None]
 
@@ -57,7 +57,7 @@ def read_period(text: str, name: str, option_name: str, warn: Warn) -> str:
     for unit, spellings in _UNIT_SPELLINGS.items():
         if number and spelling.lower() in spellings:
             return f"{number}{unit}"
-    raise OptionError(f"{name}: {show(text)} is not a valid period; {remedy}")
+    raise OptionError(f"{name}: {quote_value(text)} is not a valid period; {remedy}")
 
 
 def _split_period(text: str) -> tuple[str, str]:
@@ -84,25 +84,28 @@ def read_days(text: str, name: str) -> str | int:
     period = read_period(text, name, "", lambda _text: None)
     number, unit = _split_period(period)
     if unit not in _DAYS_PER_UNIT:
-        raise OptionError(f"{name}: {show(text)} is not a number of days; write it like 90 or 90d")
+        raise OptionError(f"{name}: {quote_value(text)} is not a number of days; write it like 90 or 90d")
     return int(number) * _DAYS_PER_UNIT[unit]
 
 
-def read_moment(text: str, name: str) -> str:
+def read_timestamp(text: str, name: str) -> str:
     """Return a timestamp in its canonical UTC form. The text may come from an unquoted date that YAML has parsed."""
     try:
         timestamp = datetime.fromisoformat(re.sub("[Zz]$", "+00:00", text.strip()))
     except ValueError:
         raise OptionError(
-            f"{name}: {show(text)} is not a valid timestamp; write it in UTC and in quotes, like '2026-01-31T00:00:00Z'"
+            f"{name}: {quote_value(text)} is not a valid timestamp; write it in UTC and in quotes, like "
+            "'2026-01-31T00:00:00Z'"
         ) from None
     if timestamp.tzinfo is None:
-        example = times.write_time(timestamp.replace(tzinfo=timezone.utc))
-        raise OptionError(f"{name}: {show(text)} has no time zone; write it in UTC and in quotes, like '{example}'")
-    return times.write_time(timestamp)
+        example = times.format_time(timestamp.replace(tzinfo=timezone.utc))
+        raise OptionError(
+            f"{name}: {quote_value(text)} has no time zone; write it in UTC and in quotes, like '{example}'"
+        )
+    return times.format_time(timestamp)
 
 
-def read_leases(data: Mapping[str, Any], name: str, warn: Warn) -> dict[str, Any]:
+def read_server_ttls(data: Mapping[str, Any], name: str, warn: Warn) -> dict[str, Any]:
     """Return a vault server's settings with each TTL, such as ``token_ttl``, in the server's units."""
     settings = dict(data)
     for member, value in data.items():

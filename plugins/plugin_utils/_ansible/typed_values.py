@@ -17,7 +17,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import quote_value
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ALGORITHMS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import EXTENDED_KEY_USAGES
@@ -63,7 +63,7 @@ _OWNERS = ("key_owner", "expected_owner")
 #: The string options for which an unquoted number is unambiguous.
 _NUMBERS = ("owner", "group", "mode", "limit")
 #: Free text, and names of existing objects: surrounding spaces are harmless there, or part of the name.
-_FREE = ("reason", "title", "public_key", "src", "files", "places")
+_FREE_TEXT = ("reason", "title", "public_key", "src", "files", "places")
 #: If these were empty, the vault would silently be used without the user's own CA, or without signed events.
 _NEVER_EMPTY = ("ca_cert", "log_signing_key")
 
@@ -94,14 +94,14 @@ def read_single(option: ArgumentSpec, value: Any, name: str, warn: typed_times.W
     if kind == "int" and short_name in typed_times.DAYS and isinstance(value, str):
         return typed_times.read_days(value, name)
     if kind == "dict" and short_name == "data" and isinstance(value, Mapping):
-        return typed_times.read_leases(value, name, warn)
+        return typed_times.read_server_ttls(value, name, warn)
     if kind == "raw":
         return _read_subject(value, name, warn) if short_name == "subject" else value
     if kind not in ("str", "path"):
         return value
     if "choices" in option:
         return _read_choice(option, value, name, short_name)
-    return _read_text(kind, _read_converted(value, name, short_name, warn), name, short_name, warn)
+    return _read_text(kind, _convert_to_string(value, name, short_name, warn), name, short_name, warn)
 
 
 def _is_dictionary(value: Any) -> bool:
@@ -128,7 +128,9 @@ def _read_choice(option: ArgumentSpec, value: Any, name: str, short_name: str) -
         return choice
     if isinstance(value, bool):  # Ansible maps a boolean to a choice itself
         return value
-    raise OptionError(f"{name}: {show(value)} is not one of {', '.join(option['choices'])}{_HINTS.get(short_name, '')}")
+    raise OptionError(
+        f"{name}: {quote_value(value)} is not one of {', '.join(option['choices'])}{_HINTS.get(short_name, '')}"
+    )
 
 
 def _fold(text: str) -> str:
@@ -136,7 +138,7 @@ def _fold(text: str) -> str:
     return re.sub(r"[\s_-]", "", text).lower()
 
 
-def _read_converted(value: Any, name: str, short_name: str, warn: typed_times.Warn) -> str:
+def _convert_to_string(value: Any, name: str, short_name: str, warn: typed_times.Warn) -> str:
     """Convert a value to a string, with a warning if YAML may have changed what the user typed."""
     if isinstance(value, str):
         return value
@@ -177,7 +179,7 @@ def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_tim
     if short_name in typed_times.PERIODS:
         return typed_times.read_period(text, name, short_name, warn)
     if short_name == "before":
-        return typed_times.read_moment(text, name)
+        return typed_times.read_timestamp(text, name)
     if short_name in _DIGESTS:
         return re.sub(r"[\s:]", "", text).lower()
     if short_name == "subject_alt_name":
@@ -193,11 +195,11 @@ def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_tim
     if kind != "path" and pem.looks_like_pem(text):
         # Bytes that are not UTF-8 (UTF-16, a name in Latin-1) arrive as surrogates, which Ansible cannot pass on.
         is_clean = "\0" not in text and not _SURROGATE.search(text)
-        return text if is_clean else pem.remove_nuls(text).decode("utf-8", "replace")
-    if short_name not in _FREE:
-        refuse_blanks([text], name)
+        return text if is_clean else pem.normalize_text(text).decode("utf-8", "replace")
+    if short_name not in _FREE_TEXT:
+        refuse_surrounding_whitespace([text], name)
     if short_name == "state_dir" and text and text[0] not in ("/", "~", "$"):
-        raise OptionError(f"{name}: {show(text)} is not an absolute path; write it like /var/lib/keyops")
+        raise OptionError(f"{name}: {quote_value(text)} is not an absolute path; write it like /var/lib/keyops")
     return text
 
 
@@ -207,22 +209,23 @@ def _read_subject(value: Any, name: str, warn: typed_times.Warn) -> Any:
     for attribute, texts in parts.items():
         full_name = f"{name}.{attribute}" if attribute else name
         for text in texts if isinstance(texts, list) else [texts]:
-            refuse_blanks([text], full_name)
+            refuse_surrounding_whitespace([text], full_name)
             if isinstance(text, (int, float)) and not isinstance(text, bool):
-                _read_converted(text, full_name, "subject", warn)
+                _convert_to_string(text, full_name, "subject", warn)
     return value
 
 
-def refuse_blanks(texts: Iterable[Any], name: str) -> None:
+def refuse_surrounding_whitespace(texts: Iterable[Any], name: str) -> None:
     """Raise OptionError if a string begins or ends with a space or line break, which is easily overlooked."""
     for text in texts:
         if isinstance(text, str) and text != text.strip():
             raise OptionError(
-                f"{name}: {show(text)} {_read_blank(text)}, which would become part of the value; remove it"
+                f"{name}: {quote_value(text)} {_describe_whitespace(text)}, which would become part of the value; "
+                "remove it"
             )
 
 
-def _read_blank(text: str) -> str:
+def _describe_whitespace(text: str) -> str:
     """Describe the leading or trailing whitespace of a string, for a message."""
     where = "ends" if text != text.rstrip() else "begins"
     edge = text[-1] if where == "ends" else text[0]
@@ -232,10 +235,13 @@ def _read_blank(text: str) -> str:
 def _read_owner(text: str, name: str, warn: typed_times.Warn) -> str:
     """Return a key owner's name unchanged, since keys may be archived under it; warn if it resembles another name."""
     if text != text.strip():
-        warn(f"{name}: {show(text)} {_read_blank(text)}, so it is a different owner from {show(text.strip())}")
+        warn(
+            f"{name}: {quote_value(text)} {_describe_whitespace(text)}, so it is a different owner from "
+            f"{quote_value(text.strip())}"
+        )
     if text != unicodedata.normalize("NFC", text):
         warn(
-            f"{name}: {show(text)} has decomposed accents (Unicode NFD, as in macOS file names), so it is a different "
-            "owner from the same name typed on a keyboard (NFC)"
+            f"{name}: {quote_value(text)} has decomposed accents (Unicode NFD, as in macOS file names), so it is a "
+            "different owner from the same name typed on a keyboard (NFC)"
         )
     return text

@@ -32,11 +32,11 @@ def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], lis
     if validation.error_messages:
         # Validate again without the secrets, because Ansible's messages quote values.
         masked = ArgumentSpecValidator(spec).validate(_masking.mask(spec, options))
-        raise OptionError("; ".join(map(_make_validation_message, masked.errors)) or "a secret is malformed")
-    return validation.validated_parameters, [*warnings, *_mistaken_secrets.make_warnings(spec, given)]
+        raise OptionError("; ".join(map(_format_validation_error, masked.errors)) or "a secret is malformed")
+    return validation.validated_parameters, [*warnings, *_mistaken_secrets.list_warnings(spec, given)]
 
 
-def _make_validation_message(error: Exception) -> str:
+def _format_validation_error(error: Exception) -> str:
     """Return Ansible's message about an invalid option, adding the word "unsupported" where Ansible omits it."""
     message = str(error)
     if isinstance(error, UnsupportedError) and "nsupported" not in message:

@@ -23,7 +23,7 @@ _NAME = re.compile(rf"\b{PREFIX}[a-z0-9_]+")
 #: An option of an argument spec of a role.
 _OPTION = re.compile(rf"^      ({PREFIX}\w+):", re.MULTILINE)
 #: A variable that a playbook defines itself, in ``vars`` or with ``register``.
-_MADE = re.compile(rf"^\s*(?:register: )?({PREFIX}\w+)(?::|$)", re.MULTILINE)
+_DEFINED_BY_PLAYBOOK = re.compile(rf"^\s*(?:register: )?({PREFIX}\w+)(?::|$)", re.MULTILINE)
 #: Results that may come back as variables: the role testing approves the request that a play names, and later jobs of a
 #: workflow get the statistics of the playbook verify_log.
 _INPUTS = {"keyops_request", "keyops_log_head"}
@@ -70,14 +70,14 @@ def list_settable() -> frozenset[str]:
     """Return the names of the variables that users may set."""
     names = _find_names(_OPTION, "roles/*/meta/argument_specs.yml")
     for playbook in _read_texts("playbooks/*.yml"):
-        names |= set(_NAME.findall(playbook)) - set(_MADE.findall(playbook))
+        names |= set(_NAME.findall(playbook)) - set(_DEFINED_BY_PLAYBOOK.findall(playbook))
     return frozenset(names)
 
 
 @functools.cache
-def list_of_playbooks() -> frozenset[str]:
+def list_set_by_playbooks() -> frozenset[str]:
     """Return the names of the variables that the collection's own plays set."""
-    return frozenset(_find_names(_MADE, "playbooks/*.yml"))
+    return frozenset(_find_names(_DEFINED_BY_PLAYBOOK, "playbooks/*.yml"))
 
 
 @functools.cache

@@ -16,7 +16,7 @@ from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import UsedKeyRow
@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-_OPENED = {"key_id": str, "record": int, "group": str, "agents": list, "agent_ids": list}
+_RECOVERED_KEY_FIELDS = {"key_id": str, "record": int, "group": str, "agents": list, "agent_ids": list}
 
 
 def list_event_keys(reported: Sequence[object], contents: VaultContents) -> list[tuple[str, str]]:
@@ -39,28 +39,28 @@ def list_event_keys(reported: Sequence[object], contents: VaultContents) -> list
             approved.
     """
     for claim in reported:
-        canonical.check_fields(claim, _OPENED, "a recovered key")
+        canonical.check_fields(claim, _RECOVERED_KEY_FIELDS, "a recovered key")
     claims = cast(Sequence[UsedKeyRow], reported)
 
     key_ids = [claim["key_id"] for claim in claims]
     if len(set(key_ids)) != len(key_ids):
         raise FormatError("the host reported a key twice")
-    require_among(key_ids, contents.keys)
-    return [(claim["key_id"], _describe(claim, contents)) for claim in claims]
+    require_requested_keys(key_ids, contents.keys)
+    return [(claim["key_id"], _describe_verified_quorum(claim, contents)) for claim in claims]
 
 
-def require_among(reported_ids: Iterable[object], key_ids: Collection[str]) -> None:
+def require_requested_keys(reported_ids: Iterable[object], key_ids: Collection[str]) -> None:
     """Raise FormatError unless every key ID that the host reported is among the requested ``key_ids``."""
     for key_id in reported_ids:
         if not isinstance(key_id, str) or key_id not in key_ids:
             raise FormatError("the host reported a key that was not requested")
 
 
-def _describe(claim: UsedKeyRow, contents: VaultContents) -> str:
+def _describe_verified_quorum(claim: UsedKeyRow, contents: VaultContents) -> str:
     """Check that the agents whom a host reports are a quorum with stored approvals, and return their names and IDs."""
     key_id = claim["key_id"]
     agent_ids = claim["agent_ids"]
-    for group in _list_groups(claim, contents):
+    for group in _list_claimed_groups(claim, contents):
         names = {agent.agent_id: agent.name for agent in group.agents}
         if not all(isinstance(agent_id, str) and agent_id in names for agent_id in agent_ids):
             continue
@@ -74,7 +74,7 @@ def _describe(claim: UsedKeyRow, contents: VaultContents) -> str:
     raise FormatError(f"key {key_id[:16]}...: the vault has no record with the agents that the host reported")
 
 
-def _list_groups(claim: UsedKeyRow, contents: VaultContents) -> list[RecordedGroup]:
+def _list_claimed_groups(claim: UsedKeyRow, contents: VaultContents) -> list[RecordedGroup]:
     """Return the recorded recovery groups that have the revision number and group name which the host reported."""
     groups: list[RecordedGroup] = []
     for revision in records.list_valid(contents.revisions[claim["key_id"]]):
@@ -83,7 +83,7 @@ def _list_groups(claim: UsedKeyRow, contents: VaultContents) -> list[RecordedGro
     return groups
 
 
-def warn_of_former(
+def list_former_quorum_warnings(
     vault: Vault, reported: Iterable[key_recovery.Row | UsedKeyRow], contents: VaultContents
 ) -> list[str]:
     """Return a warning if keys were recovered with shares that a change of agents has replaced."""
@@ -101,7 +101,7 @@ def warn_of_former(
 
     agent_names: set[str] = set()
     for row in outdated_rows:
-        agent_names.update(show(str(name)) for name in row["agents"])
+        agent_names.update(escape_controls(str(name)) for name in row["agents"])
     names = ", ".join(sorted(agent_names))
     return [
         f"{len(outdated_rows)} key(s) were recovered by a former quorum ({names}), not by today's. Run the playbook "

@@ -29,15 +29,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, destroyed_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import agents_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import collect_agent_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 
-_HOLD = "keyops-hold/1"
+_HOLD_FORMAT = "keyops-hold/1"
 _HOLD_FIELDS = {"key_id": str, "number": int, "reason": str, "decision_id": str, "created": str}
 #: How many approvals of one agent are read. A later one replaces an earlier one that is invalid.
-_APPROVALS = 4
+_MAX_APPROVALS = 4
 
 
 class _OptionalHold(TypedDict, total=False):
@@ -56,7 +56,7 @@ class Hold(_OptionalHold):
 
 def create(vault: Vault, decision_id: str, envelope: bytes, targets: Sequence[Target]) -> None:
     """Store the pages that list a decision's target keys, and then the signed decision."""
-    pages = decision_statement.write_pages(targets)
+    pages = decision_statement.dump_pages(targets)
     vault.create({paths.decision(canonical.hash_bytes(page)): page for page in pages})
     vault.create({paths.decision(decision_id): envelope})
 
@@ -97,17 +97,17 @@ def read_poll(vault: Vault, decision_id: str, decision: Decision, valid: Mapping
     """Read a decision's approvals by all agents in these revisions, and return them unverified for ``count_votes``."""
     agent_ids: set[str] = set()
     for revisions in valid.values():
-        agent_ids.update(agents_of(revisions))
+        agent_ids.update(collect_agent_ids(revisions))
 
     agents_by_path = {}
     for agent_id in agent_ids:
-        for number in range(1, _APPROVALS + 1):
+        for number in range(1, _MAX_APPROVALS + 1):
             agents_by_path[paths.decision_approval(decision_id, agent_id, number)] = agent_id
 
     approvals: dict[str, list[bytes]] = {}
     for path, envelope in vault.read(agents_by_path).items():
         approvals.setdefault(agents_by_path[path], []).append(envelope)
-    return decision_statement.make_poll(decision_id, decision, approvals)
+    return decision_statement.build_poll(decision_id, decision, approvals)
 
 
 def is_decided(poll: Poll, revisions: Sequence[Record]) -> bool:
@@ -122,7 +122,7 @@ def _has_approving_group(poll: Poll, revision: Record) -> bool:
     return any(count_votes(group, poll).has_quorum for group in revision.groups)
 
 
-def describe_missing(poll: Poll, revisions: Sequence[Record]) -> str:
+def describe_missing_approvals(poll: Poll, revisions: Sequence[Record]) -> str:
     """Describe who must still approve a decision, for the first revision without a quorum. Any one group suffices."""
     alternatives = []
     for revision in revisions:
@@ -156,7 +156,12 @@ def add_approval(vault: Vault, decision_id: str, agent_id: str, envelope: bytes)
 def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str = "") -> None:
     """Place a legal hold on each key or, with the ID of a decision, record the release of its existing holds."""
     check_reason(reason)
-    common = {"format": _HOLD, "reason": reason, "decision_id": decision_id, "created": times.write_time(times.now())}
+    common = {
+        "format": _HOLD_FORMAT,
+        "reason": reason,
+        "decision_id": decision_id,
+        "created": times.format_time(times.now()),
+    }
 
     def build_serializer(key_id: str) -> Callable[[int], bytes]:
         """Return the function that serializes this key's hold, given its number."""
@@ -173,9 +178,9 @@ def read_holds(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]]:
 def parse_hold(content: bytes) -> Hold:
     """Parse a legal hold or a release. An unreadable object counts as a hold."""
     try:
-        return cast(Hold, canonical.load_object(content, _HOLD, _HOLD_FIELDS))
+        return cast(Hold, canonical.load_object(content, _HOLD_FORMAT, _HOLD_FIELDS))
     except FormatError:
-        return {"format": _HOLD, "decision_id": "", "reason": "a hold that cannot be read", "created": ""}
+        return {"format": _HOLD_FORMAT, "decision_id": "", "reason": "a hold that cannot be read", "created": ""}
 
 
 def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
@@ -188,7 +193,7 @@ def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
         for hold in holds:
             if hold["decision_id"]:
                 releases.append((hold["decision_id"], key_id))
-    approved_releases = _find_decided(vault, "lift_hold", releases)
+    approved_releases = _find_approved_targets(vault, "lift_hold", releases)
 
     held: dict[str, list[str]] = {}
     for key_id, holds in holds_by_key.items():
@@ -203,11 +208,11 @@ def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
     return held
 
 
-def find_condemned(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
+def find_approved_for_destruction(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     """Return the decision IDs, by key ID, of keys that are marked for destruction by a quorum and not held since."""
-    marks = destroyed_archives.read_marks(vault, key_ids)
+    marks = destroyed_archives.read_decision_ids(vault, key_ids)
     pairs = [(decision_id, key_id) for key_id, decision_id in marks.items()]
-    decided = _find_decided(vault, "destroy", pairs)
+    decided = _find_approved_targets(vault, "destroy", pairs)
     stored_holds = read_holds(vault, marks)
     held = find_held(vault, marks)
 
@@ -218,7 +223,7 @@ def find_condemned(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     return decision_ids
 
 
-def _find_decided(vault: Vault, purpose: str, pairs: Iterable[tuple[str, str]]) -> dict[tuple[str, str], int]:
+def _find_approved_targets(vault: Vault, purpose: str, pairs: Iterable[tuple[str, str]]) -> dict[tuple[str, str], int]:
     """Return the (decision ID, key ID) pairs that a quorum has approved for this purpose.
 
     Each pair maps to the number of legal holds that the key had when the decision was requested.
@@ -237,7 +242,7 @@ def _find_decided(vault: Vault, purpose: str, pairs: Iterable[tuple[str, str]]) 
         except (FormatError, RecoveryError, ObjectNotFound):
             continue  # a missing or invalid decision approves nothing
 
-        current = current_revisions.read_present(vault, key_ids)
+        current = current_revisions.read_current(vault, key_ids)
         poll = read_poll(vault, decision_id, decision, current)
         for target in targets:
             if decision.purpose == purpose and is_decided(poll, current[target.key_id]):

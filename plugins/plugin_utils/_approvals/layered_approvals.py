@@ -22,11 +22,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approva
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_request import PostQuantumKeyPair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def make_key(vault: Vault, revisions: Walked) -> tuple[PostQuantumKeyPair | None, list[str]]:
+def generate_request_key(vault: Vault, revisions: RevisionsByKey) -> tuple[PostQuantumKeyPair | None, list[str]]:
     """Generate an ML-KEM key pair for a recovery request, if a share of these revisions has a post-quantum layer.
 
     Returns:
@@ -36,7 +36,7 @@ def make_key(vault: Vault, revisions: Walked) -> tuple[PostQuantumKeyPair | None
     object_paths: set[str] = set()
     for series in revisions.values():
         for revision in records.list_valid(series):
-            object_paths.update(records.parts_of(revision))
+            object_paths.update(records.list_object_paths(revision))
     if not stored_shares.has_layers(vault, object_paths):
         return None, []
 
@@ -44,28 +44,28 @@ def make_key(vault: Vault, revisions: Walked) -> tuple[PostQuantumKeyPair | None
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
 
     try:
-        key = post_quantum_keys.make("ml-kem-1024")
+        key = post_quantum_keys.generate("ml-kem-1024")
     except MissingLibrary as error:
         warning = (
             "the agents will release their shares without the post-quantum layer that protects them in the vault: "
             f"{error}"
         )
         return None, [warning]
-    private = canonical.encode(post_quantum_keys.dump(key))
-    public = canonical.encode(post_quantum_keys.encode_public_key(key))
+    private = canonical.encode_base64(post_quantum_keys.dump(key))
+    public = canonical.encode_base64(post_quantum_keys.encode_public_key(key))
     return PostQuantumKeyPair(private=private, public=public), []
 
 
 def has_layers(keys: Mapping[str, RelayedKey]) -> bool:
     """Return whether an approval of one of these keys has a post-quantum layer."""
     for relayed in keys.values():
-        layers = _list_layered(relayed["approvals"])
+        layers = _list_layers(relayed["approvals"])
         if any(layers):
             return True
     return False
 
 
-def take_off(keys: Mapping[str, RelayedKey], encrypted_key: bytes, secret: bytes) -> dict[str, RelayedKey]:
+def decrypt_layers(keys: Mapping[str, RelayedKey], encrypted_key: bytes, secret: bytes) -> dict[str, RelayedKey]:
     """Decrypt the post-quantum layers of the keys' approvals, and return the keys with the contents in ``inner``.
 
     Args:
@@ -89,19 +89,19 @@ def take_off(keys: Mapping[str, RelayedKey], encrypted_key: bytes, secret: bytes
     decrypted_keys: dict[str, RelayedKey] = {}
     for key_id, relayed in keys.items():
         contents = {}
-        for digest, message in _list_layered(relayed["approvals"]):
+        for digest, message in _list_layers(relayed["approvals"]):
             with contextlib.suppress(OpenError):  # the host reports the agent whose approval does not count
                 content = post_quantum_layer_open.remove_layer(message, private_key, digest)
-                contents[digest] = canonical.encode(content)
+                contents[digest] = canonical.encode_base64(content)
         decrypted_keys[key_id] = {**relayed, "inner": contents}
     return decrypted_keys
 
 
-def _list_layered(approvals: Mapping[str, Iterable[str]]) -> Iterator[tuple[str, bytes]]:
+def _list_layers(approvals: Mapping[str, Iterable[str]]) -> Iterator[tuple[str, bytes]]:
     """Yield the content digest and the ciphertext of each post-quantum layer in these approvals, unverified."""
     for encoded_envelopes in approvals.values():
-        envelopes = (canonical.decode(text) for text in encoded_envelopes)
-        for approval in Approval.list_unverified(envelopes):
+        envelopes = (canonical.decode_base64(text) for text in encoded_envelopes)
+        for approval in Approval.iter_unverified(envelopes):
             for share in approval.shares:
                 if share.message_digest:
                     yield share.message_digest, share.message

@@ -68,7 +68,7 @@ class SentLetter:
         }
 
 
-def write_line(row: LetterFacts) -> str:
+def format_status_line(row: LetterFacts) -> str:
     """Return a sentence that describes what a letter asks of its recovery agent, and the reason in a reply."""
     outcome = f"; {row['state'].upper()}: {row['reason']}" if row["reason"] else ""
     is_optional = cast(LetterRow, row).get("optional")  # not every caller's rows have this member
@@ -78,7 +78,7 @@ def write_line(row: LetterFacts) -> str:
 
 def read_last_round(vault: Vault) -> list[SentLetter]:
     """Return the letters to recovery agents that were outstanding after the last run of the playbook ``agents``."""
-    _number, letter_ids = _read_newest(vault)
+    _number, letter_ids = _read_latest_letter_list(vault)
     sent_letters = []
     for letter_id in letter_ids:
         sent = read_letter(vault, letter_id)
@@ -87,7 +87,7 @@ def read_last_round(vault: Vault) -> list[SentLetter]:
     return sent_letters
 
 
-def read_open(vault: Vault) -> list[SentLetter]:
+def read_outstanding(vault: Vault) -> list[SentLetter]:
     """Return the outstanding letters whose recovery agents have not yet replied that the step is done."""
     return [sent for sent in read_last_round(vault) if sent.state != DONE]
 
@@ -114,19 +114,19 @@ def read_letter(vault: Vault, letter_id: str) -> SentLetter | None:
 def read_answers(vault: Vault, letter: Letter) -> list[bytes]:
     """Return a recovery agent's signed replies to a letter, oldest first and unverified."""
     agent_id = letter.to.agent_id
-    path_of = partial(paths.answer, letter.make_id())
+    path_of = partial(paths.letter_reply, letter.compute_id())
     return numbered.read(vault, path_of, [agent_id])[agent_id]
 
 
 def add_answer(vault: Vault, letter: Letter, envelope: bytes) -> None:
     """Store a recovery agent's signed reply to a letter. Store the statements that the reply refers to first."""
-    path_of = partial(paths.answer, letter.make_id())
+    path_of = partial(paths.letter_reply, letter.compute_id())
     numbered.add(vault, path_of, {letter.to.agent_id: lambda _number: envelope})
 
 
 def publish(vault: Vault, letter_ids: Iterable[str]) -> bool:
     """Store a new list of the outstanding letters to recovery agents, and return whether the list has changed."""
-    number, current_ids = _read_newest(vault)
+    number, current_ids = _read_latest_letter_list(vault)
     desired_ids = tuple(sorted(letter_ids))
     if desired_ids == current_ids:
         return False
@@ -137,7 +137,7 @@ def publish(vault: Vault, letter_ids: Iterable[str]) -> bool:
     return True
 
 
-def _read_newest(vault: Vault) -> tuple[int, tuple[str, ...]]:
+def _read_latest_letter_list(vault: Vault) -> tuple[int, tuple[str, ...]]:
     """Return the sequence number and the letter IDs of the latest list of outstanding letters.
 
     Only consecutive numbers from 1 count, so an attacker who creates a much higher number blocks nothing.

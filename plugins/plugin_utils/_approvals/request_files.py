@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import c
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import carried
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import RememberingVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CachingVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Signed approvals, by key ID and agent ID.
@@ -48,7 +48,7 @@ def write_requests(source: Vault, request_id: str, key_ids: list[str], directory
         FileError: A file cannot be written.
     """
     _require_absolute(directory)
-    vault = RememberingVault(source)
+    vault = CachingVault(source)
     valid = records.read_valid(vault, key_ids)
     superseded = current_revisions.find_superseded(source, valid)
 
@@ -56,39 +56,41 @@ def write_requests(source: Vault, request_id: str, key_ids: list[str], directory
     current_agents: set[str] = set()
     for key_id, revisions in valid.items():
         current = [revision for revision in revisions if revision.number not in superseded[key_id]]
-        all_agents |= _name_agents(revisions)
-        current_agents |= _name_agents(current)
+        all_agents |= _collect_agent_names(revisions)
+        current_agents |= _collect_agent_names(current)
     names = sorted(all_agents)
 
-    alarm_objects = alarms.make_objects(alarms.read_with_log(source, key_ids))
+    alarm_objects = alarms.build_objects(alarms.read_with_log(source, key_ids))
     files = []
     for number, name in enumerate(names, start=1):
         # Perform the reads of recovery_approval, so that vault.objects collects what this agent needs.
         vault.objects = {}
-        vault.read([paths.request(request_id)])
+        vault.read([paths.recovery_request(request_id)])
         event_log.read_head(vault)
         vault_contents.read(vault, request_id, key_ids, for_agent=name)
         vault.objects.update(alarm_objects)
 
         safe_name = re.sub(r"[^A-Za-z0-9_-]+", "-", name).strip("-")[:40] or str(number)
-        path = os.path.join(directory, f"{request_id[:8]}-{safe_name}{carried.REQUEST}")
+        path = os.path.join(directory, f"{request_id[:8]}-{safe_name}{carried.REQUEST_SUFFIX}")
         files.append(safe_files.NewFile(path, carried.dump(vault.objects)))
 
     distinct_paths = {file.path for file in files}
     if len(distinct_paths) < len(files):
-        files = [replace(file, path=_number(file.path, number)) for number, file in enumerate(files, start=1)]
-    safe_files.make_private_folder(directory)
+        files = [
+            replace(file, path=_add_number_to_path(file.path, number)) for number, file in enumerate(files, start=1)
+        ]
+    safe_files.create_private_directory(directory)
     safe_files.replace_all(files)
 
     former_paths = [file.path for file, name in zip(files, names) if name not in current_agents]
     return {"agent_files": [file.path for file in files], "former_agent_files": former_paths}
 
 
-def _name_agents(revisions: Iterable[Record]) -> set[str]:
+def _collect_agent_names(revisions: Iterable[Record]) -> set[str]:
     return {agent.name for agent in records.list_agents(revisions)}
 
 
-def read_folder(vault: Vault, request_id: str, directory: str) -> tuple[dict[str, _Approvals], list[str]]:
+def read_approval_files(vault: Vault, request_id: str, directory: str) -> tuple[dict[str, _Approvals], list[str]]:
     """Return a recovery request's approvals in a directory, by file name, and a message for each invalid file.
 
     Raises:
@@ -96,7 +98,7 @@ def read_folder(vault: Vault, request_id: str, directory: str) -> tuple[dict[str
     """
     _require_absolute(directory)
     try:
-        names = sorted(name for name in os.listdir(directory) if name.endswith(carried.APPROVAL))
+        names = sorted(name for name in os.listdir(directory) if name.endswith(carried.APPROVAL_SUFFIX))
     except OSError as error:
         raise OptionError(
             f"agent_files: {directory}: {error.strerror}; specify the directory that contains the approval files"
@@ -118,10 +120,10 @@ def _require_absolute(directory: str) -> None:
         raise OptionError(f"agent_files: {directory!r} is not an absolute path; begin it with /")
 
 
-def _number(path: str, number: int) -> str:
+def _add_number_to_path(path: str, number: int) -> str:
     """Return a request file's path with a number before its extension."""
-    stem = path[: -len(carried.REQUEST)]
-    return f"{stem}-{number}{carried.REQUEST}"
+    stem = path[: -len(carried.REQUEST_SUFFIX)]
+    return f"{stem}-{number}{carried.REQUEST_SUFFIX}"
 
 
 def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
@@ -132,20 +134,20 @@ def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
     """
     objects = carried.load(path)
     try:
-        approvals = _read_approvals(objects, request_id)
+        approvals = _select_approvals(objects, request_id)
         if not approvals and os.path.basename(path).startswith(f"{request_id[:8]}-"):
             raise FormatError(f"it contains no approval of request {request_id}")
 
         valid = records.read_valid(vault, {key_id for key_id, _agent_id in approvals})
         for key_id, agent_id in approvals:
-            if agent_id not in freezes.agents_of(valid[key_id]):
+            if agent_id not in freezes.collect_agent_ids(valid[key_id]):
                 raise FormatError(f"no record of key {key_id[:16]}... lists the agent {agent_id[:16]}...")
     except FormatError as error:
         raise FormatError(f"{path}: {error}; have it sent again") from error
     return approvals
 
 
-def _read_approvals(objects: Mapping[str, bytes], request_id: str) -> _Approvals:
+def _select_approvals(objects: Mapping[str, bytes], request_id: str) -> _Approvals:
     """Return this recovery request's approvals among a file's objects. The file may belong to an older request."""
     approvals: _Approvals = {}
     for path, content in sorted(objects.items()):
@@ -178,7 +180,7 @@ def find_new(vault: Vault, request_id: str, approvals: _Approvals) -> _Approvals
     return new_approvals
 
 
-def predict(vault: Vault, request_id: str, new_approvals: _Approvals) -> dict[str, bytes]:
+def predict_stored_approvals(vault: Vault, request_id: str, new_approvals: _Approvals) -> dict[str, bytes]:
     """Return the approvals by the vault paths at which ``vault_contents.create_approval`` would store them."""
     objects: dict[str, bytes] = {}
     for (key_id, agent_id), envelopes in new_approvals.items():
@@ -192,5 +194,5 @@ def predict(vault: Vault, request_id: str, new_approvals: _Approvals) -> dict[st
 
 def _list_approval_paths(request_id: str, key_id: str, agent_id: str) -> list[str]:
     """Return all vault paths at which an agent's approvals of one key can be stored, in order."""
-    numbers = range(1, vault_contents.MOST_APPROVALS + 1)
+    numbers = range(1, vault_contents.MAX_APPROVALS + 1)
     return [paths.approval(request_id, key_id, agent_id, number) for number in numbers]

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, HostRefused, ObjectNotFound
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
@@ -28,13 +28,13 @@ def read_verified(vault: Vault, request_id: str) -> RecoveryRequest:
         RecoveryError, FormatError: The stored request has another ID, or its requester did not sign it.
     """
     envelope = read(vault, request_id)
-    with _naming(request_id):
+    with _add_request_id_to_errors(request_id):
         return requests.verify(envelope, request_id)
 
 
 def read(vault: Vault, request_id: str) -> bytes:
     """Return a signed recovery request without verifying it; raise ObjectNotFound if the vault has none."""
-    path = paths.request(request_id)
+    path = paths.recovery_request(request_id)
     objects = vault.read([path])
     if not objects:
         cause = _explain_missing(vault) + suggest_stored(vault, "requests/", request_id)
@@ -44,11 +44,13 @@ def read(vault: Vault, request_id: str) -> bytes:
 
 def read_key_ids(envelope: bytes, request_id: str) -> list[str]:
     """Return the key IDs in an unverified recovery request, only to choose what to fetch; the agent verifies it."""
-    with _naming(request_id):
+    with _add_request_id_to_errors(request_id):
         return list(RecoveryRequest.read_unverified(envelope).key_ids)
 
 
-def require_standing(vault: Vault, envelope: bytes | None, state: host_states.HostState | None = None) -> None:
+def require_eligible_requester(
+    vault: Vault, envelope: bytes | None, state: host_states.HostState | None = None
+) -> None:
     """Refuse a recovery request if its host is out of service or was rebuilt since, or if a banned key signed it.
 
     A missing or malformed request is ignored, because other code verifies the request.
@@ -64,23 +66,24 @@ def require_standing(vault: Vault, envelope: bytes | None, state: host_states.Ho
 
     if state is None:
         state = host_states.require_in_service(vault, request.host)
-    if state.voids(request.created):
+    if state.voids_request(request.created):
         raise HostRefused(
-            f"the request is void: {show(request.host)} created it before the host was rebuilt. Create a new request"
+            f"the request is void: {escape_controls(request.host)} created it before the host was rebuilt. Create a "
+            "new request"
         )
-    bans.refuse(vault, {"the requester's key": signer_id})
+    bans.require_not_banned(vault, {"the requester's key": signer_id})
 
 
 def _explain_missing(vault: Vault) -> str:
     """Explain why a recovery request was not found. If the vault is an agent's request file, name the one it has."""
-    if not vault.place.startswith("request_file "):
+    if not vault.address.startswith("request_file "):
         return "the vault has no such request"
     names = [path.split("/")[1] for path in vault.list("requests/")]
     return f"the file is for another request, {', '.join(names)}"
 
 
 @contextlib.contextmanager
-def _naming(request_id: str) -> Iterator[None]:
+def _add_request_id_to_errors(request_id: str) -> Iterator[None]:
     """Add the recovery request's ID and a remedy to a FormatError that the block raises."""
     try:
         yield

@@ -22,13 +22,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     records,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How many approvals of one agent are read per key and recovery request. A later one replaces an invalid earlier one.
-MOST_APPROVALS = 16
-_LIFTING = "If the evidence is wrong, a quorum of its agents can unfreeze the key (freeze_lift)"
+MAX_APPROVALS = 16
+_UNFREEZE_HINT = "If the evidence is wrong, a quorum of its agents can unfreeze the key (freeze_lift)"
 
 
 @dataclass(frozen=True)
@@ -41,7 +41,7 @@ class VaultContents:
     """
 
     keys: dict[str, RelayedKey]
-    revisions: Walked
+    revisions: RevisionsByKey
 
     @property
     def problems(self) -> tuple[str, ...]:
@@ -58,12 +58,12 @@ def read(
         for_agent: The name of the agent whose shares are fetched. With None, the sealed keys are fetched instead.
         envelope: The signed recovery request, if the caller has already read it.
     """
-    path = paths.request(request_id)
+    path = paths.recovery_request(request_id)
     if not envelope:
         envelope = vault.read([path]).get(path)
-    stored_requests.require_standing(vault, envelope)
+    stored_requests.require_eligible_requester(vault, envelope)
 
-    all_revisions = records.walk(vault, key_ids)
+    all_revisions = records.read_revisions(vault, key_ids)
     frozen = freezes.find_frozen(vault, key_ids, all_revisions)
     usable = {}
     for key_id, series in all_revisions.items():
@@ -73,10 +73,10 @@ def read(
         if not usable[key_id]:
             usable[key_id] = freezes.list_usable(series, None)
 
-    retired = {} if for_agent else _find_retired(vault, all_revisions)
+    retired = {} if for_agent else _find_retired_agents(vault, all_revisions)
     voters = {}
     for key_id, revisions in usable.items():
-        voters[key_id] = freezes.agents_of(revisions) - retired.get(key_id, set())
+        voters[key_id] = freezes.collect_agent_ids(revisions) - retired.get(key_id, set())
     approvals = _read_approvals(vault, request_id, voters)
 
     if for_agent:
@@ -87,7 +87,7 @@ def read(
         sealed = _read_sealed_keys(vault, usable)
     # A restored backup may bring back a destroyed key together with a pending recovery request for it.
     recoverable_ids = [key_id for key_id in sealed if sealed[key_id]]
-    destroyed_archives.refuse(decisions.find_condemned(vault, recoverable_ids))
+    destroyed_archives.require_none(decisions.find_approved_for_destruction(vault, recoverable_ids))
 
     relayed: dict[str, RelayedKey] = {}
     for key_id, revisions in usable.items():
@@ -101,7 +101,7 @@ def read(
     return VaultContents(relayed, all_revisions)
 
 
-def _find_retired(vault: Vault, all_revisions: Walked) -> dict[str, set[str]]:
+def _find_retired_agents(vault: Vault, all_revisions: RevisionsByKey) -> dict[str, set[str]]:
     """Return, by key ID, the former agents whose shares were destroyed. Their earlier approvals are not relayed."""
     valid = {key_id: records.list_valid(series) for key_id, series in all_revisions.items()}
     superseded = current_revisions.find_superseded(vault, valid)
@@ -111,7 +111,7 @@ def _find_retired(vault: Vault, all_revisions: Walked) -> dict[str, set[str]]:
     all_paths = set()
     for key_id, revisions in valid.items():
         current = [revision for revision in revisions if revision.number not in superseded[key_id]]
-        current_agents = freezes.agents_of(current)
+        current_agents = freezes.collect_agent_ids(current)
         for agent in records.list_agents(revisions):
             if agent.agent_id not in current_agents:
                 path = paths.share(agent.agent_id, agent.share)
@@ -132,7 +132,7 @@ def _find_retired(vault: Vault, all_revisions: Walked) -> dict[str, set[str]]:
     return retired
 
 
-def read_for_agent(vault: Vault, revisions_by_key: Sound, agent: str) -> dict[str, RecordsAndShares]:
+def read_for_agent(vault: Vault, revisions_by_key: ValidRevisions, agent: str) -> dict[str, RecordsAndShares]:
     """Return, by key ID, these revisions and the encrypted shares of the agent with this name or ID, in base64."""
     shares = read_shares(vault, revisions_by_key, agent)
     relayed: dict[str, RecordsAndShares] = {}
@@ -143,7 +143,7 @@ def read_for_agent(vault: Vault, revisions_by_key: Sound, agent: str) -> dict[st
 
 def encode_records(revisions: Iterable[Record]) -> list[str]:
     """Serialize archive records in base64, to send them to a host."""
-    return [canonical.encode(record.dump(revision)) for revision in revisions]
+    return [canonical.encode_base64(record.dump(revision)) for revision in revisions]
 
 
 def describe_problems(revision_series: Iterable[Iterable[records.RevisionOrProblem]]) -> tuple[str, ...]:
@@ -156,11 +156,11 @@ def describe_problems(revision_series: Iterable[Iterable[records.RevisionOrProbl
     return tuple(warnings)
 
 
-def explain_freeze(freeze: freezes.Frozen | None) -> str | None:
+def explain_freeze(freeze: freezes.FrozenKey | None) -> str | None:
     """Return why a frozen key may not be recovered, or None if it is not frozen or a revision was unfrozen."""
     if freeze is None or freeze.lifted_for:
         return None
-    return f"{freeze.reason}. {_LIFTING}"
+    return f"{freeze.reason}. {_UNFREEZE_HINT}"
 
 
 def _read_sealed_keys(vault: Vault, usable: Mapping[str, list[Record]]) -> dict[str, dict[str, str]]:
@@ -168,7 +168,7 @@ def _read_sealed_keys(vault: Vault, usable: Mapping[str, list[Record]]) -> dict[
     sealed_paths: list[str] = []
     for revisions in usable.values():
         sealed_paths.extend(paths.sealed_key(revision.sealed_key) for revision in revisions)
-    fetched = _fetch(vault, sealed_paths)
+    fetched = _fetch_by_digest(vault, sealed_paths)
 
     sealed_keys: dict[str, dict[str, str]] = {}
     for key_id, revisions in usable.items():
@@ -217,7 +217,7 @@ def _fetch_shares(vault: Vault, revisions: list[Record], agent_name: str) -> dic
     refusals: list[VaultForbidden] = []
     for share_paths in paths_by_agent.values():
         try:
-            fetched.update(_fetch(vault, share_paths))
+            fetched.update(_fetch_by_digest(vault, share_paths))
         except VaultForbidden as error:
             refusals.append(error)
     if refusals and len(refusals) == len(paths_by_agent):
@@ -225,12 +225,12 @@ def _fetch_shares(vault: Vault, revisions: list[Record], agent_name: str) -> dic
     return fetched
 
 
-def _fetch(vault: Vault, object_paths: list[str]) -> dict[str, str]:
+def _fetch_by_digest(vault: Vault, object_paths: list[str]) -> dict[str, str]:
     """Read shares or sealed keys, and return them in base64 by the digest that ends their path."""
     encoded = {}
     for path, content in stored_shares.read(vault, object_paths).items():
         digest = path.rsplit("/", 1)[1]
-        encoded[digest] = canonical.encode(content)
+        encoded[digest] = canonical.encode_base64(content)
     return encoded
 
 
@@ -239,7 +239,7 @@ def _read_approvals(vault: Vault, request_id: str, agents: dict[str, set[str]]) 
     ids_by_path = {}
     for key_id, agent_ids in agents.items():
         for agent_id in agent_ids:
-            for number in range(1, MOST_APPROVALS + 1):
+            for number in range(1, MAX_APPROVALS + 1):
                 ids_by_path[paths.approval(request_id, key_id, agent_id, number)] = (key_id, agent_id)
     objects = vault.read(ids_by_path)
 
@@ -247,7 +247,7 @@ def _read_approvals(vault: Vault, request_id: str, agents: dict[str, set[str]]) 
     for path, (key_id, agent_id) in ids_by_path.items():
         if path in objects:
             by_agent = approvals.setdefault(key_id, {})
-            by_agent.setdefault(agent_id, []).append(canonical.encode(objects[path]))
+            by_agent.setdefault(agent_id, []).append(canonical.encode_base64(objects[path]))
     return approvals
 
 
@@ -257,11 +257,11 @@ def create_approval(vault: Vault, request_id: str, key_id: str, agent_id: str, e
     Raises:
         FormatError: All numbers are used.
     """
-    for number in range(1, MOST_APPROVALS + 1):
+    for number in range(1, MAX_APPROVALS + 1):
         created = vault.create({paths.approval(request_id, key_id, agent_id, number): envelope})
         if created:
             return
     raise FormatError(
-        f"the vault already has {MOST_APPROVALS} approvals by this agent for key {key_id[:16]}..., none of them valid; "
+        f"the vault already has {MAX_APPROVALS} approvals by this agent for key {key_id[:16]}..., none of them valid; "
         "create a new request"
     )

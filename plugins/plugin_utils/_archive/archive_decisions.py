@@ -40,13 +40,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow, Refusal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import judge_against_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import check_against_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem
 
 #: The class names of the refusals which show that a key signs, or may sign.
-SIGNS = frozenset(
+SIGNING_REFUSALS = frozenset(
     refusal.__name__
     for refusal in (
         _errors.SigningOnlyTypeRefused,
@@ -74,24 +74,25 @@ class ExistingKeyFacts(TypedDict):
 
 
 @dataclass(frozen=True)
-class Terms:
+class ArchiveSpec:
     """What the task and its policy require of every archive.
 
     Attributes:
-        forbidden: A function that returns the policy's refusal for a usage, if any. None if the task has no policy.
+        find_policy_refusal: A function that returns the policy's refusal for a usage, if any. None if the task has no
+            policy.
         host: The task's host. Only the host that has proved possession of a key may add certificates to its archive.
-        declined: By agent ID, a sentence about each agent whose handover was declined.
+        declined_handovers: By agent ID, a sentence about each agent whose handover was declined.
     """
 
     key_owner: str
     groups: tuple[RecoveryGroup, ...]
-    forbidden: Callable[[str | None], Refusal | None] | None = None
+    find_policy_refusal: Callable[[str | None], Refusal | None] | None = None
     host: str = ""
-    declined: Mapping[str, str] = field(default_factory=dict)
+    declined_handovers: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
-class Decision:
+class ArchiveDecision:
     """What happens to one item of ``keys``.
 
     Attributes:
@@ -131,9 +132,9 @@ def decide(
     rows: Sequence[FactsRow],
     certificates: Mapping[str, tuple[bytes, ...]],
     vault_facts: KeysInVault,
-    spec: Terms,
+    spec: ArchiveSpec,
     owners: Mapping[str, str] | None = None,
-) -> list[Decision]:
+) -> list[ArchiveDecision]:
     """Decide whether each key is lost, refused, already archived or to be sealed, in the order of ``rows``.
 
     Args:
@@ -146,40 +147,44 @@ def decide(
         key_spec = spec
         if owners:
             key_spec = replace(spec, key_owner=owners[str(row["key_id"])])
-        decisions.append(_decide(index, row, certificates, vault_facts, key_spec))
+        decisions.append(_decide_for_key(index, row, certificates, vault_facts, key_spec))
     return decisions
 
 
-def _decide(
-    index: int, row: FactsRow, certificates: Mapping[str, tuple[bytes, ...]], vault_facts: KeysInVault, spec: Terms
-) -> Decision:
+def _decide_for_key(
+    index: int,
+    row: FactsRow,
+    certificates: Mapping[str, tuple[bytes, ...]],
+    vault_facts: KeysInVault,
+    spec: ArchiveSpec,
+) -> ArchiveDecision:
     """Decide whether one key is lost, refused, already archived or to be sealed."""
     key_id = row["key_id"]
     if row["lost"]:  # 1
-        return Decision(index, row, "lost")
+        return ArchiveDecision(index, row, "lost")
 
     refusal = row["refusal"]  # 2
     if not refusal and key_id:
         refusal = _find_vault_refusal(key_id, vault_facts)
     if refusal:
-        return _refuse(Decision(index, row, "refused", refusal), vault_facts)
-    if spec.forbidden:
-        policy_refusal = spec.forbidden(row["usage"])
+        return _annotate_refusal(ArchiveDecision(index, row, "refused", refusal), vault_facts)
+    if spec.find_policy_refusal:
+        policy_refusal = spec.find_policy_refusal(row["usage"])
         if policy_refusal:
-            return Decision(index, row, "refused", policy_refusal)
+            return ArchiveDecision(index, row, "refused", policy_refusal)
 
     if not key_id:  # in check mode, the key may not exist yet
-        return Decision(index, row, "seal")
-    desired = Decision(index, row, "seal", certificates=certificates[key_id], key_owner=spec.key_owner)
+        return ArchiveDecision(index, row, "seal")
+    desired = ArchiveDecision(index, row, "seal", certificates=certificates[key_id], key_owner=spec.key_owner)
     return _compare_with_archives(desired, vault_facts, spec)
 
 
-def _compare_with_archives(desired: Decision, vault_facts: KeysInVault, spec: Terms) -> Decision:
+def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, spec: ArchiveSpec) -> ArchiveDecision:
     """Decide whether an eligible key is already archived, needs a new revision, or must be sealed (rules 3 to 6)."""
     row = desired.row
-    archives = vault_facts.archives(desired.key_id)
+    archives = vault_facts.list_intact(desired.key_id)
     own_archives = [archive for archive in reversed(archives) if archive.sealed_key == row["receipt"]]
-    declined_agent_ids = find_new_agents(desired.key_id, vault_facts, spec.declined)
+    declined_agent_ids = find_new_agents(desired.key_id, vault_facts, spec.declined_handovers)
 
     differences = []
     for archive in own_archives:
@@ -196,11 +201,13 @@ def _compare_with_archives(desired: Decision, vault_facts: KeysInVault, spec: Te
             return replace(desired, revision=archive, outdated=outdated)
 
     if declined_agent_ids:
-        message = f"it is not archived again, because {spec.declined[declined_agent_ids[0]]}"
+        message = f"it is not archived again, because {spec.declined_handovers[declined_agent_ids[0]]}"
         refusal: Refusal = {"class": _errors.HandoverDeclinedRefused.__name__, "message": message}
-        return Decision(desired.index, row, "refused", refusal)
+        return ArchiveDecision(desired.index, row, "refused", refusal)
     if row["stays_inside"]:  # 5
-        return Decision(desired.index, row, "refused", _refuse_kept_inside(row["stays_inside"], bool(archives)))
+        return ArchiveDecision(
+            desired.index, row, "refused", _build_not_wrappable_refusal(row["stays_inside"], bool(archives))
+        )
     if own_archives:  # 6
         return replace(desired, outdated=differences[0])
     return desired
@@ -210,40 +217,40 @@ def find_new_agents(key_id: str, vault_facts: KeysInVault, agent_ids: Collection
     """Return the given agent IDs that no revision of the key's archive record names; none if it has no record."""
     if not agent_ids:
         return []
-    revisions = vault_facts.records(key_id)
+    revisions = vault_facts.list_valid(key_id)
     if not revisions:
         return []
     recorded_ids = {agent.agent_id for agent in records.list_agents(revisions)}
     return [agent_id for agent_id in agent_ids if agent_id not in recorded_ids]
 
 
-def to_seal(decisions: Iterable[Decision]) -> list[Decision]:
+def list_to_seal(decisions: Iterable[ArchiveDecision]) -> list[ArchiveDecision]:
     """Return the decisions to seal an existing key, one per key: copies in several PKCS#12 files are decided alike."""
-    first_by_key_id: dict[str, Decision] = {}
+    first_by_key_id: dict[str, ArchiveDecision] = {}
     for decision in decisions:
         if decision.state == "seal" and decision.row["key_id"]:
             first_by_key_id.setdefault(decision.key_id, decision)
     return list(first_by_key_id.values())
 
 
-def list_to_register(decisions: Iterable[Decision], vault_facts: KeysInVault) -> list[Decision]:
+def list_to_register(decisions: Iterable[ArchiveDecision], vault_facts: KeysInVault) -> list[ArchiveDecision]:
     """Return the refused keys that must be added to the signing register, each once.
 
     An archived key is left out: it raises an alarm, and forged evidence must not freeze it. A key type that can only
     sign is refused everywhere without the register.
     """
-    first_by_key_id: dict[str, Decision] = {}
+    first_by_key_id: dict[str, ArchiveDecision] = {}
     for decision in decisions:
         if decision.state != "refused" or not decision.row["signing_usage"]:
             continue
         if can_only_sign(decision.facts["algorithm"]):
             continue
-        if decision.key_id not in vault_facts.registered and not vault_facts.records(decision.key_id):
+        if decision.key_id not in vault_facts.registered and not vault_facts.list_valid(decision.key_id):
             first_by_key_id.setdefault(decision.key_id, decision)
     return list(first_by_key_id.values())
 
 
-def list_unsound(decisions: Iterable[Decision], vault_facts: KeysInVault) -> list[RecordProblem]:
+def list_invalid_records(decisions: Iterable[ArchiveDecision], vault_facts: KeysInVault) -> list[RecordProblem]:
     """Return the invalid archive records of these keys, except those of refused keys, which affect nothing."""
     problems = []
     visited_key_ids = set()
@@ -262,21 +269,21 @@ def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> Refusal | None
     if key_id in vault_facts.destroyed:
         return {"class": _errors.DestroyedRefused.__name__, "message": destroyed_archives.EXPLANATION}
     try:
-        judge_against_vault(key_id, key_id in vault_facts.registered, vault_facts.frozen.get(key_id))
+        check_against_vault(key_id, key_id in vault_facts.registered, vault_facts.frozen.get(key_id))
     except ArchiveRefusal as error:
         return {"class": type(error).__name__, "message": str(error)}
     return None
 
 
-def _refuse(decision: Decision, vault_facts: KeysInVault) -> Decision:
+def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> ArchiveDecision:
     """Add an alarm or advice to the refusal of a key if the vault already has an archive of that key."""
     refusal = decision.refusal
-    if refusal is None or not decision.row["key_id"] or not vault_facts.records(decision.key_id):
+    if refusal is None or not decision.row["key_id"] or not vault_facts.list_valid(decision.key_id):
         return decision
 
     # A token that permits every operation is no evidence of signing; only the remaining refusal counts.
     refusal_class = decision.row.get("without_mark", refusal["class"])
-    if refusal_class in SIGNS:
+    if refusal_class in SIGNING_REFUSALS:
         # Evidence may be forged, so it raises an alarm but freezes nothing.
         advice = (
             " ALARM: the vault already holds an archive of this key. Find out where the evidence comes from; if it "
@@ -291,7 +298,7 @@ def _refuse(decision: Decision, vault_facts: KeysInVault) -> Decision:
     return decision
 
 
-def _refuse_kept_inside(reason: str, has_archive: bool) -> Refusal:
+def _build_not_wrappable_refusal(reason: str, has_archive: bool) -> Refusal:
     """Return the refusal of a key with a receipt that must be archived again, but that its token no longer wraps.
 
     Args:
@@ -309,7 +316,7 @@ def _refuse_kept_inside(reason: str, has_archive: bool) -> Refusal:
     return {"class": _errors.RestoredNotWrappable.__name__, "message": message}
 
 
-def _list_differences(archive: Record, desired: Decision, spec: Terms) -> tuple[str, ...]:
+def _list_differences(archive: Record, desired: ArchiveDecision, spec: ArchiveSpec) -> tuple[str, ...]:
     """Return the names of the options in which an archive record differs from the desired state."""
     differences = []
     if archive.key_owner != spec.key_owner:
@@ -318,12 +325,12 @@ def _list_differences(archive: Record, desired: Decision, spec: Terms) -> tuple[
         differences.append("usage")
     if not set(archive.certificates).issuperset(desired.certificates):
         differences.append("certificates")
-    if _compare_by(archive.groups, archive.wrapping) != _compare_by(spec.groups, archive.wrapping):
+    if _normalize_groups(archive.groups, archive.wrapping) != _normalize_groups(spec.groups, archive.wrapping):
         differences.append("recovery_groups")
     return tuple(differences)
 
 
-def _compare_by(groups: Iterable[RecoveryGroup | RecordedGroup], wrapping: str) -> list[tuple[object, ...]]:
+def _normalize_groups(groups: Iterable[RecoveryGroup | RecordedGroup], wrapping: str) -> list[tuple[object, ...]]:
     """Return a sorted form of recovery groups, in which those of a record and of the options can be compared.
 
     Args:
@@ -331,12 +338,12 @@ def _compare_by(groups: Iterable[RecoveryGroup | RecordedGroup], wrapping: str) 
     """
     normalized: list[tuple[object, ...]] = []
     for group in groups:
-        agents = sorted(_identify(agent, wrapping) for agent in group.agents)
+        agents = sorted(_normalize_agent(agent, wrapping) for agent in group.agents)
         normalized.append((group.name, group.threshold, agents))
     return sorted(normalized)
 
 
-def _identify(agent: RecoveryAgent | RecordedAgent, wrapping: str) -> tuple[str | bytes, ...]:
+def _normalize_agent(agent: RecoveryAgent | RecordedAgent, wrapping: str) -> tuple[str | bytes, ...]:
     """Return an agent's name and certificates, with the wrapping certificate only for a key from a token."""
     identity = (agent.name, agent.encryption_certificate, agent.signing_certificate)
     if wrapping:

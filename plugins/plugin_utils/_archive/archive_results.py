@@ -9,45 +9,47 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import Row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import Decision
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
 
 #: The maximum number of keys that a warning names.
-_NAMED = 5
+_MAX_NAMED_KEYS = 5
 
 
-def describe_skipped(refused: list[Decision]) -> str:
+def describe_skipped(refused: list[ArchiveDecision]) -> str:
     """Return the warning about refused keys, for a task that continues without them."""
-    named = ", ".join(f"{decision.row['key']} ({name_class(decision)})" for decision in refused[:_NAMED])
-    if len(refused) > _NAMED:
-        named += f" and {len(refused) - _NAMED} more"
+    named = ", ".join(
+        f"{decision.row['key']} ({get_refusal_class(decision)})" for decision in refused[:_MAX_NAMED_KEYS]
+    )
+    if len(refused) > _MAX_NAMED_KEYS:
+        named += f" and {len(refused) - _MAX_NAMED_KEYS} more"
     return f"{len(refused)} key(s) were refused and are not archived: {named}; see results for the reasons"
 
 
-def describe_refused_predecessor(decision: Decision) -> str:
+def describe_refused_predecessor(decision: ArchiveDecision) -> str:
     """Return the warning about an old key that may not be archived."""
-    reason = _get_reason(decision)
+    reason = _get_refusal_message(decision)
     return f"{decision.row['key']}: this old key is not archived to today's agents, and may be the only copy: {reason}"
 
 
-def name_class(decision: Decision) -> str:
+def get_refusal_class(decision: ArchiveDecision) -> str:
     """Return the name of the error class with which a key was refused, or an empty string."""
     return str(decision.refusal["class"]) if decision.refusal else ""
 
 
-def _get_reason(decision: Decision) -> str:
+def _get_refusal_message(decision: ArchiveDecision) -> str:
     return decision.refusal["message"] if decision.refusal else ""
 
 
-def make_refused_result(decisions: list[Decision], refused: list[Decision]) -> TaskResult:
+def build_refused_result(decisions: list[ArchiveDecision], refused: list[ArchiveDecision]) -> TaskResult:
     """Return the result of a task that fails because keys were refused. It names every refusal."""
-    classes = sorted({name_class(decision) for decision in refused})
+    classes = sorted({get_refusal_class(decision) for decision in refused})
     error_class = classes[0] if len(classes) == 1 else "ArchiveRefusal"
-    reasons = "; ".join(f"{decision.row['key']}: {_get_reason(decision)}" for decision in refused)
+    reasons = "; ".join(f"{decision.row['key']}: {_get_refusal_message(decision)}" for decision in refused)
 
     rows = []
     for decision in decisions:
         state = "refused" if decision.refusal else "not archived"
-        rows.append(_make_item(decision, state))
+        rows.append(_build_row(decision, state))
     return {
         "failed": True,
         "changed": False,
@@ -57,7 +59,7 @@ def make_refused_result(decisions: list[Decision], refused: list[Decision]) -> T
     }
 
 
-def make_result(decisions: list[Decision], written: dict[str, Record]) -> TaskResult:
+def build_result(decisions: list[ArchiveDecision], written: dict[str, Record]) -> TaskResult:
     """Return the task's result, with a row for each key and a diff for each changed archive.
 
     Args:
@@ -67,14 +69,14 @@ def make_result(decisions: list[Decision], written: dict[str, Record]) -> TaskRe
     diffs = []
     for decision in decisions:
         revision = written.get(decision.key_id, decision.revision)
-        row = _make_item(decision, _name_state(decision), revision, changed=decision.state == "seal")
+        row = _build_row(decision, _get_reported_state(decision), revision, changed=decision.state == "seal")
         rows.append(row)
         if row["changed"]:
-            diffs.append(_diff(row, decision.outdated))
+            diffs.append(_build_diff(row, decision.outdated))
     return {"changed": bool(diffs), "results": rows, "diff": diffs}
 
 
-def _name_state(decision: Decision) -> str:
+def _get_reported_state(decision: ArchiveDecision) -> str:
     """Return the ``state`` that the module reports for a key."""
     if decision.state != "seal":
         return decision.state
@@ -82,7 +84,7 @@ def _name_state(decision: Decision) -> str:
     return "archived" if decision.row["usage"] else "unknown"
 
 
-def _make_item(decision: Decision, state: str, revision: Record | None = None, changed: bool = False) -> Row:
+def _build_row(decision: ArchiveDecision, state: str, revision: Record | None = None, changed: bool = False) -> Row:
     """Return the item of the module's ``results`` for one key."""
     return {
         "key": decision.row["key"],
@@ -98,7 +100,7 @@ def _make_item(decision: Decision, state: str, revision: Record | None = None, c
     }
 
 
-def _diff(row: Row, outdated: tuple[str, ...]) -> Diff:
+def _build_diff(row: Row, outdated: tuple[str, ...]) -> Diff:
     """Return the Ansible diff of a key's archive. ``outdated`` names the settings in which an earlier one differed."""
     title = f"{row['key']} (archive)"
     before: dict[str, object] = {"archived": False}

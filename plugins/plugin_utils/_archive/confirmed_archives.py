@@ -33,10 +33,10 @@ class ConfirmedArchives:
         revisions: By key ID and digest of the sealed key, the revisions that a recovery would accept.
     """
 
-    frozen: Mapping[str, freezes.Frozen]
+    frozen: Mapping[str, freezes.FrozenKey]
     revisions: Mapping[tuple[str, str | None], list[Record]] = field(repr=False)
 
-    def include(self, key_id: str, sealed_key: str | None) -> bool:
+    def is_confirmed(self, key_id: str, sealed_key: str | None) -> bool:
         """Return whether the archive that a host's receipt names is confirmed as recoverable."""
         return (key_id, sealed_key) in self.revisions
 
@@ -49,11 +49,11 @@ def read(
     """Return the archives of these keys that are intact, are not frozen, and could be recovered.
 
     Args:
-        revisions_by_key: The result of ``records.walk`` for these keys, if the caller already has it.
+        revisions_by_key: The result of ``records.read_revisions`` for these keys, if the caller already has it.
     """
     key_ids = list(key_ids)
     if revisions_by_key is None:
-        revisions_by_key = records.walk(vault, key_ids)
+        revisions_by_key = records.read_revisions(vault, key_ids)
     frozen = freezes.find_frozen(vault, key_ids, revisions_by_key)
 
     usable = []
@@ -66,17 +66,17 @@ def read(
     return ConfirmedArchives(frozen, confirmed)
 
 
-def confirm(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> set[tuple[str, str]]:
+def find_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> set[tuple[str, str]]:
     """Return the key ID and the sealed key's digest of each of these revisions that a recovery would accept."""
     return {(revision.key_id, revision.sealed_key) for revision in _list_confirmed(vault, usable)}
 
 
 def _list_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> list[Record]:
     """Return the valid revisions whose agents could form a quorum, and whose sealed key and shares are intact."""
-    candidates = [revision for revision in records.list_valid(usable) if revisions.has_quorum(revision)]
+    candidates = [revision for revision in records.list_valid(usable) if revisions.can_reach_quorum(revision)]
     object_paths: list[str] = []
     for revision in candidates:
-        object_paths.extend(records.parts_of(revision))
+        object_paths.extend(records.list_object_paths(revision))
 
     try:
         objects = stored_shares.read(vault, object_paths)
@@ -86,31 +86,31 @@ def _list_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -
 
     confirmed = []
     for revision in candidates:
-        if _is_whole(revision, objects) and _fits_its_agents(revision, objects):
+        if _has_intact_objects(revision, objects) and _matches_recipients(revision, objects):
             confirmed.append(revision)
     return confirmed
 
 
-def _is_whole(revision: Record, objects: Mapping[str, bytes]) -> bool:
+def _has_intact_objects(revision: Record, objects: Mapping[str, bytes]) -> bool:
     """Return whether the sealed key and all shares exist, and each matches the digest in its path."""
-    for path in records.parts_of(revision):
+    for path in records.list_object_paths(revision):
         if path not in objects:
             return False
         digest = canonical.hash_bytes(objects[path])
-        if not path.endswith(f"/{digest}") and not _has_layer(objects[path]):
+        if not path.endswith(f"/{digest}") and not _has_post_quantum_layer(objects[path]):
             return False
     return True
 
 
-def _has_layer(content: bytes) -> bool:
+def _has_post_quantum_layer(content: bytes) -> bool:
     """Return whether this is a share inside a post-quantum encryption layer, which only its agent can inspect."""
     # Imported here, because the post-quantum modules take about 30 ms to load, and most shares have no such layer.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
 
-    return post_quantum_layer_open.is_layer(content)
+    return post_quantum_layer_open.has_layer(content)
 
 
-def _fits_its_agents(revision: Record, objects: Mapping[str, bytes]) -> bool:
+def _matches_recipients(revision: Record, objects: Mapping[str, bytes]) -> bool:
     """Return whether the sealed key and the shares name the record's groups and agents as their CMS recipients."""
     sealed_key = objects[paths.sealed_key(revision.sealed_key)]
     for group in revision.groups:
@@ -119,12 +119,12 @@ def _fits_its_agents(revision: Record, objects: Mapping[str, bytes]) -> bool:
 
     for agent in records.list_agents([revision]):
         share = objects[paths.share(agent.agent_id, agent.share)]
-        if _read_recipient(agent.encryption_certificate) not in share and not _has_layer(share):
+        if _encode_issuer_and_serial(agent.encryption_certificate) not in share and not _has_post_quantum_layer(share):
             return False
     return True
 
 
-def _read_recipient(certificate: bytes) -> bytes:
+def _encode_issuer_and_serial(certificate: bytes) -> bytes:
     """Return the DER issuerAndSerialNumber (RFC 5652 section 10.2.4) that a CMS message to this certificate names."""
     issuer, serial, _public_key = cms_parts.read_certificate_parts(certificate)
     return der.write(der.SEQUENCE, issuer, serial)

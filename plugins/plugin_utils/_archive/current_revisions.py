@@ -21,35 +21,35 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     records,
     retired_revisions,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The number of keys whose records are read at once.
-_KEYS = 256
+_KEYS_PER_BATCH = 256
 
 
-def read_present(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[Record]]:
+def read_current(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[Record]]:
     """Return the valid revisions of these keys' records that are neither superseded by a handover nor retired."""
-    _valid, current = read_revisions(vault, key_ids)
+    _valid, current = read_valid_and_current(vault, key_ids)
     return current
 
 
-def read_revisions(vault: Vault, key_ids: Iterable[str]) -> tuple[Sound, Sound]:
+def read_valid_and_current(vault: Vault, key_ids: Iterable[str]) -> tuple[ValidRevisions, ValidRevisions]:
     """Return all valid revisions of these keys' records, and separately those not superseded or retired."""
     valid = records.read_valid(vault, key_ids)
     superseded = find_superseded(vault, valid)
     return valid, _exclude_superseded(valid, superseded)
 
 
-def walk_present(vault: Vault) -> Iterator[tuple[Sound, Sound]]:
+def iterate_valid_and_current(vault: Vault) -> Iterator[tuple[ValidRevisions, ValidRevisions]]:
     """Yield, for one batch of the vault's keys at a time, all valid revisions and separately the current ones.
 
     A revision is not current if a handover has superseded it, if it was retired, or if its archive was destroyed.
     """
     listing = records.list_objects(vault)
-    statements: dict[successions.Pair, list[bytes]] = {}
-    while key_ids := [key_id for key_id, _paths in islice(listing, _KEYS)]:
+    statements: dict[successions.StatementKey, list[bytes]] = {}
+    while key_ids := [key_id for key_id, _paths in islice(listing, _KEYS_PER_BATCH)]:
         valid = records.read_valid(vault, key_ids)
         superseded = find_superseded(vault, valid, statements)
         destroyed = destroyed_archives.find(vault, valid)
@@ -57,7 +57,7 @@ def walk_present(vault: Vault) -> Iterator[tuple[Sound, Sound]]:
         yield valid, _exclude_superseded(remaining, superseded)
 
 
-def _exclude_superseded(valid: Sound, superseded: Mapping[str, frozenset[int]]) -> Sound:
+def _exclude_superseded(valid: ValidRevisions, superseded: Mapping[str, frozenset[int]]) -> ValidRevisions:
     """Return each key's revisions, except those whose numbers are listed in ``superseded``."""
     current = {}
     for key_id, revisions in valid.items():
@@ -68,7 +68,7 @@ def _exclude_superseded(valid: Sound, superseded: Mapping[str, frozenset[int]]) 
 def find_superseded(
     vault: Vault,
     valid: Mapping[str, Sequence[Record]],
-    statements: dict[successions.Pair, list[bytes]] | None = None,
+    statements: dict[successions.StatementKey, list[bytes]] | None = None,
 ) -> dict[str, frozenset[int]]:
     """Return, by key ID, the numbers of the revisions that a handover has superseded or that were retired.
 
@@ -77,12 +77,12 @@ def find_superseded(
     """
     if statements is None:
         statements = {}
-    pairs: set[successions.Pair] = set()
+    pairs: set[successions.StatementKey] = set()
     for revisions in valid.values():
-        pairs.update(successions.list_pairs(revisions))
+        pairs.update(successions.list_statement_keys(revisions))
     unread_pairs = pairs - statements.keys()
     if unread_pairs:
-        statements.update(read_statements(vault, unread_pairs))
+        statements.update(read_succession_statements(vault, unread_pairs))
 
     retired = retired_revisions.find(vault, valid)
     superseded = {}
@@ -92,7 +92,9 @@ def find_superseded(
     return superseded
 
 
-def read_statements(vault: Vault, pairs: Iterable[successions.Pair]) -> dict[successions.Pair, list[bytes]]:
+def read_succession_statements(
+    vault: Vault, pairs: Iterable[successions.StatementKey]
+) -> dict[successions.StatementKey, list[bytes]]:
     """Return the signed statements in which agents name a successor, for each pair of successor ID and agent ID."""
     pairs_by_name = {f"{successor_id}/{agent_id}": (successor_id, agent_id) for successor_id, agent_id in pairs}
 

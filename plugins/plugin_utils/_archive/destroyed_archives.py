@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-_DESTROYED = "keyops-destroyed/1"
+_MARKER_FORMAT = "keyops-destroyed/1"
 _MARKER_FIELDS = {"key_id": str, "decision_id": str, "created": str}
 #: The reason for refusing a key whose archive was destroyed.
 EXPLANATION = (
@@ -33,7 +33,7 @@ EXPLANATION = (
 
 def mark(vault: Vault, key_ids: Iterable[str], decision_id: str) -> None:
     """Store a marker in the vault for each key whose archive is about to be destroyed."""
-    common = {"format": _DESTROYED, "decision_id": decision_id, "created": times.write_time(times.now())}
+    common = {"format": _MARKER_FORMAT, "decision_id": decision_id, "created": times.format_time(times.now())}
     markers = {}
     for key_id in key_ids:
         markers[paths.destroyed(key_id)] = canonical.dumps({**common, "key_id": key_id})
@@ -66,19 +66,19 @@ def find(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     return marked - still_archived
 
 
-def read_marks(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
+def read_decision_ids(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     """Return, by key ID, the ID of the quorum's decision under which the destruction of the key's archive began."""
     marker_paths = [paths.destroyed(key_id) for key_id in find_marked(vault, key_ids)]
     decision_ids = {}
     for path, content in vault.read(marker_paths).items():
         key_id = path.split("/")[1]
         with contextlib.suppress(FormatError):  # a malformed marker names no decision
-            marker = canonical.load_object(content, _DESTROYED, _MARKER_FIELDS)
+            marker = canonical.load_object(content, _MARKER_FORMAT, _MARKER_FIELDS)
             decision_ids[key_id] = marker["decision_id"]
     return decision_ids
 
 
-def refuse(destroyed: Iterable[str]) -> None:
+def require_none(destroyed: Iterable[str]) -> None:
     """Raise DestroyedRefused if there is any key ID in ``destroyed``."""
     key_ids = sorted(destroyed)
     if key_ids:

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import Freeze
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import has_quorum
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import can_reach_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
@@ -36,14 +36,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: The revisions of some keys by key ID, as ``records.walk`` returns them.
-Walked = Mapping[str, Iterable[records.RevisionOrProblem]]
+#: The revisions of some keys by key ID, as ``records.read_revisions`` returns them.
+RevisionsByKey = Mapping[str, Iterable[records.RevisionOrProblem]]
 #: The number of unfreeze approvals that are read for each agent. A later one replaces an invalid earlier one.
-MOST_LIFTS = 4
+MAX_APPROVALS_PER_AGENT = 4
 
 
 @dataclass(frozen=True)
-class Frozen:
+class FrozenKey:
     """A key that has freezes, and has not been unfrozen for every revision of its record.
 
     Attributes:
@@ -67,7 +67,7 @@ def freeze(vault: Vault, key_id: str, reason: str, evidence: Iterable[str] = ())
 
     The same reason and evidence are not stored twice, so a key that was unfrozen stays unfrozen.
     """
-    new_freeze = Freeze(check_digest(key_id), 1, reason, tuple(evidence), times.write_time(times.now()))
+    new_freeze = Freeze(check_digest(key_id), 1, reason, tuple(evidence), times.format_time(times.now()))
     contents = read_contents(vault, [key_id])[key_id]
     for number, content in enumerate(contents, start=1):
         existing = freeze_format.parse(key_id, number, content)
@@ -96,30 +96,32 @@ def read_contents(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]
     return numbered.read(vault, paths.freeze, key_ids)
 
 
-def find_frozen(vault: Vault, key_ids: Iterable[str], revisions_by_key: Walked | None = None) -> dict[str, Frozen]:
+def find_frozen(
+    vault: Vault, key_ids: Iterable[str], revisions_by_key: RevisionsByKey | None = None
+) -> dict[str, FrozenKey]:
     """Return the given keys that are frozen, including those that a quorum has unfrozen for only some revisions.
 
     Args:
         revisions_by_key: The revisions of these keys, if the caller has already read them.
     """
-    return judge_frozen(vault, read_contents(vault, key_ids), revisions_by_key)
+    return evaluate_freezes(vault, read_contents(vault, key_ids), revisions_by_key)
 
 
-def judge_frozen(
-    vault: Vault, contents_by_key: Mapping[str, Sequence[bytes]], revisions_by_key: Walked | None = None
-) -> dict[str, Frozen]:
+def evaluate_freezes(
+    vault: Vault, contents_by_key: Mapping[str, Sequence[bytes]], revisions_by_key: RevisionsByKey | None = None
+) -> dict[str, FrozenKey]:
     """Return the keys that are frozen for at least one revision, given their freezes from ``read_contents``."""
     freeze_ids = {}
     for key_id, contents in contents_by_key.items():
         if contents:
-            freeze_ids[key_id] = freeze_format.freeze_id(key_id, contents)
+            freeze_ids[key_id] = freeze_format.compute_freeze_id(key_id, contents)
     if not freeze_ids:
         return {}
 
     if revisions_by_key is None:
-        revisions_by_key = _walk(vault, freeze_ids)
-    valid = _list_sound(revisions_by_key, freeze_ids)
-    unfrozen = _find_lifted_revisions(vault, freeze_ids, valid)
+        revisions_by_key = _read_revisions_if_permitted(vault, freeze_ids)
+    valid = _list_valid_by_key(revisions_by_key, freeze_ids)
+    unfrozen = _read_unfrozen_revisions(vault, freeze_ids, valid)
 
     frozen = {}
     for key_id, freeze_id in freeze_ids.items():
@@ -127,11 +129,13 @@ def judge_frozen(
         if unfrozen[key_id] and unfrozen[key_id] == all_numbers:
             continue
         first_freeze = freeze_format.parse(key_id, 1, contents_by_key[key_id][0])
-        frozen[key_id] = Frozen(first_freeze, freeze_id, unfrozen[key_id])
+        frozen[key_id] = FrozenKey(first_freeze, freeze_id, unfrozen[key_id])
     return frozen
 
 
-def find_closed(vault: Vault, key_ids: Iterable[str], revisions_by_key: Walked | None = None) -> dict[str, Frozen]:
+def find_fully_frozen(
+    vault: Vault, key_ids: Iterable[str], revisions_by_key: RevisionsByKey | None = None
+) -> dict[str, FrozenKey]:
     """Return the given keys that are frozen and have not been unfrozen for any revision.
 
     Args:
@@ -141,7 +145,7 @@ def find_closed(vault: Vault, key_ids: Iterable[str], revisions_by_key: Walked |
     return {key_id: frozen_key for key_id, frozen_key in frozen.items() if not frozen_key.lifted_for}
 
 
-def list_usable(revisions: Iterable[records.RevisionOrProblem], frozen_key: Frozen | None) -> list[Record]:
+def list_usable(revisions: Iterable[records.RevisionOrProblem], frozen_key: FrozenKey | None) -> list[Record]:
     """Return a key's valid revisions; if the key is frozen, only those for which a quorum has unfrozen it."""
     valid = records.list_valid(revisions)
     if frozen_key is None:
@@ -149,7 +153,7 @@ def list_usable(revisions: Iterable[records.RevisionOrProblem], frozen_key: Froz
     return [revision for revision in valid if revision.number in frozen_key.lifted_for]
 
 
-def read_lifts(
+def read_unfreeze_approvals(
     vault: Vault, freeze_ids: Mapping[str, str], agent_ids: Mapping[str, Iterable[str]]
 ) -> dict[str, dict[str, list[bytes]]]:
     """Return the agents' signed unfreeze approvals by key ID and agent ID, oldest first and unverified.
@@ -163,8 +167,8 @@ def read_lifts(
     key_and_agent_by_path = {}
     for key_id, agent_ids_of_key in agent_ids.items():
         for agent_id in agent_ids_of_key:
-            for number in range(1, MOST_LIFTS + 1):
-                path = paths.lift(key_id, freeze_ids[key_id], agent_id, number)
+            for number in range(1, MAX_APPROVALS_PER_AGENT + 1):
+                path = paths.unfreeze_approval(key_id, freeze_ids[key_id], agent_id, number)
                 key_and_agent_by_path[path] = (key_id, agent_id)
     objects = vault.read(key_and_agent_by_path)
 
@@ -175,27 +179,27 @@ def read_lifts(
     return envelopes
 
 
-def _walk(vault: Vault, key_ids: Iterable[str]) -> Walked:
+def _read_revisions_if_permitted(vault: Vault, key_ids: Iterable[str]) -> RevisionsByKey:
     """Return the revisions of these keys' records, or none if the credential may not read them."""
     try:
-        return records.walk(vault, key_ids)
+        return records.read_revisions(vault, key_ids)
     except VaultForbidden:
         # Without the records it is unknown which agents may unfreeze a key, so all freezes stay in force.
         return {}
 
 
-def _list_sound(revisions_by_key: Walked, key_ids: Iterable[str]) -> dict[str, list[Record]]:
+def _list_valid_by_key(revisions_by_key: RevisionsByKey, key_ids: Iterable[str]) -> dict[str, list[Record]]:
     """Return the valid revisions of each of these keys; a key without an entry has none."""
     return {key_id: records.list_valid(revisions_by_key.get(key_id, ())) for key_id in key_ids}
 
 
-def _find_lifted_revisions(
+def _read_unfrozen_revisions(
     vault: Vault, freeze_ids: Mapping[str, str], valid: Mapping[str, Sequence[Record]]
 ) -> dict[str, frozenset[int]]:
     """Read the unfreeze approvals, and return by key ID the numbers of the revisions that a quorum has unfrozen."""
-    agent_ids = {key_id: agents_of(revisions) for key_id, revisions in valid.items()}
+    agent_ids = {key_id: collect_agent_ids(revisions) for key_id, revisions in valid.items()}
     try:
-        approvals = read_lifts(vault, freeze_ids, agent_ids)
+        approvals = read_unfreeze_approvals(vault, freeze_ids, agent_ids)
     except VaultForbidden:
         # A server with the policies of an earlier release cannot store unfreeze approvals.
         approvals = {}
@@ -203,17 +207,17 @@ def _find_lifted_revisions(
 
     unfrozen = {}
     for key_id, revisions in valid.items():
-        poll = lift_statement.make_poll(key_id, freeze_ids[key_id], approvals.get(key_id, {}))
-        unfrozen[key_id] = find_lifted_revisions(revisions, poll, superseded[key_id])
+        poll = lift_statement.build_poll(key_id, freeze_ids[key_id], approvals.get(key_id, {}))
+        unfrozen[key_id] = find_unfrozen_revisions(revisions, poll, superseded[key_id])
     return unfrozen
 
 
-def agents_of(revisions: Iterable[Record]) -> set[str]:
+def collect_agent_ids(revisions: Iterable[Record]) -> set[str]:
     """Return the IDs of all recovery agents that these revisions name."""
     return {agent.agent_id for agent in records.list_agents(revisions)}
 
 
-def find_lifted_revisions(valid: Sequence[Record], poll: Poll, superseded: Collection[int]) -> frozenset[int]:
+def find_unfrozen_revisions(valid: Sequence[Record], poll: Poll, superseded: Collection[int]) -> frozenset[int]:
     """Return the numbers of a frozen key's revisions for which the quorum of one group has approved unfreezing.
 
     The revisions of one sealed key are unfrozen together or not at all. Otherwise attackers could copy a revision with
@@ -232,7 +236,7 @@ def find_lifted_revisions(valid: Sequence[Record], poll: Poll, superseded: Colle
 
     blocked_sealed_keys = set()
     for revision in valid:
-        if revision.number not in approved and revision.number not in superseded and has_quorum(revision):
+        if revision.number not in approved and revision.number not in superseded and can_reach_quorum(revision):
             blocked_sealed_keys.add(revision.sealed_key)
 
     unfrozen = set()

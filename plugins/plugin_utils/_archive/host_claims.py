@@ -13,12 +13,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 def list_event_keys(
-    vault: Vault, host: str, keys: Sequence[tuple[str, str]], revisions_by_key: Walked | None = None
+    vault: Vault, host: str, keys: Sequence[tuple[str, str]], revisions_by_key: RevisionsByKey | None = None
 ) -> list[tuple[str, str]]:
     """Return the pairs of key ID and text for a log event, labelling as a claim each text about another host's key.
 
@@ -32,17 +32,17 @@ def list_event_keys(
         if key_id in own_key_ids:
             event_keys.append((key_id, text))
         else:
-            event_keys.append((key_id, mark_claim(text)))
+            event_keys.append((key_id, label_as_claim(text)))
     return event_keys
 
 
-def mark_claim(text: str) -> str:
+def label_as_claim(text: str) -> str:
     """Label a log event's text as the host's unverified claim."""
     return f"the host says: {text}"
 
 
 def find_keys_of_host(
-    vault: Vault, host: str, key_ids: Iterable[str], revisions_by_key: Walked | None = None
+    vault: Vault, host: str, key_ids: Iterable[str], revisions_by_key: RevisionsByKey | None = None
 ) -> set[str]:
     """Return the given key IDs that this host has archived or has added to the signing register.
 
@@ -55,8 +55,8 @@ def find_keys_of_host(
 
     revisions = dict(revisions_by_key or {})
     unread = [key_id for key_id in candidates if key_id not in revisions]
-    revisions.update(records.walk(vault, unread))
-    registering_hosts = signing_register.hosts_of(vault, candidates)
+    revisions.update(records.read_revisions(vault, unread))
+    registering_hosts = signing_register.read_hosts(vault, candidates)
 
     own_key_ids = set()
     for key_id in candidates:
@@ -66,10 +66,10 @@ def find_keys_of_host(
     return own_key_ids
 
 
-def was_at(vault: Vault, host: str, key_id: str, key: str) -> bool:
+def was_at_location(vault: Vault, host: str, key_id: str, key: str) -> bool:
     """Return whether the vault shows that a key was at the location ``key``, or was generated to replace that key."""
     revisions = records.read_valid(vault, [key_id])[key_id]
-    locations = [signing_register.find_place(vault, key_id)]
+    locations = [signing_register.find_location(vault, key_id)]
     for revision in revisions:
         if revision.host == host:
             locations.append(revision.place)

@@ -20,12 +20,12 @@ from collections.abc import Iterable, Iterator
 from typing import IO, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import Refusal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import SIGNS
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import SIGNING_REFUSALS
 
 _COLUMNS = ("file", "line", "state", "owner", "key_id", "algorithm", "subject", "not_after", "error_class", "reason")
 #: Matches the beginning of a report, even after a spreadsheet has saved it again.
@@ -43,14 +43,14 @@ _STATES = {
     "skipped": "file(s) not in the list or without a key, used only as evidence",
 }
 #: By state, the maximum number of rows that the summary names.
-_NAMED = {"alarm": 10, "failed": 10, "refused": 5, "dual-use": 3}
+_MAX_NAMED_ROWS = {"alarm": 10, "failed": 10, "refused": 5, "dual-use": 3}
 #: The states that fail the task, with their remedies.
 _FAILURES = {
     "alarm": "archived key(s) may sign: check the evidence, and revoke their certificates if it is genuine",
     "failed": "file(s) or key(s) could not be imported: correct the list or the files, and run again",
 }
 #: The refusals for which a key is reported as a signing or dual-use key.
-_SIGNING_KEY_REFUSALS = SIGNS - {"UsageConflictRefused", "FrozenRefused"}
+_SIGNING_KEY_REFUSALS = SIGNING_REFUSALS - {"UsageConflictRefused", "FrozenRefused"}
 _UTF8_BYTE_ORDER_MARK = b"\xef\xbb\xbf"
 
 
@@ -85,7 +85,7 @@ class _Cells(ReportRow):
 
 
 @contextlib.contextmanager
-def opened(path: str | None, check_mode: bool) -> Iterator[Report]:
+def open_report(path: str | None, check_mode: bool) -> Iterator[Report]:
     """Yield an empty import report. Raise OptionError first if the report could not be written to ``path``."""
     if path is not None:
         path = os.path.abspath(path)
@@ -121,16 +121,16 @@ class Report:
         self._check_mode = check_mode
         self._spool = spool
         self._counts = dict.fromkeys(_STATES, 0)
-        self._new = 0
-        self._named: dict[str, list[str]] = {state: [] for state in _STATES}
+        self._new_count = 0
+        self._examples: dict[str, list[str]] = {state: [] for state in _STATES}
         self._owners: set[str] = set()
 
     def add(self, rows: Iterable[ReportRow]) -> None:
         """Append and count the rows of one batch of files. A batch contains all copies of its keys."""
         counted = set()
         for row in rows:
-            cells = _describe(row)
-            self._spool.write(_encode(cells.get(column) for column in _COLUMNS))
+            cells = _add_derived_columns(row)
+            self._spool.write(_encode_csv_line(cells.get(column) for column in _COLUMNS))
 
             state = cells["state"]
             if "key_id" in row and (row["key_id"], state) in counted:
@@ -143,37 +143,37 @@ class Report:
         state = cells["state"]
         self._counts[state] += 1
         if cells.get("changed"):
-            self._new += 1
+            self._new_count += 1
         if state == "archived":
             self._owners.add(cells["owner"])
 
-        if len(self._named[state]) < _NAMED.get(state, 0):
+        if len(self._examples[state]) < _MAX_NAMED_ROWS.get(state, 0):
             line = f"  line {cells['line']} {cells['file']}".rstrip()
             if state != "dual-use":
                 line += f": {cells['reason']}"
-            self._named[state].append(show(line))
+            self._examples[state].append(escape_controls(line))
 
     def finish(self, file_count: int) -> TaskResult:
         """Write the CSV report, except in check mode, and return the task's result."""
         path = None if self._check_mode else self._path
         if path:
             self._spool.seek(0)
-            header = _UTF8_BYTE_ORDER_MARK + _encode(_COLUMNS)
-            safe_files.replace(NewFile(path, header, more=self._spool))
+            header = _UTF8_BYTE_ORDER_MARK + _encode_csv_line(_COLUMNS)
+            safe_files.replace(NewFile(path, header, extra_chunks=self._spool))
 
-        counts = {"files": file_count, "owners": len(self._owners), "new": self._new}
+        counts = {"files": file_count, "owners": len(self._owners), "new": self._new_count}
         for state, count in self._counts.items():
             counts[state.replace("-", "_")] = count
 
         lines = [f"{file_count} file(s) in the list", *self._summarize()]
         if path:
             lines.append(f"Report: {path}")
-        return {"changed": bool(self._new), "counts": counts, "report": path, "lines": lines}
+        return {"changed": bool(self._new_count), "counts": counts, "report": path, "lines": lines}
 
     def _summarize(self) -> Iterator[str]:
         """Yield the lines of the import's summary: the number of keys in each state, and the first rows of each."""
         verb = "would be archived" if self._check_mode else "are archived"
-        yield f"{self._counts['archived']} key(s) of {len(self._owners)} owner(s) {verb}, {self._new} of them new"
+        yield f"{self._counts['archived']} key(s) of {len(self._owners)} owner(s) {verb}, {self._new_count} of them new"
 
         for state, text in _STATES.items():
             count = self._counts[state]
@@ -183,7 +183,7 @@ class Report:
                 continue
 
             yield f"{count} {text}"
-            examples = self._named[state]
+            examples = self._examples[state]
             yield from examples
             if 0 < len(examples) < count:
                 yield f"  and {count - len(examples)} more"
@@ -204,7 +204,7 @@ class Report:
         if ambiguous:
             warnings.append(
                 f"{len(ambiguous)} owner(s) are spelled in several ways and count as different people, such as "
-                f"{show(ambiguous[0])}; give each one spelling in the list, and run again"
+                f"{escape_controls(ambiguous[0])}; give each one spelling in the list, and run again"
             )
         return warnings
 
@@ -217,7 +217,7 @@ class Report:
         return "; ".join(causes)
 
 
-def _describe(row: ReportRow) -> _Cells:
+def _add_derived_columns(row: ReportRow) -> _Cells:
     """Return a row with the report's columns ``state``, ``error_class`` and ``reason`` added."""
     problem = row["error"] or row.get("refusal")
     error_class = None
@@ -242,12 +242,12 @@ def _describe(row: ReportRow) -> _Cells:
     return {**row, "state": state, "error_class": error_class, "reason": reason}
 
 
-def _encode(cells: Iterable[object]) -> bytes:
+def _encode_csv_line(cells: Iterable[object]) -> bytes:
     """Encode one CSV line, with an apostrophe before anything that a spreadsheet would evaluate as a formula."""
     escaped = []
     for cell in cells:
         text = "" if cell is None else str(cell)
-        escaped.append(_FORMULA.sub(r"\1'", show(text)))
+        escaped.append(_FORMULA.sub(r"\1'", escape_controls(text)))
 
     line = io.StringIO()
     csv.writer(line).writerow(escaped)

@@ -17,12 +17,12 @@ from itertools import islice
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 #: The number of keys whose records are read at once.
-_KEYS = 500
+_KEYS_PER_BATCH = 500
 
 
 @dataclass(frozen=True)
@@ -35,11 +35,11 @@ class KeyHistory:
         owners: All key owners in the vault.
     """
 
-    revisions: Walked = field(repr=False)
+    revisions: RevisionsByKey = field(repr=False)
     unknown: tuple[str, ...]
     owners: frozenset[str] = field(default=frozenset(), repr=False)
 
-    def explain_unknown(self, key_owner: str) -> str:
+    def explain_unknown_owner(self, key_owner: str) -> str:
         """Return the error message for an owner without archived keys, which suggests a similar name."""
         nearest = suggest(key_owner, self.owners)
         return f"key_owner: the vault has no key of {key_owner!r}{nearest}; look the owner up with the playbook status"
@@ -54,9 +54,9 @@ def read(vault: Vault, key_owner: str) -> KeyHistory:
     without_owner: list[str] = []
     all_owners: set[str] = set()
     listing = records.list_objects(vault)
-    while key_ids := [key_id for key_id, _paths in islice(listing, _KEYS)]:
-        for key_id, revisions in records.walk(vault, key_ids).items():
-            owners = owners_of(revisions)
+    while key_ids := [key_id for key_id, _paths in islice(listing, _KEYS_PER_BATCH)]:
+        for key_id, revisions in records.read_revisions(vault, key_ids).items():
+            owners = collect_owners(revisions)
             all_owners |= owners
             if key_owner in owners:
                 own_revisions[key_id] = revisions
@@ -65,7 +65,7 @@ def read(vault: Vault, key_owner: str) -> KeyHistory:
     return KeyHistory(own_revisions, tuple(without_owner), frozenset(all_owners))
 
 
-def choose_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None) -> Walked:
+def read_selected_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None) -> RevisionsByKey:
     """Return the record revisions of the keys that the option ``keys`` or ``key_owner`` selects.
 
     Raises:
@@ -78,15 +78,15 @@ def choose_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | No
     if key_owner:
         history = read(vault, key_owner)
         if not history.revisions:
-            raise ObjectNotFound(history.explain_unknown(key_owner))
+            raise ObjectNotFound(history.explain_unknown_owner(key_owner))
         return history.revisions
 
     checked_ids = [check_id(key_id, "keys") for key_id in key_ids or ()]
-    revisions_by_key = records.walk(vault, checked_ids)
+    revisions_by_key = records.read_revisions(vault, checked_ids)
     records.require_known(vault, revisions_by_key, "keys")
     return revisions_by_key
 
 
-def owners_of(revisions: Iterable[records.RevisionOrProblem]) -> set[str]:
+def collect_owners(revisions: Iterable[records.RevisionOrProblem]) -> set[str]:
     """Return the owners in all valid revisions, so that another host's later revision cannot hide an archive."""
     return {revision.key_owner for revision in revisions if isinstance(revision, Record)}

@@ -11,13 +11,13 @@ from collections.abc import Mapping, Sequence
 from typing import TypedDict, final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HandoverIncomplete
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The maximum number of keys that a summary names.
-_LISTED = 10
+_MAX_NAMED_KEYS = 10
 
 
 @final  # lets mypy distinguish the rows by ``"key_owner" in row``
@@ -48,20 +48,20 @@ def summarize(vault: Vault, states: Mapping[str, str]) -> list[str]:
     key_ids = sorted(states, key=lambda key_id: counts[states[key_id]])
 
     lines = []
-    for key_id, revisions in records.read_valid(vault, key_ids[:_LISTED]).items():
+    for key_id, revisions in records.read_valid(vault, key_ids[:_MAX_NAMED_KEYS]).items():
         name = key_id[:16]
         if revisions:
             latest = revisions[-1]
             name += f" ({latest.key_owner}, {latest.host}:{latest.place})"
-        lines.append(show(f"{name}: {states[key_id]}"))
+        lines.append(escape_controls(f"{name}: {states[key_id]}"))
 
-    remaining_counts = Counter(states[key_id] for key_id in key_ids[_LISTED:])
+    remaining_counts = Counter(states[key_id] for key_id in key_ids[_MAX_NAMED_KEYS:])
     for state, count in remaining_counts.items():
-        lines.append(show(f"{count} more: {state}"))
+        lines.append(escape_controls(f"{count} more: {state}"))
     return lines
 
 
-def conclude(
+def build_handover_result(
     rows: Sequence[_KeyRow | _OwnedKeyRow], verb: str, unfinished: Mapping[str, str], remedy: str, check_mode: bool
 ) -> TaskResult:
     """Return the task result of one step of a share handover. It is a failure if any key is unfinished.
@@ -78,17 +78,17 @@ def conclude(
             owner = f" (owner {row['key_owner']})" if "key_owner" in row else ""
             outcomes[row["key_id"]] = outcome + owner
 
-    result = {"changed": bool(outcomes), "results": rows, "summary": list_keys(outcomes)}
+    result = {"changed": bool(outcomes), "results": rows, "summary": format_key_lines(outcomes)}
     if not unfinished:
         return result
-    reasons = "; ".join(list_keys(unfinished))
+    reasons = "; ".join(format_key_lines(unfinished))
     message = f"{len(unfinished)} key(s) not {verb}: {reasons}. {remedy}"
     return {**result, "failed": True, "error_class": HandoverIncomplete.__name__, "msg": message}
 
 
-def list_keys(texts: Mapping[str, str]) -> list[str]:
+def format_key_lines(texts: Mapping[str, str]) -> list[str]:
     """Return a line with the short ID and the text of each of the first few keys, then the number of the others."""
-    lines = [f"{key_id[:16]}: {texts[key_id]}" for key_id in sorted(texts)[:_LISTED]]
-    if len(texts) > _LISTED:
-        lines.append(f"and {len(texts) - _LISTED} more")
+    lines = [f"{key_id[:16]}: {texts[key_id]}" for key_id in sorted(texts)[:_MAX_NAMED_KEYS]]
+    if len(texts) > _MAX_NAMED_KEYS:
+        lines.append(f"and {len(texts) - _MAX_NAMED_KEYS} more")
     return lines

@@ -28,17 +28,17 @@ class KeysInVault:
         registered: The IDs of the keys that are in the signing register.
         frozen: By key ID, the reason for the freeze of each key that has not been unfrozen for any revision.
         revisions: By key ID, every revision of the key's record, valid or not.
-        whole: The key ID and number of each revision whose sealed key and shares all exist.
+        intact: The key ID and number of each revision whose sealed key and shares all exist.
         destroyed: The IDs of the keys whose archive was destroyed by a decision of their agents.
     """
 
     registered: frozenset[str]
     frozen: Mapping[str, str]
     revisions: Mapping[str, tuple[records.RevisionOrProblem, ...]] = field(repr=False)
-    whole: frozenset[tuple[str, int]]
+    intact: frozenset[tuple[str, int]]
     destroyed: frozenset[str] = frozenset()
 
-    def records(self, key_id: str) -> tuple[Record, ...]:
+    def list_valid(self, key_id: str) -> tuple[Record, ...]:
         """Return the valid revisions of a key's record, oldest first."""
         return tuple(revision for revision in self.revisions[key_id] if isinstance(revision, Record))
 
@@ -46,23 +46,23 @@ class KeysInVault:
         """Return the latest valid revision of each key that has one."""
         latest = []
         for key_id in self.revisions:
-            valid = self.records(key_id)
+            valid = self.list_valid(key_id)
             if valid:
                 latest.append(valid[-1])
         return latest
 
-    def archives(self, key_id: str) -> tuple[Record, ...]:
+    def list_intact(self, key_id: str) -> tuple[Record, ...]:
         """Return the valid revisions of a key's record whose sealed key and shares all exist, oldest first."""
-        return tuple(revision for revision in self.records(key_id) if (key_id, revision.number) in self.whole)
+        return tuple(revision for revision in self.list_valid(key_id) if (key_id, revision.number) in self.intact)
 
 
 def read(vault: Vault, key_ids: Iterable[str]) -> KeysInVault:
     """Read the records of these keys, and whether each key is registered as signing, frozen or destroyed."""
     unique_ids = set(key_ids)
-    revisions = records.walk(vault, unique_ids)
+    revisions = records.read_revisions(vault, unique_ids)
     intact = records.list_intact(vault, chain.from_iterable(revisions.values()))
     registered = signing_register.find_registered(vault, unique_ids)
-    frozen = freezes.find_closed(vault, unique_ids, revisions)
+    frozen = freezes.find_fully_frozen(vault, unique_ids, revisions)
 
     with_record = {key_id for key_id in revisions if revisions[key_id]}
     with_intact_archive = {revision.key_id for revision in intact}
@@ -71,6 +71,6 @@ def read(vault: Vault, key_ids: Iterable[str]) -> KeysInVault:
         registered=registered,
         frozen={key_id: frozen_key.reason for key_id, frozen_key in frozen.items()},
         revisions=revisions,
-        whole=frozenset((revision.key_id, revision.number) for revision in intact),
+        intact=frozenset((revision.key_id, revision.number) for revision in intact),
         destroyed=destroyed,
     )

@@ -4,7 +4,7 @@
 
 """Detect and report lost keys: keys that were archived from a location on this host, and are missing there.
 
-Either the vault (places.py) or a receipt on the host is enough to show that a key is lost.
+Either the vault (location_notes.py) or a receipt on the host is enough to show that a key is lost.
 
 No module replaces a lost key unless the user asks for that. The other keys are processed first. Then the task fails
 with ``KeyLost``, and names each lost key and the command that requests its recovery.
@@ -25,15 +25,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
     HostFailed,
-    checked_form,
+    explain_malformed_reply,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import write_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: A key reference that needs no quoting in ``-e name=value``, even in a comma-separated list.
-_PLAIN = re.compile(r"[A-Za-z0-9/._:;=?%&+@~-]+")
+_UNQUOTED_REFERENCE = re.compile(r"[A-Za-z0-9/._:;=?%&+@~-]+")
 
 
 @final  # lets mypy distinguish the rows by ``"action" in row``
@@ -60,27 +60,27 @@ class _UsageItem(TypedDict):
 
 
 @dataclass(frozen=True)
-class Belonging:
+class ExpectedKeys:
     """The archived keys that the vault expects on the task's host.
 
     Attributes:
-        expected: The key IDs at all locations of the host, by normalized key reference.
-        named: The key IDs at the task's own locations, by key reference as the task spells it.
+        on_host: The key IDs at all locations of the host, by normalized key reference.
+        in_task: The key IDs at the task's own locations, by key reference as the task spells it.
     """
 
-    expected: Mapping[str, str] = field(repr=False)
-    named: Mapping[str, str]
+    on_host: Mapping[str, str] = field(repr=False)
+    in_task: Mapping[str, str]
 
-    def including(self, expected_by_receipts: Mapping[str, str]) -> Belonging:
+    def merge_receipts(self, expected_by_receipts: Mapping[str, str]) -> ExpectedKeys:
         """Return a copy that also expects the keys which only the host's receipts name."""
-        return Belonging(self.expected, {**expected_by_receipts, **self.named})
+        return ExpectedKeys(self.on_host, {**expected_by_receipts, **self.in_task})
 
     def find_lost(self, rows: Iterable[_StateRow | _ActionRow]) -> dict[str, str]:
         """Return, by key reference, the IDs of the expected keys that a module's result rows report as lost."""
         lost = {}
         for row in rows:
-            if self.named and row["key"] in self.named and _is_lost(row):
-                lost[row["key"]] = self.named[row["key"]]
+            if self.in_task and row["key"] in self.in_task and _is_lost(row):
+                lost[row["key"]] = self.in_task[row["key"]]
         return lost
 
 
@@ -88,21 +88,21 @@ def _is_lost(row: _StateRow | _ActionRow) -> bool:
     return row["state"] == "lost" or ("action" in row and row["action"] == "lost")
 
 
-def read_receipted(reply: AnyHostReply) -> dict[str, str]:
+def read_expected_by_receipts(reply: AnyHostReply) -> dict[str, str]:
     """Return, by key reference, the IDs of the missing keys that the host's archive receipts expect."""
-    key_ids = _read_texts(reply, "receipted")
-    with checked_form("its receipts"):
+    key_ids = _read_string_mapping(reply, "receipted")
+    with explain_malformed_reply("its receipts"):
         return {key: check_digest(key_id) for key, key_id in key_ids.items()}
 
 
-def locate(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostReply) -> dict[str, str]:
+def locate_v1_receipts(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostReply) -> dict[str, str]:
     """Match the host's version 1 receipts, which name no location, to items; return the key IDs by key reference.
 
     The vault has the location under the name of the host that archived the key. If this vault has no record of a key,
     any missing key of the same usage may be the lost one.
     """
-    usages = _read_texts(reply, "unlocated")
-    with checked_form("its receipts"):
+    usages = _read_string_mapping(reply, "unlocated")
+    with explain_malformed_reply("its receipts"):
         key_ids = [check_digest(key_id) for key_id in usages]
 
     archiving_hosts = set()
@@ -115,13 +115,13 @@ def locate(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostR
 
     recorded_by_location = {}
     for other_host in sorted(archiving_hosts - {host}):
-        for location, key_id in places.find_expected(vault, other_host).items():
+        for location, key_id in location_notes.find_expected(vault, other_host).items():
             if key_id in usages:
                 recorded_by_location[location] = key_id
 
     matches = {}
     for item in items:
-        matching_id = recorded_by_location.get(places.normalize(item["key"]))
+        matching_id = recorded_by_location.get(location_notes.normalize(item["key"]))
         if not matching_id:
             matching_id = unrecorded_by_usage.get(item["usage"])
         if matching_id:
@@ -129,47 +129,47 @@ def locate(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostR
     return matches
 
 
-def _read_records(vault: Vault | None, key_ids: Iterable[str]) -> Sound:
+def _read_records(vault: Vault | None, key_ids: Iterable[str]) -> ValidRevisions:
     """Return the valid revisions of each key's record. Without a vault, no key has any."""
     if vault is None:
         return {key_id: [] for key_id in key_ids}
     return records.read_valid(vault, set(key_ids))
 
 
-def _read_texts(reply: AnyHostReply, name: str) -> dict[str, str]:
+def _read_string_mapping(reply: AnyHostReply, name: str) -> dict[str, str]:
     """Return a member of the host's reply after checking that it is a mapping of strings; empty if it is absent."""
     if not isinstance(reply.relay, dict):
         return {}
     value = reply.relay.get(name, {})
-    with checked_form("its receipts"):
+    with explain_malformed_reply("its receipts"):
         if not isinstance(value, dict) or not all(isinstance(text, str) for text in value.values()):
             raise FormatError(f"{name} is not a mapping of strings")
     return value
 
 
-def find_belonging(
+def find_expected_keys(
     vault: Vault, host: str, keys: Iterable[str], expected: Mapping[str, str] | None = None
-) -> Belonging:
+) -> ExpectedKeys:
     """Return the archived keys that the vault expects on a host, and at these key references in particular.
 
     Args:
         expected: The result of ``places.find_expected`` for the host, if the caller already has it.
     """
     if expected is None:
-        expected = places.find_expected(vault, host)
+        expected = location_notes.find_expected(vault, host)
 
     key_ids = {}
     for key in keys:
-        key_id = expected.get(places.normalize(key))
+        key_id = expected.get(location_notes.normalize(key))
         if key_id:
             key_ids[key] = key_id
-    return Belonging(expected, key_ids)
+    return ExpectedKeys(expected, key_ids)
 
 
-def note(vault: Vault, host: str, keys: Mapping[str, str], previous: Belonging) -> list[str]:
+def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous: ExpectedKeys) -> list[str]:
     """Record in the vault which key ID is now expected at each key reference; return a warning if that is forbidden."""
     try:
-        places.note(vault, host, keys, previous.expected)
+        location_notes.record_changes(vault, host, keys, previous.on_host)
     except VaultForbidden:
         return [
             "this credential may not note in the vault where keys belong, so finding lost keys takes longer: run the "
@@ -188,11 +188,11 @@ def require_none(
         result: The result for the other keys, which the failure includes.
     """
     if lost:
-        message = write_message(vault, host, inventory, lost)
+        message = format_message(vault, host, inventory, lost)
         raise HostFailed({**result, "failed": True, "msg": message, "error_class": KeyLost.__name__, "lost_keys": lost})
 
 
-def write_message(vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str]) -> str:
+def format_message(vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str]) -> str:
     """Return the error message that names the lost keys and the command that requests their recovery.
 
     Args:
@@ -210,15 +210,15 @@ def write_message(vault: Vault | None, host: str, inventory: Sequence[str], lost
         headline = "A key is lost, and no replacement was generated in its place"
     else:
         headline = f"{len(descriptions)} keys are lost, and no replacement was generated in their places"
-    command = request_command(inventory, host, lost)
-    remedy = _write_remedy(vault is not None, host, command, revisions)
+    command = build_request_command(inventory, host, lost)
+    remedy = _format_remedy(vault is not None, host, command, revisions)
     return (
         f"{headline}: {'; '.join(descriptions)}. The other keys were processed. "
         f"(If the old data is not needed, 'lost: replace' in keyops_keys generates a new key.) {remedy}"
     )
 
 
-def _write_remedy(has_vault: bool, host: str, command: str, revisions_by_key: Sound) -> str:
+def _format_remedy(has_vault: bool, host: str, command: str, revisions_by_key: ValidRevisions) -> str:
     """Return advice on recovering lost keys, which depends on whether and from which host the vault has them."""
     if not all(revisions_by_key.values()):
         cause = "this vault has no record of the key" if has_vault else "no vault is configured"
@@ -238,7 +238,7 @@ def _write_remedy(has_vault: bool, host: str, command: str, revisions_by_key: So
     return f"To recover it, request it with: {command}"
 
 
-def request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) -> str:
+def build_request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) -> str:
     """Return the shell command that requests the recovery of a host's lost keys.
 
     Args:
@@ -248,8 +248,8 @@ def request_command(inventory: Iterable[str], host: str, keys: Iterable[str]) ->
     """
     locations = list(keys)
     # Avoid double quotes where possible: Ansible may show the message as JSON, and the user copies the command.
-    if all(_PLAIN.fullmatch(location) for location in locations):
+    if all(_UNQUOTED_REFERENCE.fullmatch(location) for location in locations):
         variable = f"keyops_request_places={','.join(locations)}"
     else:
         variable = json.dumps({"keyops_request_places": locations})
-    return write_command(inventory, "request", f"keyops_host={host}", "keyops_reason=lost", variable)
+    return format_command(inventory, "request", f"keyops_host={host}", "keyops_reason=lost", variable)

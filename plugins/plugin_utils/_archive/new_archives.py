@@ -32,8 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
     SealedShare,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import Decision
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SigningKey
 
 
@@ -53,7 +53,7 @@ def read_sealed_keys(
 
 def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
     """Decode a sealed key from the host, and check its digest and that it has one share for each requested agent."""
-    message = canonical.decode(relayed["message"])
+    message = canonical.decode_base64(relayed["message"])
     if canonical.hash_bytes(message) != relayed["digest"] or len(relayed["groups"]) != len(groups):
         raise DigestMismatch("a sealed key does not match its digest or its recovery groups; nothing was stored")
 
@@ -63,7 +63,7 @@ def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[Recovery
             raise DigestMismatch("a sealed key does not have a share for every agent: nothing was stored")
         shares = []
         for agent, share in zip(group.agents, relayed_group["shares"]):
-            shares.append(SealedShare(agent, share["share_digest"], canonical.decode(share["message"])))
+            shares.append(SealedShare(agent, share["share_digest"], canonical.decode_base64(share["message"])))
         sealed_groups.append(SealedGroup(group.name, group.threshold, relayed_group["kek_id"], tuple(shares)))
 
     return SealedKey(
@@ -77,15 +77,15 @@ def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[Recovery
     )
 
 
-def make_records(
-    host: str, items: list[KeyItem], decisions: list[Decision], sealed: Mapping[str, SealedKey]
+def build_records(
+    host: str, items: list[KeyItem], decisions: list[ArchiveDecision], sealed: Mapping[str, SealedKey]
 ) -> list[Record]:
     """Return an archive record for each newly sealed key. ``items`` and ``decisions`` are in the same order."""
     new_records = []
     for item, decision in zip(items, decisions):
-        new_record = record_of(
+        new_record = build_record(
             sealed[decision.key_id],
-            _read_facts(decision),
+            _decode_key_facts(decision),
             host=host,
             place=item["place"] or decision.row["key"],
             certificates=decision.certificates,
@@ -94,7 +94,7 @@ def make_records(
     return new_records
 
 
-def add_certificates(item: KeyItem, decision: Decision) -> Record:
+def build_revision_with_certificates(item: KeyItem, decision: ArchiveDecision) -> Record:
     """Return a new revision of a key's archive record, with the key's current certificates and location.
 
     Raises:
@@ -105,30 +105,30 @@ def add_certificates(item: KeyItem, decision: Decision) -> Record:
     new_record = replace(
         decision.revision,
         place=item["place"] or decision.row["key"],
-        created=times.write_time(times.now()),
+        created=times.format_time(times.now()),
         certificates=tuple(sorted(set(decision.certificates), key=canonical.hash_bytes)),
     )
-    return _check(new_record)
+    return _validate_record(new_record)
 
 
-def _check(new_record: Record) -> Record:
+def _validate_record(new_record: Record) -> Record:
     """Encode, parse and validate a record as a reader would, and return the parsed record."""
     parsed = record.parse(record.dump(new_record))
     revisions.check(parsed)
     return parsed
 
 
-def _read_facts(decision: Decision) -> KeyFacts:
+def _decode_key_facts(decision: ArchiveDecision) -> KeyFacts:
     """Decode the public facts that the host has reported about a key."""
     facts = decision.facts
-    public_key = canonical.decode(facts["public_key"])
+    public_key = canonical.decode_base64(facts["public_key"])
     return KeyFacts(facts["key_id"], facts["algorithm"], public_key, decision.row["usage"], facts["container"])
 
 
-def make_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt:
+def build_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt:
     """Return the receipt that the host keeps for an archived key, with the head of the event log."""
     # A PKCS#12 file is a copy that may be removed, so its receipt names no location.
-    location = "" if row["container"] == "pkcs12" else places.normalize(row["key"])
+    location = "" if row["container"] == "pkcs12" else location_notes.normalize(row["key"])
     return {
         "key_id": revision.key_id,
         "usage": revision.usage,
@@ -139,7 +139,7 @@ def make_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt:
     }
 
 
-def make_signing_entry(host: str, refused: Decision, proof: str) -> SigningKey:
+def build_signing_entry(host: str, refused: ArchiveDecision, proof: str) -> SigningKey:
     """Return the entry in the signing register for a refused key; ``proof`` is its proof of possession in base64."""
     return SigningKey(
         key_id=refused.key_id,
@@ -147,13 +147,13 @@ def make_signing_entry(host: str, refused: Decision, proof: str) -> SigningKey:
         algorithm=refused.facts["algorithm"],
         host=host,
         place=refused.row["key"],
-        created=times.write_time(times.now()),
-        public_key=canonical.decode(refused.facts["public_key"]),
-        proof=canonical.decode(proof),
+        created=times.format_time(times.now()),
+        public_key=canonical.decode_base64(refused.facts["public_key"]),
+        proof=canonical.decode_base64(proof),
     )
 
 
-def record_of(
+def build_record(
     sealed: SealedKey,
     facts: KeyFacts,
     *,
@@ -168,7 +168,7 @@ def record_of(
         host: The inventory name of the key's host.
         place: The key's path or PKCS#11 URI on that host.
         certificates: All known DER certificates of the key.
-        created: The timestamp, as ``times.write_time`` formats it. The default is the current time.
+        created: The timestamp, as ``times.format_time`` formats it. The default is the current time.
 
     Raises:
         RecordMismatch: The sealed key and the facts are not about the same key.
@@ -185,16 +185,16 @@ def record_of(
         public_key=facts.public_key,
         host=host,
         place=place,
-        created=created or times.write_time(times.now()),
+        created=created or times.format_time(times.now()),
         sealed_key=sealed.digest,
         certificates=tuple(sorted(set(certificates), key=canonical.hash_bytes)),
-        groups=tuple(_read_group(group, bool(sealed.wrapping)) for group in sealed.groups),
+        groups=tuple(_build_recorded_group(group, bool(sealed.wrapping)) for group in sealed.groups),
         wrapping=sealed.wrapping,
     )
-    return _check(new_record)
+    return _validate_record(new_record)
 
 
-def objects_of(sealed: SealedKey) -> dict[str, bytes]:
+def build_vault_objects(sealed: SealedKey) -> dict[str, bytes]:
     """Return the sealed key and its shares by vault path. They must be stored before the key's record."""
     objects = {paths.sealed_key(sealed.digest): sealed.message}
     for group in sealed.groups:
@@ -204,7 +204,7 @@ def objects_of(sealed: SealedKey) -> dict[str, bytes]:
     return objects
 
 
-def _read_group(group: SealedGroup, from_token: bool) -> RecordedGroup:
+def _build_recorded_group(group: SealedGroup, from_token: bool) -> RecordedGroup:
     """Describe a recovery group and the digests of its shares for the archive record."""
     agents = []
     for share in group.shares:

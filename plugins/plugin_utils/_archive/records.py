@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 
 #: The number of keys whose records are read at once.
-_KEYS = 500
+_KEYS_PER_BATCH = 500
 
 
 @dataclass(frozen=True)
@@ -57,10 +57,10 @@ class RecordProblem:
 
 RevisionOrProblem = Union[Record, RecordProblem]
 #: The valid revisions of some keys, by key ID.
-Sound = dict[str, list[Record]]
+ValidRevisions = dict[str, list[Record]]
 
 
-def walk(vault: Vault, key_ids: Iterable[str]) -> dict[str, tuple[RevisionOrProblem, ...]]:
+def read_revisions(vault: Vault, key_ids: Iterable[str]) -> dict[str, tuple[RevisionOrProblem, ...]]:
     """Read each key's record revisions in bulk, from number 1 up to the first gap. An unknown key has none.
 
     An invalid revision is returned as a ``RecordProblem``.
@@ -68,14 +68,14 @@ def walk(vault: Vault, key_ids: Iterable[str]) -> dict[str, tuple[RevisionOrProb
     revisions_by_key = {}
     for key_id, contents in numbered.read(vault, paths.record, key_ids).items():
         revisions_by_key[key_id] = tuple(
-            _read_revision(key_id, number, content) for number, content in enumerate(contents, start=1)
+            _parse_revision(key_id, number, content) for number, content in enumerate(contents, start=1)
         )
     return revisions_by_key
 
 
-def read_valid(vault: Vault, key_ids: Iterable[str]) -> Sound:
+def read_valid(vault: Vault, key_ids: Iterable[str]) -> ValidRevisions:
     """Return the valid revisions of each key's archive record, oldest first."""
-    return {key_id: list_valid(series) for key_id, series in walk(vault, key_ids).items()}
+    return {key_id: list_valid(series) for key_id, series in read_revisions(vault, key_ids).items()}
 
 
 def list_valid(revisions_or_problems: Iterable[RevisionOrProblem]) -> list[Record]:
@@ -83,10 +83,10 @@ def list_valid(revisions_or_problems: Iterable[RevisionOrProblem]) -> list[Recor
     return [revision for revision in revisions_or_problems if isinstance(revision, Record)]
 
 
-def walk_all(vault: Vault) -> Iterator[Record]:
+def iterate_all_valid(vault: Vault) -> Iterator[Record]:
     """Yield every valid record revision in the vault, sorted by key ID."""
     listing = list_objects(vault)
-    while chunk := dict(islice(listing, _KEYS)):
+    while chunk := dict(islice(listing, _KEYS_PER_BATCH)):
         yield from chain.from_iterable(read_valid(vault, chunk).values())
 
 
@@ -97,7 +97,9 @@ def list_agents(valid: Iterable[Record]) -> Iterator[RecordedAgent]:
             yield from group.agents
 
 
-def walk_listed(vault: Vault, paths_by_key: Mapping[str, Sequence[str]]) -> dict[str, tuple[RevisionOrProblem, ...]]:
+def read_listed_revisions(
+    vault: Vault, paths_by_key: Mapping[str, Sequence[str]]
+) -> dict[str, tuple[RevisionOrProblem, ...]]:
     """Read each key's record revisions in one request, given their paths from ``list_objects``.
 
     The result is the same as that of ``walk``.
@@ -108,7 +110,7 @@ def walk_listed(vault: Vault, paths_by_key: Mapping[str, Sequence[str]]) -> dict
         number = 1
         path = paths.record(key_id, number)
         while path in objects:
-            yield _read_revision(key_id, number, objects[path])
+            yield _parse_revision(key_id, number, objects[path])
             number += 1
             path = paths.record(key_id, number)
 
@@ -139,7 +141,7 @@ def list_objects(vault: Vault, after: str | None = None) -> Iterator[tuple[str, 
             yield key_id, list(object_paths)
 
 
-def find_problems_of_names(object_paths: Iterable[str], last_number: int) -> list[RecordProblem]:
+def find_path_problems(object_paths: Iterable[str], last_number: int) -> list[RecordProblem]:
     """Return a problem for each of a key's record paths that does not name a revision from 1 to ``last_number``."""
     problems = []
     for path in object_paths:
@@ -179,7 +181,7 @@ def list_intact(vault: Vault, revisions_or_problems: Iterable[RevisionOrProblem]
     must check more (confirmed_archives.py).
     """
     valid = list_valid(revisions_or_problems)
-    required = {(revision.key_id, revision.number): parts_of(revision) for revision in valid}
+    required = {(revision.key_id, revision.number): list_object_paths(revision) for revision in valid}
     all_paths = set(chain.from_iterable(required.values()))
     existing = stored_shares.find(vault, all_paths)
 
@@ -187,11 +189,13 @@ def list_intact(vault: Vault, revisions_or_problems: Iterable[RevisionOrProblem]
         # An escrow deposit contains the shares of only one group.
         group_name = find_deposited_group(vault)
         if group_name:
-            required = {(revision.key_id, revision.number): parts_of(revision, group_name) for revision in valid}
+            required = {
+                (revision.key_id, revision.number): list_object_paths(revision, group_name) for revision in valid
+            }
     return [revision for revision in valid if required[revision.key_id, revision.number] <= existing]
 
 
-def parts_of(revision: Record, group_name: str | None = None) -> frozenset[str]:
+def list_object_paths(revision: Record, group_name: str | None = None) -> frozenset[str]:
     """Return the vault paths of a revision's sealed key and shares; with a name, only that group's shares."""
     object_paths = [paths.sealed_key(revision.sealed_key)]
     for group in revision.groups:
@@ -212,7 +216,7 @@ def find_deposited_group(vault: Vault) -> str | None:
         return None
 
 
-def _read_revision(key_id: str, number: int, content: bytes) -> RevisionOrProblem:
+def _parse_revision(key_id: str, number: int, content: bytes) -> RevisionOrProblem:
     """Parse and validate one revision of a key's record, and return a ``RecordProblem`` if it is invalid."""
     try:
         return revisions.read(content, key_id, number)

@@ -15,21 +15,21 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     records,
     signing_register,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import Decision
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def report(vault: Vault, log: TaskLog, refused: Sequence[Decision], detail: str) -> None:
+def log_refusals(vault: Vault, log: TaskLog, refused: Sequence[ArchiveDecision], detail: str) -> None:
     """Log refused keys, with one event for the alarms and one for the other refusals, and store each alarm."""
     alarm_entries = []
     refusal_entries = []
     for decision in refused:
         if decision.is_alarm:
-            alarm_entries.append((decision.key_id, _describe(decision)))
+            alarm_entries.append((decision.key_id, _describe_refusal(decision)))
         else:
-            refusal_entries.append((decision.row["key_id"] or "", _describe(decision)))
+            refusal_entries.append((decision.row["key_id"] or "", _describe_refusal(decision)))
 
     if refusal_entries:
         log.write("archive", "refused", refusal_entries, detail)
@@ -38,12 +38,14 @@ def report(vault: Vault, log: TaskLog, refused: Sequence[Decision], detail: str)
         alarms.add(vault, {key_id: f"{log.host}: {reason}" for key_id, reason in alarm_entries})
 
 
-def _describe(decision: Decision) -> str:
+def _describe_refusal(decision: ArchiveDecision) -> str:
     """Return the error class and the location of a refused key, for the event log."""
-    return f"{archive_results.name_class(decision)}: {decision.row['key']}"
+    return f"{archive_results.get_refusal_class(decision)}: {decision.row['key']}"
 
 
-def register(vault: Vault, log: TaskLog, signing_keys: Sequence[Decision], proofs: Mapping[str, str]) -> list[str]:
+def register_signing_keys(
+    vault: Vault, log: TaskLog, signing_keys: Sequence[ArchiveDecision], proofs: Mapping[str, str]
+) -> list[str]:
     """Add refused signing keys to the signing register, and return a warning for each without a proof of possession.
 
     Raises:
@@ -54,7 +56,7 @@ def register(vault: Vault, log: TaskLog, signing_keys: Sequence[Decision], proof
     warnings = []
     for decision in signing_keys:
         if decision.key_id in proofs:
-            entries.append(new_archives.make_signing_entry(log.host, decision, proofs[decision.key_id]))
+            entries.append(new_archives.build_signing_entry(log.host, decision, proofs[decision.key_id]))
         else:
             key = decision.row["key"]
             warnings.append(

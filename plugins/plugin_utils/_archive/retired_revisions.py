@@ -64,7 +64,7 @@ def find(vault: Vault, valid: Mapping[str, Sequence[Record]]) -> dict[str, froze
     return retired
 
 
-def list_shares(revisions: Iterable[Record]) -> set[str]:
+def list_share_paths(revisions: Iterable[Record]) -> set[str]:
     """Return the vault paths of all shares that these revisions name, in the form without a post-quantum layer."""
     share_paths = set()
     for revision in revisions:
@@ -79,7 +79,7 @@ def _find_stored_shares(vault: Vault, revisions: Sequence[Record]) -> frozenset[
     if not revisions:
         return frozenset()
     try:
-        return stored_shares.find(vault, list_shares(revisions))
+        return stored_shares.find(vault, list_share_paths(revisions))
     except VaultForbidden:  # an agent sees only their own shares, and carries out no decision
         return frozenset()
 

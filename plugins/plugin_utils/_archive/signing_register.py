@@ -65,7 +65,7 @@ def register(vault: Vault, entries: Iterable[SigningKey]) -> frozenset[str]:
         FormatError: An entry is malformed; nothing was registered.
         PossessionNotProven: An entry's proof was not signed by its key; nothing was registered.
     """
-    objects = {paths.signing_key(entry.key_id): _dump(entry) for entry in entries}
+    objects = {paths.signing_key(entry.key_id): _encode_entry(entry) for entry in entries}
     created_paths = vault.create(objects)
     return frozenset(_get_key_id(path) for path in created_paths)
 
@@ -74,7 +74,7 @@ def register_and_log(vault: Vault, log: TaskLog, entries: Sequence[SigningKey]) 
     """Add keys to the signing register, and log one event for those that were new."""
     if not entries:
         return
-    event_log.require_open(vault)
+    event_log.require_not_migrated(vault)
     new_key_ids = register(vault, entries)
     usages = sorted((entry.key_id, entry.usage) for entry in entries if entry.key_id in new_key_ids)
     if usages:
@@ -87,11 +87,11 @@ def find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     return frozenset(_get_key_id(path) for path in existing_paths)
 
 
-def usages_of(vault: Vault, key_ids: Iterable[str]) -> dict[str, str | None]:
+def read_usages(vault: Vault, key_ids: Iterable[str]) -> dict[str, str | None]:
     """Return the registered signing usage of each key with an entry; None if its proof of possession is invalid."""
     usages: dict[str, str | None] = {}
     for key_id, content in _read_entries(vault, key_ids).items():
-        if _is_proven(key_id, content):
+        if _has_valid_proof(key_id, content):
             usages[key_id] = str(canonical.loads(content)["usage"])
         else:
             usages[key_id] = None
@@ -101,22 +101,22 @@ def usages_of(vault: Vault, key_ids: Iterable[str]) -> dict[str, str | None]:
 def find_proven(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     """Return the given key IDs whose entry in the signing register has a valid proof of possession."""
     entries = _read_entries(vault, key_ids)
-    return frozenset(key_id for key_id, content in entries.items() if _is_proven(key_id, content))
+    return frozenset(key_id for key_id, content in entries.items() if _has_valid_proof(key_id, content))
 
 
-def hosts_of(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
+def read_hosts(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     """Return the host that registered each signing key, for the entries with a valid proof of possession."""
     hosts = {}
     for key_id, content in _read_entries(vault, key_ids).items():
-        if _is_proven(key_id, content):
+        if _has_valid_proof(key_id, content):
             hosts[key_id] = str(canonical.loads(content)["host"])
     return hosts
 
 
-def find_place(vault: Vault, key_id: str) -> str:
+def find_location(vault: Vault, key_id: str) -> str:
     """Return a signing key's path or URI at its registration, or "" without an entry that has a valid proof."""
     entries = _read_entries(vault, [key_id])
-    if not entries or not _is_proven(key_id, entries[key_id]):
+    if not entries or not _has_valid_proof(key_id, entries[key_id]):
         return ""
     return str(canonical.loads(entries[key_id])["place"])
 
@@ -131,17 +131,19 @@ def _get_key_id(entry_path: str) -> str:
     return entry_path.split("/")[1]
 
 
-def _is_proven(key_id: str, content: bytes) -> bool:
+def _has_valid_proof(key_id: str, content: bytes) -> bool:
     """Return whether a stored entry is well-formed and has a valid proof of possession for this key."""
     try:
         entry = canonical.load_object(content, VERSION, _FIELDS)
-        signing_proof.verify(canonical.decode(entry["proof"]), canonical.decode(entry["public_key"]), key_id)
+        signing_proof.verify(
+            canonical.decode_base64(entry["proof"]), canonical.decode_base64(entry["public_key"]), key_id
+        )
     except (FormatError, PossessionNotProven):
         return False
     return True
 
 
-def _dump(entry: SigningKey) -> bytes:
+def _encode_entry(entry: SigningKey) -> bytes:
     """Validate an entry, including its proof of possession, and serialize it for the vault."""
     check_digest(entry.key_id)
     times.parse(entry.created)
@@ -150,6 +152,6 @@ def _dump(entry: SigningKey) -> bytes:
     signing_proof.verify(entry.proof, entry.public_key, entry.key_id)
 
     members = {"format": VERSION, **asdict(entry)}
-    members["public_key"] = canonical.encode(entry.public_key)
-    members["proof"] = canonical.encode(entry.proof)
+    members["public_key"] = canonical.encode_base64(entry.public_key)
+    members["proof"] = canonical.encode_base64(entry.proof)
     return canonical.dumps(members)

@@ -30,8 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most archives do not need them
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 
-_PLAIN = "shares/"
-_LAYERED = "layered/"
+_PLAIN_PREFIX = "shares/"
+_LAYERED_PREFIX = "layered/"
 
 
 def find(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
@@ -43,7 +43,7 @@ def find(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
 
 def find_layered(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
     """Return the given share paths whose shares are stored with a post-quantum layer."""
-    plain_by_layered = _list_layered(object_paths)
+    plain_by_layered = _map_layered_to_plain(object_paths)
     try:
         existing = vault.exists(plain_by_layered)
     except VaultForbidden:
@@ -55,7 +55,7 @@ def read(vault: Vault, object_paths: Iterable[str]) -> dict[str, bytes]:
     """Return the existing objects by path. A share that exists only with a post-quantum layer is returned with it."""
     unique_paths = set(object_paths)
     contents = dict(vault.read(unique_paths))
-    plain_by_layered = _list_layered(unique_paths - contents.keys())
+    plain_by_layered = _map_layered_to_plain(unique_paths - contents.keys())
     try:
         layered_contents = vault.read(plain_by_layered)
     except VaultForbidden:
@@ -66,10 +66,10 @@ def read(vault: Vault, object_paths: Iterable[str]) -> dict[str, bytes]:
     return contents
 
 
-def list_names(object_paths: Iterable[str]) -> frozenset[str]:
+def include_layered_paths(object_paths: Iterable[str]) -> frozenset[str]:
     """Return the given vault paths, and for each share also the path of its copy with a post-quantum layer."""
     unique_paths = frozenset(object_paths)
-    return unique_paths | _list_layered(unique_paths).keys()
+    return unique_paths | _map_layered_to_plain(unique_paths).keys()
 
 
 def has_layers(vault: Vault, object_paths: Iterable[str]) -> bool:
@@ -79,28 +79,32 @@ def has_layers(vault: Vault, object_paths: Iterable[str]) -> bool:
 
 def find_without_layer(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
     """Return the given share paths that have no copy with a post-quantum layer in the vault."""
-    plain_by_layered = _list_layered(object_paths)
+    plain_by_layered = _map_layered_to_plain(object_paths)
     missing = plain_by_layered.keys() - vault.exists(plain_by_layered)
     return frozenset(plain_by_layered[path] for path in missing)
 
 
-def find_twins(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
+def find_stored_in_both_forms(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
     """Return the given share paths whose shares are stored both with and without a post-quantum layer."""
-    share_paths = frozenset(_list_layered(object_paths).values())
+    share_paths = frozenset(_map_layered_to_plain(object_paths).values())
     with_layer = share_paths - find_without_layer(vault, share_paths)
     return vault.exists(with_layer)
 
 
-def name_plainly(path: str) -> str:
+def convert_to_plain_path(path: str) -> str:
     """Convert the path of a share with a post-quantum layer to its ``shares/`` path; leave other paths unchanged."""
-    if path.startswith(_LAYERED):
-        return _PLAIN + path.removeprefix(_LAYERED)
+    if path.startswith(_LAYERED_PREFIX):
+        return _PLAIN_PREFIX + path.removeprefix(_LAYERED_PREFIX)
     return path
 
 
-def _list_layered(object_paths: Iterable[str]) -> dict[str, str]:
+def _map_layered_to_plain(object_paths: Iterable[str]) -> dict[str, str]:
     """Map the path that each share has with a post-quantum layer to its plain path. Other objects are left out."""
-    return {_LAYERED + path.removeprefix(_PLAIN): path for path in object_paths if path.startswith(_PLAIN)}
+    return {
+        _LAYERED_PREFIX + path.removeprefix(_PLAIN_PREFIX): path
+        for path in object_paths
+        if path.startswith(_PLAIN_PREFIX)
+    }
 
 
 def read_recipients(
@@ -135,10 +139,10 @@ def read_recipients(
             if first_name != agent.name:
                 raise RecoveryGroupError(f"{where}: agent {first_name!r} has the same key")
             recipients[agent.agent_id] = recipient
-    return _require_library(recipients)
+    return _drop_unsupported_recipients(recipients)
 
 
-def _require_library(recipients: dict[str, KemRecipient]) -> tuple[dict[str, KemRecipient], list[str]]:
+def _drop_unsupported_recipients(recipients: dict[str, KemRecipient]) -> tuple[dict[str, KemRecipient], list[str]]:
     """Return the post-quantum recipients and no warnings; or none and a warning if the library lacks ML-KEM."""
     if not recipients:
         return recipients, []
@@ -152,7 +156,7 @@ def _require_library(recipients: dict[str, KemRecipient]) -> tuple[dict[str, Kem
     return recipients, []
 
 
-def _require_own(certificate: bytes, where: str, signing_certificate: bytes) -> None:
+def _require_issued_by_agent(certificate: bytes, where: str, signing_certificate: bytes) -> None:
     """Raise OptionError for a self-issued ML-KEM certificate that the agent's signing key did not sign.
 
     Otherwise only the agent could notice later that their shares cannot be decrypted. For a certificate from a CA, the
@@ -164,7 +168,7 @@ def _require_own(certificate: bytes, where: str, signing_certificate: bytes) -> 
     from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
 
     parsed = x509.load_der_x509_certificate(certificate)
-    signing_key = public_keys.load_of_certificate(signing_certificate)
+    signing_key = public_keys.load_from_certificate(signing_certificate)
     if parsed.issuer == parsed.subject and not certificate_signature.is_signed_by(parsed, signing_key):
         raise OptionError(
             f"{where}: it is not signed by this agent's signing key, so it belongs to another agent or predates that "
@@ -190,7 +194,7 @@ def read_recipient(
 
     certificate = post_quantum_layer.read_certificate(text, where, now)
     if signing_certificate:
-        _require_own(certificate, where, signing_certificate)
+        _require_issued_by_agent(certificate, where, signing_certificate)
     return post_quantum_layer.read_recipient(certificate)
 
 
@@ -204,7 +208,7 @@ def add_layers(objects: Mapping[str, bytes], recipients: Mapping[str, KemRecipie
     layered: dict[str, bytes] = {}
     for path, content in objects.items():
         segments = path.split("/")[1:]  # of a share, the agent ID and the digest
-        if path.startswith(_PLAIN) and segments[0] in recipients:
+        if path.startswith(_PLAIN_PREFIX) and segments[0] in recipients:
             recipient = recipients[segments[0]]
             layered[paths.layered_share(*segments)] = post_quantum_layer.add_layer(content, recipient)
         else:

@@ -19,7 +19,7 @@ from collections.abc import Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongVault
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import (
     MATCH_VAULT,
@@ -30,16 +30,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     AnyHostReply,
     SendStep,
-    checked_form,
+    explain_malformed_reply,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import write_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
 #: The maximum number of revisions of the sampled key that the host compares with its receipt.
-_REVISIONS = 16
+_MAX_SAMPLED_REVISIONS = 16
 #: The name of an event has twelve digits.
 _EVENT_LIMIT = 10**12
 
@@ -48,7 +48,7 @@ class VaultGuard:
     """Wraps ``ControllerTask.send`` for one task on one host, to check that the host's receipts match the vault."""
 
     def __init__(self, call: SendStep, host: str, inventory: Sequence[str]) -> None:
-        self._call = call
+        self._send = call
         self._host = host
         self._inventory = inventory
         self._unchecked_vault: Vault | None = None
@@ -56,7 +56,7 @@ class VaultGuard:
 
     def require_no_receipts(self, path: str) -> None:
         """Raise WrongVault if the host has receipts. Call this before a vault is created at ``path``."""
-        reply = self._call(MATCH_VAULT.name, MatchRequest(archives={}, wrapped=None), False)
+        reply = self._send(MATCH_VAULT.name, MatchRequest(archives={}, wrapped=None), False)
         if _read_heads(reply):
             raise self._explain_mismatch(f"there is no vault at {path}")
 
@@ -66,7 +66,7 @@ class VaultGuard:
         Returns:
             The keys that the vault expects on the host, for ``ControllerTask.expected``.
         """
-        expected = places.find_expected(vault, self._host)
+        expected = location_notes.find_expected(vault, self._host)
         self._unchecked_vault = vault
         sampled_key_ids = list(expected.values())[-1:]
         self._archives = _sample_archives(vault, sampled_key_ids)
@@ -82,10 +82,10 @@ class VaultGuard:
         """
         vault = self._unchecked_vault
         if vault is None:
-            return self._call(step, relay, predicting, **option_overrides)
+            return self._send(step, relay, predicting, **option_overrides)
 
         request = MatchRequest(archives=self._archives, wrapped=WrappedStep(step=step, relay=relay))
-        reply = self._call(MATCH_VAULT.name, request, predicting, **option_overrides)
+        reply = self._send(MATCH_VAULT.name, request, predicting, **option_overrides)
         heads = _read_heads(reply)
         if not heads:  # the host has run the wrapped step
             self._unchecked_vault = None
@@ -93,40 +93,40 @@ class VaultGuard:
 
         self._require_match(vault, heads)
         self._unchecked_vault = None
-        return self._call(step, relay, predicting, **option_overrides)
+        return self._send(step, relay, predicting, **option_overrides)
 
     def _require_match(self, vault: Vault, heads: Sequence[Head]) -> None:
         """Raise WrongVault unless the event log has one of the receipts' events, or an operator has accepted it."""
         if isinstance(vault, EmptyVault):
-            _backend, _space, address = vault.place.partition(" ")
+            _backend, _space, address = vault.address.partition(" ")
             raise self._explain_mismatch(f"there is no vault at {address}")
 
         # The oldest or the newest event almost always matches, which saves reading the others from a server.
         oldest_and_newest = {heads[0], heads[-1]}
         for candidates in (oldest_and_newest, set(heads)):
-            if len(event_log.find_lost(vault, candidates)) < len(candidates):
+            if len(event_log.find_missing_heads(vault, candidates)) < len(candidates):
                 return
 
         if known_heads.list_warnings(vault):
             raise self._explain_rollback(vault)
         if not acceptances.is_recorded(vault):
-            raise self._explain_mismatch(f"the vault ({vault.place}) has none of the events that they name")
+            raise self._explain_mismatch(f"the vault ({vault.address}) has none of the events that they name")
 
     def _explain_mismatch(self, finding: str) -> WrongVault:
         """Return the error for a vault that the host's receipts do not match, with the command that accepts it."""
-        command = write_command(self._inventory, "merge", "keyops_accept_new_vault=REASON")
+        command = format_command(self._inventory, "merge", "keyops_accept_new_vault=REASON")
         return WrongVault(
-            f"vault: {show(self._host)} has receipts for archived keys, but {finding}. Nothing was changed. If "
-            "keyops_vault is wrong, correct it. If it is right, because the other vault is lost or was created by "
-            "mistake, or because this is an older backup, accept this vault and then run the playbook archive: "
-            f"{command}"
+            f"vault: {escape_controls(self._host)} has receipts for archived keys, but {finding}. Nothing was "
+            "changed. If keyops_vault is wrong, correct it. If it is right, because the other vault is lost or was "
+            "created by mistake, or because this is an older backup, accept this vault and then run the playbook "
+            f"archive: {command}"
         )
 
     def _explain_rollback(self, vault: Vault) -> WrongVault:
         """Return the error for a vault whose event log has lost events that the controller saw earlier."""
         return WrongVault(
-            f"vault: it has none of the events that the receipts of {show(self._host)} name, so nothing was changed: "
-            f"{known_heads.list_warnings(vault)[0]}"
+            f"vault: it has none of the events that the receipts of {escape_controls(self._host)} name, so nothing "
+            f"was changed: {known_heads.list_warnings(vault)[0]}"
         )
 
 
@@ -138,11 +138,11 @@ def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> lis
     """
     # The host must not cause the controller to read arbitrary objects, or very many.
     plausible_heads = []
-    for number, digest in heads[: _vault_match.MOST_HEADS]:
+    for number, digest in heads[: _vault_match.MAX_HEADS]:
         if isinstance(number, int) and 0 < number < _EVENT_LIMIT:
             plausible_heads.append(Head(number, digest))
 
-    lost = event_log.find_lost(vault, plausible_heads)
+    lost = event_log.find_missing_heads(vault, plausible_heads)
     if not lost:
         return []
     more = f" and {len(lost) - 1} more" if len(lost) > 1 else ""
@@ -158,7 +158,7 @@ def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str
     archives: dict[str, list[str]] = {}
     for key_id in key_ids:
         archives[key_id] = []
-        record_paths = vault.list(f"records/{key_id}/", limit=_REVISIONS)
+        record_paths = vault.list(f"records/{key_id}/", limit=_MAX_SAMPLED_REVISIONS)
         for content in vault.read_ahead(record_paths).values():
             with contextlib.suppress(FormatError):  # the task reports objects that are not records
                 archives[key_id].append(record.parse(content).sealed_key)
@@ -170,8 +170,8 @@ def _read_heads(reply: AnyHostReply) -> list[Head]:
     if not isinstance(reply.relay, dict):
         return []
     listed = reply.relay.get(_vault_match.UNMATCHED, [])
-    with checked_form("its receipts"):
-        if not isinstance(listed, list) or len(listed) > _vault_match.MOST_HEADS:
+    with explain_malformed_reply("its receipts"):
+        if not isinstance(listed, list) or len(listed) > _vault_match.MAX_HEADS:
             raise FormatError("the heads are not a short list")
         return [_read_head(pair) for pair in listed]
 

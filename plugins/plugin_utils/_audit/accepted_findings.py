@@ -23,12 +23,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_a
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
 
-_LONGEST = datetime.timedelta(days=366)
+_MAX_DURATION = datetime.timedelta(days=366)
 #: The wildcard characters in a location pattern.
-_WILD = re.compile(r"[*?\[]")
+_WILDCARD = re.compile(r"[*?\[]")
 #: The prefix that must precede the first wildcard: a complete directory name, or the token.
-_NARROW = re.compile(r"(?:/?[^/*?\[]+/|pkcs11:[^;*?\[]+;)")
-_DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
+_LITERAL_PREFIX = re.compile(r"(?:/?[^/*?\[]+/|pkcs11:[^;*?\[]+;)")
+_DATE = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 
 
 @dataclass(frozen=True)
@@ -48,26 +48,26 @@ class Acceptance:
     reason: str
     expires: datetime.date
 
-    def fits(self, finding: Finding) -> bool:
+    def matches(self, finding: Finding) -> bool:
         """Return whether this acceptance covers the finding, regardless of its expiry date."""
         return (
             finding.kind is self.kind
             and self.host in (None, finding.host)
-            and (self.place is None or fnmatch.fnmatchcase(finding.place, self.place))
+            and (self.place is None or fnmatch.fnmatchcase(finding.location, self.place))
             and self.key_id in (None, finding.key_id)
             and self.fingerprint in (None, finding.fingerprint)
         )
 
 
 @dataclass(frozen=True)
-class Accepted:
+class AcceptanceMatch:
     """Of the acceptances that cover a finding, the one that expires last, and whether it has expired."""
 
     acceptance: Acceptance
-    is_over: bool
+    is_expired: bool
 
 
-class _Narrowing(TypedDict):
+class _Scope(TypedDict):
     """The members that restrict an acceptance to some findings of its kind."""
 
     host: str | None
@@ -82,10 +82,10 @@ def read_acceptances(options: Sequence[AcceptedItem], today: datetime.date) -> l
     Raises:
         OptionError: An item is invalid. The message names the item and the mistake.
     """
-    return [_read(item, f"accepted[{index}]", today) for index, item in enumerate(options)]
+    return [_read_acceptance(item, f"accepted[{index}]", today) for index, item in enumerate(options)]
 
 
-def _read(item: AcceptedItem, option_name: str, today: datetime.date) -> Acceptance:
+def _read_acceptance(item: AcceptedItem, option_name: str, today: datetime.date) -> Acceptance:
     """Validate and parse one item of the option ``accepted``."""
     kind_name = str(item["id"])
     kind = finding_kinds.BY_NAME.get(kind_name)
@@ -98,18 +98,18 @@ def _read(item: AcceptedItem, option_name: str, today: datetime.date) -> Accepta
     if not reason.strip():
         raise OptionError(f"{option_name}.reason: say why the finding is accepted")
 
-    expires = _read_end(item, option_name, today)
-    scope = _read_narrowing(item, option_name)
+    expires = _read_expiry_date(item, option_name, today)
+    scope = _read_scope(item, option_name)
     return Acceptance(kind=kind, reason=reason, expires=expires, **scope)
 
 
-def _read_narrowing(item: AcceptedItem, option_name: str) -> _Narrowing:
+def _read_scope(item: AcceptedItem, option_name: str) -> _Scope:
     """Return the host, location, key ID and fingerprint that an acceptance is limited to.
 
     Raises:
         OptionError: The acceptance is too broad.
     """
-    scope = _Narrowing(
+    scope = _Scope(
         host=_read_optional_text(item.get("host")),
         place=_read_optional_text(item.get("place")),
         key_id=_read_optional_text(item.get("key_id")),
@@ -122,7 +122,7 @@ def _read_narrowing(item: AcceptedItem, option_name: str) -> _Narrowing:
 
     pattern = scope["place"] or ""
     has_only_pattern = not (scope["host"] or scope["key_id"] or scope["fingerprint"])
-    if has_only_pattern and _WILD.search(pattern) and not _NARROW.match(pattern):
+    if has_only_pattern and _WILDCARD.search(pattern) and not _LITERAL_PREFIX.match(pattern):
         raise OptionError(
             f"{option_name}.place: {pattern!r} is too broad for all hosts; begin it with a complete directory name, "
             "such as /srv/*, or add host, key_id or fingerprint"
@@ -137,17 +137,17 @@ def _read_optional_text(value: object) -> str | None:
     return str(value)
 
 
-def _read_end(item: AcceptedItem, option_name: str, today: datetime.date) -> datetime.date:
+def _read_expiry_date(item: AcceptedItem, option_name: str, today: datetime.date) -> datetime.date:
     """Return the last day on which an acceptance applies; raise OptionError if that is more than a year away."""
     text = str(item["expires"])
     try:
-        if not _DAY.fullmatch(text):
+        if not _DATE.fullmatch(text):
             raise ValueError(text)
         expires = datetime.date.fromisoformat(text)
     except ValueError as error:
         raise OptionError(f"{option_name}.expires: give the last day as YYYY-MM-DD") from error
 
-    if expires > today + _LONGEST:
+    if expires > today + _MAX_DURATION:
         raise OptionError(
             f"{option_name}.expires: a finding can be accepted for at most one year; choose an earlier date"
         )
@@ -156,7 +156,7 @@ def _read_end(item: AcceptedItem, option_name: str, today: datetime.date) -> dat
 
 def match_acceptances(
     findings: Sequence[Finding], acceptances: Sequence[Acceptance], today: datetime.date
-) -> tuple[list[Accepted | None], list[Acceptance]]:
+) -> tuple[list[AcceptanceMatch | None], list[Acceptance]]:
     """Determine which audit findings the operator has accepted.
 
     Returns:
@@ -170,16 +170,16 @@ def match_acceptances(
         by_kind.setdefault(acceptance.kind.id, []).append(acceptance)
 
     used_ids: set[int] = set()
-    matches: list[Accepted | None] = []
+    matches: list[AcceptanceMatch | None] = []
     for finding in findings:
         candidates = by_kind.get(finding.kind.id, ())
-        matching = [acceptance for acceptance in candidates if acceptance.fits(finding)]
+        matching = [acceptance for acceptance in candidates if acceptance.matches(finding)]
         if not matching:
             matches.append(None)
             continue
         used_ids.update(id(acceptance) for acceptance in matching)
         longest = max(matching, key=lambda acceptance: acceptance.expires)
-        matches.append(Accepted(longest, is_over=longest.expires < today))
+        matches.append(AcceptanceMatch(longest, is_expired=longest.expires < today))
 
     unused = [acceptance for acceptance in acceptances if id(acceptance) not in used_ids]
     return matches, unused

@@ -19,13 +19,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, Moment, VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+    AuditTime,
+    Finding,
+    ObservedVault,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import UNPROVEN, Route
 
 #: The purpose of each certificate of an agent, by the member that contains it.
-_MEMBERS = {
+_PURPOSE_BY_MEMBER = {
     "encryption_certificate": "encryption",
     "signing_certificate": "signing",
     "wrapping_certificate": "wrapping",
@@ -46,7 +50,7 @@ class _AgentCertificate(NamedTuple):
     der: bytes
 
 
-def list_agent_keys(vault: VaultSeen | None, recovery_groups: Sequence[Mapping[str, Any]]) -> frozenset[str]:
+def collect_agent_key_ids(vault: ObservedVault | None, recovery_groups: Sequence[Mapping[str, Any]]) -> frozenset[str]:
     """Return the key IDs of the recovery agents' certificates, from the archive records and from the inventory."""
     key_ids = set()
     for record in list_latest_records(vault):
@@ -56,7 +60,7 @@ def list_agent_keys(vault: VaultSeen | None, recovery_groups: Sequence[Mapping[s
                 key_ids.add(_read_key_id(agent.signing_certificate))
                 key_ids.add(_read_key_id(agent.wrapping_certificate))
 
-    for certificate in _read_current(recovery_groups):
+    for certificate in _read_configured_certificates(recovery_groups):
         key_ids.add(_read_key_id(certificate.der))
 
     key_ids.discard("")
@@ -64,34 +68,34 @@ def list_agent_keys(vault: VaultSeen | None, recovery_groups: Sequence[Mapping[s
 
 
 def find_agent_problems(
-    vault: VaultSeen, recovery_groups: Sequence[Mapping[str, Any]], audit_time: Moment
+    vault: ObservedVault, recovery_groups: Sequence[Mapping[str, Any]], audit_time: AuditTime
 ) -> Iterator[Finding]:
     """Yield findings for expiring agent certificates, unavailable agents, and recovery groups whose quorum is at risk.
 
     A quorum is at risk if too few agents have valid certificates, or have recently proved that they can decrypt their
     shares. There is one finding per certificate, agent or group, however many archive records name it.
     """
-    certificates = list(_read_current(recovery_groups))
+    certificates = list(_read_configured_certificates(recovery_groups))
     if not certificates:
-        certificates = _list_recorded(vault)
-    yield from _find_expiring(certificates, audit_time)
+        certificates = _list_recorded_certificates(vault)
+    yield from _find_expiring_certificates(certificates, audit_time)
 
     agents = vault.survey.roster.agents
     for agent in agents:
         if not agent.can_approve:
-            yield _make_unavailable(agent)
+            yield _build_unavailable_agent_finding(agent)
 
     for routes in _collect_routes_by_group(vault):
         route = routes[0]
         valid_count = sum(agent.expires > audit_time.now for agent in route.holders)
         if valid_count < route.group.threshold:
-            yield _make_unreachable(routes, valid_count)
+            yield _build_no_quorum_finding(routes, valid_count)
         elif UNPROVEN in route.risks and any(agent.proof for agent in agents):
             # Missing proofs are reported only once some agent has delivered one.
-            yield _make_unproven(route)
+            yield _build_missing_proofs_finding(route)
 
 
-def _collect_routes_by_group(vault: VaultSeen) -> list[list[Route]]:
+def _collect_routes_by_group(vault: ObservedVault) -> list[list[Route]]:
     """Return one list per recovery group, with the best way in which that group can recover each of its keys.
 
     Groups count as the same if they have the same name, threshold and agents. A key that no group can recover is left
@@ -106,25 +110,25 @@ def _collect_routes_by_group(vault: VaultSeen) -> list[list[Route]]:
                 best_routes[route.group.name] = route
 
         for route in best_routes.values():
-            group_identity = (route.group.name, route.group.threshold, _join_ids(route))
+            group_identity = (route.group.name, route.group.threshold, _join_agent_ids(route))
             routes_by_group.setdefault(group_identity, []).append(route)
     return list(routes_by_group.values())
 
 
-def list_latest_records(vault: VaultSeen | None) -> list[Record]:
+def list_latest_records(vault: ObservedVault | None) -> list[Record]:
     """Return the latest revision of each key's archive record."""
     if not vault:
         return []
     return [revisions[-1] for revisions in vault.records.values()]
 
 
-def _list_recorded(vault: VaultSeen) -> list[_AgentCertificate]:
+def _list_recorded_certificates(vault: ObservedVault) -> list[_AgentCertificate]:
     """Return the distinct agent certificates in the latest archive records, starting with the one that expires last."""
     certificates = []
     for record in list_latest_records(vault):
         for group in record.groups:
             for agent in group.agents:
-                for member, purpose in _MEMBERS.items():
+                for member, purpose in _PURPOSE_BY_MEMBER.items():
                     der = getattr(agent, member, b"")
                     if der:
                         certificates.append((agent.name, purpose, der))
@@ -133,7 +137,7 @@ def _list_recorded(vault: VaultSeen) -> list[_AgentCertificate]:
     return sorted(distinct, key=lambda certificate: read_not_after(certificate.der), reverse=True)
 
 
-def _find_expiring(certificates: Iterable[_AgentCertificate], audit_time: Moment) -> Iterator[Finding]:
+def _find_expiring_certificates(certificates: Iterable[_AgentCertificate], audit_time: AuditTime) -> Iterator[Finding]:
     """Yield a finding for each agent certificate that has expired or expires soon.
 
     Of several certificates for the same key, only the first is checked.
@@ -145,7 +149,7 @@ def _find_expiring(certificates: Iterable[_AgentCertificate], audit_time: Moment
 
     for agent_name, purpose, der in first_by_key.values():
         not_after = read_not_after(der)
-        if not_after > audit_time.now + audit_time.warn:
+        if not_after > audit_time.now + audit_time.warning_period:
             continue
 
         if not_after > audit_time.now:
@@ -154,10 +158,10 @@ def _find_expiring(certificates: Iterable[_AgentCertificate], audit_time: Moment
         else:
             verb = "expired"
             severity = "high"
-        detail = f"the {purpose} certificate of the agent {agent_name} {verb} on {times.write_time(not_after)}"
+        detail = f"the {purpose} certificate of the agent {agent_name} {verb} on {times.format_time(not_after)}"
         yield Finding(
             finding_kinds.AGENT_CERTIFICATE_EXPIRING,
-            place=agent_name,
+            location=agent_name,
             key_id=_read_key_id(der),
             detail=detail,
             subject=purpose,
@@ -166,28 +170,28 @@ def _find_expiring(certificates: Iterable[_AgentCertificate], audit_time: Moment
         )
 
 
-def _make_unavailable(agent: Agent) -> Finding:
+def _build_unavailable_agent_finding(agent: Agent) -> Finding:
     """Build the finding for a recovery agent who is reported lost, or failed to prove access to their shares."""
     if agent.proof and not agent.is_lost:
         cause = f"failed the proof of {agent.proof.created}"
     else:
         cause = "is reported lost"
     detail = f"the agent {agent.name} ({', '.join(agent.groups)}) {cause}, and does not count towards any quorum"
-    return Finding(finding_kinds.AGENT_UNAVAILABLE, place=agent.name, key_id=agent.agent_id, detail=detail)
+    return Finding(finding_kinds.AGENT_UNAVAILABLE, location=agent.name, key_id=agent.agent_id, detail=detail)
 
 
-def _make_unproven(route: Route) -> Finding:
+def _build_missing_proofs_finding(route: Route) -> Finding:
     """Build the finding for a recovery group in which too few agents have recently proved access to their shares."""
     overdue = ", ".join(agent.name for agent in route.holders if not agent.is_proven)
     detail = (
-        f"{len(route.proven)} of its agents have passed a proof within {agent_proofs.LASTING.days} days, and a "
+        f"{len(route.proven)} of its agents have passed a proof within {agent_proofs.VALIDITY.days} days, and a "
         f"recovery requires {route.group.threshold}; proofs are due from {overdue}"
     )
     location = f"recovery group {route.group.name}"
-    return Finding(finding_kinds.AGENTS_UNPROVEN, place=location, detail=detail, subject=_join_ids(route))
+    return Finding(finding_kinds.AGENTS_UNPROVEN, location=location, detail=detail, subject=_join_agent_ids(route))
 
 
-def _make_unreachable(routes: Sequence[Route], valid_count: int) -> Finding:
+def _build_no_quorum_finding(routes: Sequence[Route], valid_count: int) -> Finding:
     """Build the finding for a recovery group in which fewer agents have valid certificates than a quorum requires."""
     group = routes[0].group
     agent_names = ", ".join(agent.name for agent in group.agents)
@@ -197,21 +201,23 @@ def _make_unreachable(routes: Sequence[Route], valid_count: int) -> Finding:
         f"{len(routes)} archived keys depend on them, such as {examples}"
     )
     location = f"recovery group {group.name}"
-    return Finding(finding_kinds.QUORUM_UNREACHABLE, place=location, detail=detail, subject=_join_ids(routes[0]))
+    return Finding(
+        finding_kinds.QUORUM_UNREACHABLE, location=location, detail=detail, subject=_join_agent_ids(routes[0])
+    )
 
 
-def _join_ids(route: Route) -> str:
+def _join_agent_ids(route: Route) -> str:
     """Return the IDs of a recovery group's agents, separated by commas."""
     return ",".join(agent.agent_id for agent in route.group.agents)
 
 
-def _read_current(recovery_groups: Sequence[Mapping[str, Any]]) -> Iterator[_AgentCertificate]:
+def _read_configured_certificates(recovery_groups: Sequence[Mapping[str, Any]]) -> Iterator[_AgentCertificate]:
     """Yield the agents' certificates in the option ``recovery_groups``, skipping missing and malformed ones."""
     for group in recovery_groups:
         for agent in group.get("agents") or ():
-            for member, purpose in _MEMBERS.items():
+            for member, purpose in _PURPOSE_BY_MEMBER.items():
                 try:
-                    der = pem.read_only(str(agent.get(member)), pem.CERTIFICATE)
+                    der = pem.read_single_block(str(agent.get(member)), pem.CERTIFICATE)
                 except FormatError:
                     continue
                 yield _AgentCertificate(str(agent.get("name")), purpose, der)

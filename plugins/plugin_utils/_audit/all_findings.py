@@ -27,16 +27,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_ki
     KEY_RETURNED,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    CertificateSeen,
+    AuditTime,
     Finding,
-    HostSeen,
-    KeySeen,
-    Moment,
-    VaultSeen,
+    ObservedCertificate,
+    ObservedHost,
+    ObservedKey,
+    ObservedVault,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import (
-    Anchors,
     Evidence,
+    TrustStore,
     build_ssh_evidence,
     find_evidence,
 )
@@ -45,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 
 
 @dataclass(frozen=True)
-class Wanted:
+class AuditSettings:
     """The inputs of an audit other than the facts about the hosts' keys and the vault.
 
     Attributes:
@@ -59,7 +59,7 @@ class Wanted:
     """
 
     policy: Policy | None
-    moment: Moment
+    audit_time: AuditTime
     recovery_groups: Sequence[Mapping[str, Any]] = ()
     trust_anchors: Sequence[str] = ()
     weak_keys: str = "auto"
@@ -70,56 +70,56 @@ class Wanted:
 
 
 @dataclass(frozen=True)
-class Judgement:
+class Evaluation:
     """The results of all checks.
 
     Attributes:
         usages: The usage of every key, in the order of the hosts and their keys.
-        signing: By key ID, all evidence that an archived key signs.
+        signing_evidence: By key ID, all evidence that an archived key signs.
         notes: Descriptions of the checks that could not be run.
-        unproven: The host and location of each key whose key ID is not confirmed by a public key. Any host can claim
-            the ID of any key.
+        unverified_locations: The host and location of each key whose key ID is not confirmed by a public key. Any host
+            can claim the ID of any key.
     """
 
     findings: tuple[Finding, ...]
     usages: tuple[Usage, ...]
-    signing: dict[str, list[Evidence]]
+    signing_evidence: dict[str, list[Evidence]]
     notes: tuple[str, ...]
-    unproven: frozenset[tuple[str, str]] = frozenset()
+    unverified_locations: frozenset[tuple[str, str]] = frozenset()
 
 
-def judge_fleet(hosts: Sequence[HostSeen], vault: VaultSeen | None, settings: Wanted) -> Judgement:
+def evaluate_fleet(hosts: Sequence[ObservedHost], vault: ObservedVault | None, settings: AuditSettings) -> Evaluation:
     """Run every audit check on the hosts and the vault, and return the findings in the order of the checks.
 
     Raises:
         OptionError: A trust anchor cannot be read, or a required library is missing.
     """
-    all_keys: list[KeySeen] = []
+    all_keys: list[ObservedKey] = []
     for host in hosts:
         all_keys += host.keys
 
-    usages = tuple(declared_usage.find_usage(key, vault) for key in all_keys)
-    signing_evidence = _gather_signing(hosts, all_keys, vault, settings.trust_anchors)
+    usages = tuple(declared_usage.determine_usage(key, vault) for key in all_keys)
+    signing_evidence = _collect_signing_evidence(hosts, all_keys, vault, settings.trust_anchors)
     signing_key_ids = frozenset(signing_evidence)
     public_keys = fleet_keys.collect_public_keys(hosts)
-    weaknesses = weak_keys.find_weak_keys(public_keys.known, settings.weak_keys)
+    weaknesses = weak_keys.find_weak_keys(public_keys.by_key_id, settings.weak_keys)
 
     findings: list[Finding] = []
-    context = key_findings.Known(settings.policy, vault, settings.moment, signing_key_ids)
+    context = key_findings.KeyContext(settings.policy, vault, settings.audit_time, signing_key_ids)
     for key, usage in zip(all_keys, usages):
-        findings += key_findings.judge_key(key, usage, context)
+        findings += key_findings.evaluate_key(key, usage, context)
 
     findings += public_keys.contradictions
-    findings += _find_weak(hosts, all_keys, weaknesses)
+    findings += _locate_weak_keys(hosts, all_keys, weaknesses)
     findings += fleet_findings.find_copies(all_keys)
-    agent_key_ids = agent_findings.list_agent_keys(vault, settings.recovery_groups)
-    findings += fleet_findings.find_lonely_certificates(hosts, agent_key_ids, vault)
-    findings += fleet_findings.find_expiring_certificates(all_keys, settings.moment)
-    findings += fleet_findings.find_ending_requesters(hosts, settings.requesters, settings.moment)
-    findings += fleet_findings.find_ending_data_recovery_agents(hosts, settings.moment)
-    findings += fleet_findings.find_unaudited_places(hosts)
+    agent_key_ids = agent_findings.collect_agent_key_ids(vault, settings.recovery_groups)
+    findings += fleet_findings.find_certificates_without_key(hosts, agent_key_ids, vault)
+    findings += fleet_findings.find_expiring_certificates(all_keys, settings.audit_time)
+    findings += fleet_findings.find_expiring_requester_certificates(hosts, settings.requesters, settings.audit_time)
+    findings += fleet_findings.find_expiring_data_recovery_agents(hosts, settings.audit_time)
+    findings += fleet_findings.find_unaudited_locations(hosts)
     unaudited_hosts = frozenset(host.name for host in hosts if host.problem)
-    findings += token_findings.find_unsound_tokens(settings.tokens, unaudited_hosts)
+    findings += token_findings.find_token_problems(settings.tokens, unaudited_hosts)
 
     notes = []
     if weaknesses.note:
@@ -129,56 +129,59 @@ def judge_fleet(hosts: Sequence[HostSeen], vault: VaultSeen | None, settings: Wa
         live_key_ids = {str(key.key_id) for key in all_keys}
         host_names = settings.hosts | {host.name for host in hosts}
         findings += vault.findings
-        findings += _find_discarded(all_keys, vault)
+        findings += _find_banned_or_replaced_keys(all_keys, vault)
         findings += fleet_findings.find_lost_keys(hosts, vault, settings.inventory)
         findings += fleet_findings.find_receipts_without_record(hosts, vault)
-        findings += agent_findings.find_agent_problems(vault, settings.recovery_groups, settings.moment)
+        findings += agent_findings.find_agent_problems(vault, settings.recovery_groups, settings.audit_time)
         findings += fleet_findings.find_frozen_keys(vault, signing_key_ids)
-        findings += archive_findings.find_past_retention(vault, settings.policy, live_key_ids, settings.moment)
+        findings += archive_findings.find_past_retention(vault, settings.policy, live_key_ids, settings.audit_time)
         findings += archive_findings.find_unrecoverable(vault)
-        findings += archive_findings.find_hostless(vault, host_names, live_key_ids)
-        findings += archive_findings.find_undeposited(vault)
-        findings += archive_findings.find_unlayered(vault, settings.policy)
-        findings += _find_signing(signing_evidence, all_keys, vault)
+        findings += archive_findings.find_keys_without_host(vault, host_names, live_key_ids)
+        findings += archive_findings.find_outdated_deposits(vault)
+        findings += archive_findings.find_keys_without_post_quantum_layer(vault, settings.policy)
+        findings += _find_archived_keys_that_sign(signing_evidence, all_keys, vault)
         notes += vault.survey.roster.problems
 
-    return Judgement(tuple(findings), usages, signing_evidence, tuple(notes), public_keys.unproven)
+    return Evaluation(tuple(findings), usages, signing_evidence, tuple(notes), public_keys.unverified_locations)
 
 
-def _gather_signing(
-    hosts: Sequence[HostSeen], all_keys: Sequence[KeySeen], vault: VaultSeen | None, anchor_pems: Sequence[str]
+def _collect_signing_evidence(
+    hosts: Sequence[ObservedHost],
+    all_keys: Sequence[ObservedKey],
+    vault: ObservedVault | None,
+    anchor_pems: Sequence[str],
 ) -> dict[str, list[Evidence]]:
     """Return, by key ID, the evidence that archived keys are also used for signing."""
-    all_certificates: list[CertificateSeen] = []
+    all_certificates: list[ObservedCertificate] = []
     for host in hosts:
         all_certificates += host.certificates
 
     # Invalid trust anchors are rejected even without a vault.
-    anchors = Anchors(anchor_pems, all_certificates)
+    anchors = TrustStore(anchor_pems, all_certificates)
     if not vault:
         return {}
     archived = set(vault.records)
 
-    copies: dict[str, list[KeySeen]] = {}
+    copies: dict[str, list[ObservedKey]] = {}
     for key in all_keys:
         if key.key_id is not None and key.key_id in archived:
             copies.setdefault(key.key_id, []).append(key)
 
-    certificates: dict[str, list[CertificateSeen]] = {}
+    certificates: dict[str, list[ObservedCertificate]] = {}
     for certificate in all_certificates:
         if certificate.key_id in archived:
             certificates.setdefault(certificate.key_id, []).append(certificate)
 
     ssh_entries: dict[str, list[Evidence]] = {}
     for host in hosts:
-        for key_id, location in host.authorized:
+        for key_id, location in host.ssh_entries:
             if key_id in archived:
                 ssh_entries.setdefault(key_id, []).append(build_ssh_evidence(host.name, location))
 
     candidates = archived & vault.registered.union(copies, certificates, ssh_entries)
     evidence_by_key = {}
     for key_id in sorted(candidates):
-        evidence = list(_find_registered(key_id, vault))
+        evidence = list(_find_register_evidence(key_id, vault))
         evidence += find_evidence(copies.get(key_id, ()), certificates.get(key_id, ()), anchors)
         # The entries in authorized_keys files are added only if the key's own hosts report no use for SSH.
         if not any(piece.is_ssh_use for piece in evidence):
@@ -188,24 +191,24 @@ def _gather_signing(
     return evidence_by_key
 
 
-def _find_discarded(all_keys: Sequence[KeySeen], vault: VaultSeen) -> Iterator[Finding]:
+def _find_banned_or_replaced_keys(all_keys: Sequence[ObservedKey], vault: ObservedVault) -> Iterator[Finding]:
     """Yield findings for keys that were reported as compromised, or are in use again after a rotation replaced them."""
     for key in all_keys:
         key_id = key.key_id
         if not key_id:
             continue
         if key_id in vault.banned:
-            yield Finding(KEY_BANNED, key.host, key.place, key_id, "anyone who has a copy can use it")
+            yield Finding(KEY_BANNED, key.host, key.location, key_id, "anyone who has a copy can use it")
         elif (
             key.declared
             and vault.replacements
-            and not key_notes.is_kept_for_reading(key.place, key_id)
-            and key_notes.locate_replacement(key_id, key.host) in vault.replacements
+            and not key_notes.is_kept_for_decryption(key.location, key_id)
+            and key_notes.build_replacement_path(key_id, key.host) in vault.replacements
         ):
-            yield Finding(KEY_RETURNED, key.host, key.place, key_id, "an earlier rotation on this host replaced it")
+            yield Finding(KEY_RETURNED, key.host, key.location, key_id, "an earlier rotation on this host replaced it")
 
 
-def _find_registered(key_id: str, vault: VaultSeen) -> Iterator[Evidence]:
+def _find_register_evidence(key_id: str, vault: ObservedVault) -> Iterator[Evidence]:
     """Yield the key's entry in the vault's register of signing keys, if there is one, as evidence that it signs."""
     if key_id not in vault.registered:
         return
@@ -215,11 +218,11 @@ def _find_registered(key_id: str, vault: VaultSeen) -> Iterator[Evidence]:
     yield Evidence(f"the signing register has it (signing/{key_id})", proof)
 
 
-def _find_signing(
-    evidence_by_key: Mapping[str, list[Evidence]], all_keys: Sequence[KeySeen], vault: VaultSeen
+def _find_archived_keys_that_sign(
+    evidence_by_key: Mapping[str, list[Evidence]], all_keys: Sequence[ObservedKey], vault: ObservedVault
 ) -> Iterator[Finding]:
     """Yield a finding for each archived key with evidence that it is used for signing."""
-    first_copies: dict[str, KeySeen] = {}
+    first_copies: dict[str, ObservedKey] = {}
     for key in all_keys:
         first_copies.setdefault(key.key_id or "", key)
 
@@ -231,13 +234,13 @@ def _find_signing(
         record = vault.records[key_id][-1]
         copy = first_copies.get(key_id)
         if copy:
-            yield Finding(ARCHIVED_KEY_SIGNS, copy.host, copy.place, key_id, detail)
+            yield Finding(ARCHIVED_KEY_SIGNS, copy.host, copy.location, key_id, detail)
         else:
             yield Finding(ARCHIVED_KEY_SIGNS, record.host, record.place, key_id, detail)
 
 
-def _find_weak(
-    hosts: Sequence[HostSeen], all_keys: Sequence[KeySeen], weaknesses: weak_keys.WeakKeys
+def _locate_weak_keys(
+    hosts: Sequence[ObservedHost], all_keys: Sequence[ObservedKey], weaknesses: weak_keys.WeakKeys
 ) -> Iterator[Finding]:
     """Yield a finding for each copy of a weak private key, or, if no host has it, each certificate and SSH entry."""
     located_key_ids = set()
@@ -245,11 +248,11 @@ def _find_weak(
         if key.key_id is not None and key.key_id in weaknesses.by_key_id:
             located_key_ids.add(key.key_id)
             kind, detail = weaknesses.by_key_id[key.key_id]
-            yield Finding(kind, key.host, key.place, key.key_id, detail)
+            yield Finding(kind, key.host, key.location, key.key_id, detail)
 
     for host in hosts:
         occurrences = [(certificate.key_id, certificate.source) for certificate in host.certificates]
-        occurrences += host.authorized
+        occurrences += host.ssh_entries
         for key_id, location in dict.fromkeys(occurrences):
             if key_id in weaknesses.by_key_id and key_id not in located_key_ids:
                 kind, detail = weaknesses.by_key_id[key_id]

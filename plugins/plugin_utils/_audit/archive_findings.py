@@ -12,12 +12,16 @@ from collections.abc import Collection, Iterator
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, Moment, VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+    AuditTime,
+    Finding,
+    ObservedVault,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
-    CONDEMNED,
+    APPROVED_FOR_DESTRUCTION,
     CURRENT,
     NO_QUORUM,
     UNUSABLE,
@@ -25,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessmen
 
 
 def find_past_retention(
-    vault: VaultSeen, policy: Policy | None, live_key_ids: Collection[str], audit_time: Moment
+    vault: ObservedVault, policy: Policy | None, live_key_ids: Collection[str], audit_time: AuditTime
 ) -> Iterator[Finding]:
     """Yield a finding for each archived key whose retention period (the rule ``archive_retention``) has expired.
 
@@ -37,7 +41,7 @@ def find_past_retention(
 
     for key_id, revisions in vault.records.items():
         latest = revisions[-1]
-        rule = policy.rule_for(latest.usage).get("archive_retention")
+        rule = policy.get_rules(latest.usage).get("archive_retention")
         if not rule or key_id in live_key_ids or (key_id, latest.number) in vault.incomplete:
             continue
 
@@ -46,7 +50,7 @@ def find_past_retention(
             for certificate in revision.certificates:
                 expiry_times.append(read_not_after(certificate))
         period_start = max(expiry_times, default=times.parse(latest.created))
-        period_end = times.find_period_end(period_start, rule.value)
+        period_end = times.add_period(period_start, rule.value)
         if audit_time.now < period_end:
             continue
 
@@ -55,10 +59,10 @@ def find_past_retention(
             f"expired on {period_end.date().isoformat()} (rule archive_retention: {rule.value})"
         )
         location = f"key of {latest.key_owner}"
-        yield Finding(finding_kinds.RETENTION_OVER, place=location, key_id=key_id, detail=detail, subject=key_id)
+        yield Finding(finding_kinds.RETENTION_OVER, location=location, key_id=key_id, detail=detail, subject=key_id)
 
 
-def find_unlayered(vault: VaultSeen, policy: Policy | None) -> Iterator[Finding]:
+def find_keys_without_post_quantum_layer(vault: ObservedVault, policy: Policy | None) -> Iterator[Finding]:
     """Yield a finding for each recovery group that can decrypt archived keys without a post-quantum key.
 
     A key counts only if the policy requires post-quantum encryption for it, or the vault already uses such encryption.
@@ -69,7 +73,7 @@ def find_unlayered(vault: VaultSeen, policy: Policy | None) -> Iterator[Finding]
         latest = revisions[-1]
         rule = None
         if policy:
-            rule = policy.rule_for(latest.usage).get("post_quantum_layer")
+            rule = policy.get_rules(latest.usage).get("post_quantum_layer")
         is_required = rule is not None and rule.value == "required"
 
         group_name = None
@@ -92,14 +96,14 @@ def find_unlayered(vault: VaultSeen, policy: Policy | None) -> Iterator[Finding]
         )
         yield Finding(
             finding_kinds.OPEN_TO_QUANTUM_COMPUTERS,
-            place=f"recovery group {group_name}",
+            location=f"recovery group {group_name}",
             detail=detail,
             subject=group_name,
             severity=severity,
         )
 
 
-def find_undeposited(vault: VaultSeen) -> Iterator[Finding]:
+def find_outdated_deposits(vault: ObservedVault) -> Iterator[Finding]:
     """Yield a finding for each escrow group whose last confirmed deposit is out of date.
 
     Such a deposit lacks revisions of archive records, or the current escrow agents cannot use it.
@@ -113,31 +117,33 @@ def find_undeposited(vault: VaultSeen) -> Iterator[Finding]:
             continue
 
         states = Counter(assessment.deposits[deposit.group] for assessment in outdated)
-        examples = ", ".join(explanations.name_key(assessment.key) for assessment in outdated[:5])
+        examples = ", ".join(explanations.format_key_name(assessment.key) for assessment in outdated[:5])
         explanation = explanations.explain_deposit(states)
         yield Finding(
             finding_kinds.ESCROW_BEHIND,
-            place=f"recovery group {deposit.group}",
+            location=f"recovery group {deposit.group}",
             detail=f"its last deposit is dated {deposit.created}: {explanation}, such as {examples}",
             subject=deposit.group,
             severity="high" if states[UNUSABLE] else "",
         )
 
 
-def find_unrecoverable(vault: VaultSeen) -> Iterator[Finding]:
+def find_unrecoverable(vault: ObservedVault) -> Iterator[Finding]:
     """Yield a finding for each archived key for which the current recovery agents have no quorum.
 
     Keys that are approved for destruction are included. Frozen keys and damaged archives have separate findings.
     """
     for key_id, assessment in vault.survey.keys.items():
-        if assessment.obstacle in (NO_QUORUM, CONDEMNED) and not assessment.is_written_off:
+        if assessment.obstacle in (NO_QUORUM, APPROVED_FOR_DESTRUCTION) and not assessment.is_written_off:
             latest = assessment.key.revisions[-1]
             cause = explanations.explain_obstacle(assessment, vault.survey.roster)
             kind = finding_kinds.NOT_RECOVERABLE
             yield Finding(kind, latest.host, latest.place, key_id, cause.text, remedy=cause.remedy)
 
 
-def find_hostless(vault: VaultSeen, host_names: Collection[str], live_key_ids: Collection[str]) -> Iterator[Finding]:
+def find_keys_without_host(
+    vault: ObservedVault, host_names: Collection[str], live_key_ids: Collection[str]
+) -> Iterator[Finding]:
     """Yield a finding for each archived key whose host is not in the inventory, unless another host has the key."""
     for key_id, assessment in vault.survey.keys.items():
         if key_id not in live_key_ids and assessment.key.is_without_host(host_names):

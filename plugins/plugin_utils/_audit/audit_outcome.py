@@ -24,22 +24,25 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     finding_kinds,
     key_findings,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.accepted_findings import Acceptance, Accepted
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.all_findings import Judgement, Wanted
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.accepted_findings import (
+    Acceptance,
+    AcceptanceMatch,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.all_findings import AuditSettings, Evaluation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    CertificateSeen,
     Finding,
-    HostSeen,
-    KeySeen,
-    VaultSeen,
+    ObservedCertificate,
+    ObservedHost,
+    ObservedKey,
+    ObservedVault,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Rule
 
 FORMAT = "keyops-audit/1"
 _OWNER_ONLY = 0o700
 _OWNER_READ = 0o400
-_REPAIRED = (finding_kinds.READABLE_BY_OTHERS, finding_kinds.WRONG_OWNER)
+_REPAIRABLE_KINDS = (finding_kinds.READABLE_BY_OTHERS, finding_kinds.WRONG_OWNER)
 
 
 # The outcome's rows are the instance dictionaries (``vars``) of these classes. Instances of one class share their keys,
@@ -96,27 +99,27 @@ class _CertificateRow:
 
 
 def build_outcome(
-    hosts: Sequence[HostSeen],
-    vault: VaultSeen | None,
-    settings: Wanted,
-    evaluation: Judgement,
+    hosts: Sequence[ObservedHost],
+    vault: ObservedVault | None,
+    settings: AuditSettings,
+    evaluation: Evaluation,
     acceptances: Sequence[Acceptance],
 ) -> protocol.Outcome:
     """Build the content of audit.json from the results of the checks, with the most severe findings first."""
-    all_keys: list[KeySeen] = []
+    all_keys: list[ObservedKey] = []
     for host in hosts:
         all_keys += host.keys
     key_count = _count_verified_keys(all_keys, evaluation)
 
-    today = settings.moment.now.date()
+    today = settings.audit_time.now.date()
     matches, unused = accepted_findings.match_acceptances(evaluation.findings, acceptances, today)
     finding_rows = [_describe_finding(finding, match) for finding, match in zip(evaluation.findings, matches)]
     finding_rows.sort(key=_rank_finding)
-    key_rows = _list_keys(hosts, vault, settings, evaluation, finding_rows)
+    key_rows = _build_key_rows(hosts, vault, settings, evaluation, finding_rows)
 
     return {
         "format": FORMAT,
-        "time": times.write_time(settings.moment.now),
+        "time": times.format_time(settings.audit_time.now),
         "policy": settings.policy.name if settings.policy else None,
         "summary": _summarize(hosts, vault, finding_rows, key_rows, evaluation, key_count),
         "findings": finding_rows,
@@ -129,11 +132,11 @@ def build_outcome(
     }
 
 
-def _count_verified_keys(all_keys: Iterable[KeySeen], evaluation: Judgement) -> int:
+def _count_verified_keys(all_keys: Iterable[ObservedKey], evaluation: Evaluation) -> int:
     """Count the distinct key IDs that are confirmed by a public key."""
     key_ids = set()
     for key in all_keys:
-        if _is_proven(key.host, key.place, key.key_id, evaluation):
+        if _is_key_id_verified(key.host, key.location, key.key_id, evaluation):
             key_ids.add(key.key_id)
     return len(key_ids)
 
@@ -143,23 +146,23 @@ def _rank_finding(row: protocol.FindingRow) -> tuple[int, str, str, str]:
     return -finding_kinds.SEVERITIES.index(row["severity"]), row["id"], row["host"], row["place"]
 
 
-def is_reached(outcome: protocol.Outcome, fail_at: str) -> bool:
+def reaches_severity(outcome: protocol.Outcome, fail_at: str) -> bool:
     """Return whether the audit has a finding that is not accepted and has at least the severity ``fail_at``."""
     threshold = finding_kinds.SEVERITIES.index(fail_at)
     counts = outcome["summary"]["findings"]
     return any(counts[severity] for severity in finding_kinds.SEVERITIES[threshold:])
 
 
-def _describe_finding(finding: Finding, match: Accepted | None) -> protocol.FindingRow:
+def _describe_finding(finding: Finding, match: AcceptanceMatch | None) -> protocol.FindingRow:
     """Build a finding's row in audit.json, including the operator's acceptance of the finding, if any."""
     # Text that hosts sent is already escaped, but records and freezes in the vault also contain text from hosts.
-    location = names.show(finding.place)
-    detail = names.show(finding.detail)
+    location = names.escape_controls(finding.location)
+    detail = names.escape_controls(finding.detail)
 
     applied: protocol.AppliedAcceptance | None = None
     if match:
         acceptance = match.acceptance
-        if match.is_over:
+        if match.is_expired:
             detail += f" (it was accepted until {acceptance.expires}: {acceptance.reason})"
         else:
             applied = {"reason": acceptance.reason, "expires": acceptance.expires.isoformat()}
@@ -180,11 +183,11 @@ def _describe_finding(finding: Finding, match: Accepted | None) -> protocol.Find
     return cast(protocol.FindingRow, vars(row))
 
 
-def _list_keys(
-    hosts: Sequence[HostSeen],
-    vault: VaultSeen | None,
-    settings: Wanted,
-    evaluation: Judgement,
+def _build_key_rows(
+    hosts: Sequence[ObservedHost],
+    vault: ObservedVault | None,
+    settings: AuditSettings,
+    evaluation: Evaluation,
     finding_rows: Iterable[protocol.FindingRow],
 ) -> list[protocol.KeyRow]:
     """Build one row of audit.json for each location of a private key. The findings must be sorted by severity."""
@@ -202,33 +205,33 @@ def _list_keys(
 
         for key in host.keys:
             usage = next(usages)
-            severities = severities_by_location.get(key.place, [])
+            severities = severities_by_location.get(key.location, [])
             key_rows.append(_describe_key(key, usage, vault, settings, severities))
     return key_rows
 
 
 def _describe_key(
-    key: KeySeen, usage: Usage, vault: VaultSeen | None, settings: Wanted, severities: list[str]
+    key: ObservedKey, usage: Usage, vault: ObservedVault | None, settings: AuditSettings, severities: list[str]
 ) -> protocol.KeyRow:
     """Build a key's row in audit.json. ``severities`` has one item per finding for the key, the highest first."""
     mode = None
     if key.mode is not None:
-        mode = _write_mode(key.mode)
+        mode = _format_mode(key.mode)
 
     since = None
     since_from = None
     age_days = None
     period_days = None
-    earliest = key_findings.find_first_sight(key, vault)
+    earliest = key_findings.estimate_creation_time(key, vault)
     if earliest:
         since = earliest.text
-        since_from = earliest.what
-        age_days = (settings.moment.now - earliest.moment).days
-        period_days = _count_days(settings.policy, usage.name, earliest.moment)
+        since_from = earliest.source
+        age_days = (settings.audit_time.now - earliest.time).days
+        period_days = _count_cryptoperiod_days(settings.policy, usage.name, earliest.time)
 
     row = _KeyRow(
         host=key.host,
-        place=key.place,
+        place=key.location,
         key_id=key.key_id,
         algorithm=key.algorithm,
         usage="dual" if usage.is_dual else usage.name,
@@ -252,47 +255,47 @@ def _describe_key(
     return cast(protocol.KeyRow, vars(row))
 
 
-def _describe_certificate(certificate: CertificateSeen) -> protocol.CertificateRow:
+def _describe_certificate(certificate: ObservedCertificate) -> protocol.CertificateRow:
     """Build the row of a certificate or CSR in audit.json."""
     row = _CertificateRow(certificate.kind, certificate.subject, certificate.not_after, certificate.source)
     return cast(protocol.CertificateRow, vars(row))
 
 
 @functools.lru_cache(maxsize=64)  # There are few distinct modes, so the rows can share their strings.
-def _write_mode(mode: int) -> str:
+def _format_mode(mode: int) -> str:
     """Format a file mode as four octal digits."""
     return f"{mode:04o}"
 
 
-def _count_days(policy: Policy | None, usage: str | None, start: datetime.datetime) -> int | None:
+def _count_cryptoperiod_days(policy: Policy | None, usage: str | None, start: datetime.datetime) -> int | None:
     """Return the length in days of a key's cryptoperiod, or None if the policy sets none.
 
     This is the originator usage period if the policy has one, and otherwise the recipient usage period.
     """
     if policy is None:
         return None
-    rules = policy.rule_for(usage)
+    rules = policy.get_rules(usage)
     rule = rules.get("originator_usage_period") or rules.get("recipient_usage_period")
     if not rule:
         return None
-    end = times.find_period_end(start, str(rule.value))
+    end = times.add_period(start, str(rule.value))
     return (end - start).days
 
 
-def _is_proven(host: str, location: str, key_id: str | None, evaluation: Judgement) -> bool:
+def _is_key_id_verified(host: str, location: str, key_id: str | None, evaluation: Evaluation) -> bool:
     """Return whether the key ID that a host reports for a key is confirmed by the public key.
 
     Without the public key, the ID is only a claim: a host can report another key's ID, or any number of invented ones.
     """
-    return key_id is not None and (host, location) not in evaluation.unproven
+    return key_id is not None and (host, location) not in evaluation.unverified_locations
 
 
 def _summarize(
-    hosts: Sequence[HostSeen],
-    vault: VaultSeen | None,
+    hosts: Sequence[ObservedHost],
+    vault: ObservedVault | None,
     finding_rows: Sequence[protocol.FindingRow],
     key_rows: Sequence[protocol.KeyRow],
-    evaluation: Judgement,
+    evaluation: Evaluation,
     key_count: int,
 ) -> protocol.Summary:
     """Count the hosts, keys, certificates and findings for the audit's summary."""
@@ -303,7 +306,7 @@ def _summarize(
 
     encryption_keys = {}
     for row in key_rows:
-        if row["usage"] in NONSIGNING and _is_proven(row["host"], row["place"], row["key_id"], evaluation):
+        if row["usage"] in NONSIGNING and _is_key_id_verified(row["host"], row["place"], row["key_id"], evaluation):
             encryption_keys[row["key_id"]] = row
 
     archived_count = None
@@ -326,12 +329,12 @@ def _summarize(
     }
 
 
-def _count_certificates(host: HostSeen) -> int:
+def _count_certificates(host: ObservedHost) -> int:
     """Count the certificates on a host, excluding CSRs."""
     return sum(certificate.kind == "certificate" for certificate in host.certificates)
 
 
-def _describe_host(host: HostSeen) -> protocol.HostRow:
+def _describe_host(host: ObservedHost) -> protocol.HostRow:
     """Build a host's row in audit.json."""
     return {
         "host": host.name,
@@ -339,13 +342,13 @@ def _describe_host(host: HostSeen) -> protocol.HostRow:
         "problem": host.problem,
         "keys": len(host.keys),
         "certificates": _count_certificates(host),
-        "ssh_entries": len(host.authorized),
+        "ssh_entries": len(host.ssh_entries),
         "receipts": len(host.receipts),
         "not_looked_at": list(host.not_looked_at),
     }
 
 
-def _describe_vault(vault: VaultSeen | None) -> protocol.VaultSummary | None:
+def _describe_vault(vault: ObservedVault | None) -> protocol.VaultSummary | None:
     """Return the vault's key counts, and the number and digest of its latest event, for audit.json."""
     if vault is None:
         return None
@@ -359,7 +362,7 @@ def _describe_vault(vault: VaultSeen | None) -> protocol.VaultSummary | None:
 
 
 def _list_repairs(
-    all_keys: Sequence[KeySeen], evaluation: Judgement, policy: Policy | None
+    all_keys: Sequence[ObservedKey], evaluation: Evaluation, policy: Policy | None
 ) -> dict[str, list[protocol.Repair]]:
     """Return, by host, the safe fixes for wrong permissions of key files, one per file.
 
@@ -367,15 +370,15 @@ def _list_repairs(
     """
     affected = set()
     for finding in evaluation.findings:
-        if finding.kind in _REPAIRED:
-            affected.add((finding.host, finding.place))
+        if finding.kind in _REPAIRABLE_KINDS:
+            affected.add((finding.host, finding.location))
 
     repairs: dict[tuple[str, str], protocol.Repair] = {}
     for key, usage in zip(all_keys, evaluation.usages):
-        if (key.host, key.place) not in affected or key.mode is None or not key.path.startswith("/"):
+        if (key.host, key.location) not in affected or key.mode is None or not key.path.startswith("/"):
             continue
-        rules = policy.rule_for(usage.name) if policy else {}
-        changes = _repair(key, key.mode, rules)
+        rules = policy.get_rules(usage.name) if policy else {}
+        changes = _plan_permission_changes(key, key.mode, rules)
         if changes:
             # Without the passphrase, the host cannot compare the key ID of an encrypted key.
             key_id = None if key.encrypted else key.key_id
@@ -387,7 +390,7 @@ def _list_repairs(
     return by_host
 
 
-def _repair(key: KeySeen, mode: int, rules: Mapping[str, Rule]) -> protocol.Permissions:
+def _plan_permission_changes(key: ObservedKey, mode: int, rules: Mapping[str, Rule]) -> protocol.Permissions:
     """Return the mode, owner and group that a key file should get, omitting whatever needs no change."""
     changes: protocol.Permissions = {}
 
@@ -401,17 +404,17 @@ def _repair(key: KeySeen, mode: int, rules: Mapping[str, Rule]) -> protocol.Perm
     if new_mode != mode and new_mode & _OWNER_READ:
         changes["mode"] = f"{new_mode:04o}"
 
-    owner = _choose_name(key.declared.get("owner"), rules.get("owners"))
+    owner = _choose_owner_or_group(key.declared.get("owner"), rules.get("owners"))
     if owner is not None and owner != key.owner:
         changes["owner"] = owner
 
-    group = _choose_name(key.declared.get("group"), rules.get("groups"))
+    group = _choose_owner_or_group(key.declared.get("group"), rules.get("groups"))
     if group is not None and group != key.group:
         changes["group"] = group
     return changes
 
 
-def _choose_name(declared: object, rule: Rule | None) -> str | None:
+def _choose_owner_or_group(declared: object, rule: Rule | None) -> str | None:
     """Return the owner or group from ``keyops_keys``, else the only one that the policy rule allows, else None."""
     if declared:
         return str(declared)

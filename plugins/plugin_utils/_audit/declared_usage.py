@@ -20,16 +20,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, USAGE_BITS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    CertificateSeen,
-    KeySeen,
-    VaultSeen,
+    ObservedCertificate,
+    ObservedKey,
+    ObservedVault,
 )
 
 #: The valid statements of a usage. Any other value is ignored.
-_KNOWN = frozenset(USAGE_BITS) | {CONFLICT}
+_VALID_USAGES = frozenset(USAGE_BITS) | {CONFLICT}
 #: By usage, the key usage bits that are tolerated in addition to its own. For example, a CA key also signs OCSP
 #: responses and its own CSRs.
-_ALSO = {
+_TOLERATED_BITS = {
     "certificate_signing": frozenset({"digitalSignature"}),
     "authentication": frozenset(),
     "signature": frozenset({"contentCommitment"}),
@@ -62,15 +62,15 @@ class Usage:
         return bool(self.derived & usages.SIGNING) and bool(self.derived & usages.NONSIGNING)
 
 
-def find_usage(key: KeySeen, vault: VaultSeen | None) -> Usage:
+def determine_usage(key: ObservedKey, vault: ObservedVault | None) -> Usage:
     """Determine a key's usage from explicit statements, its certificates and its use for SSH."""
     statements = []
-    for source, name in _list_stated(key, vault):
-        if name is not None and name in _KNOWN:
+    for source, name in _list_stated_usages(key, vault):
+        if name is not None and name in _VALID_USAGES:
             statements.append((source, name))
 
     derived: set[str] = set()
-    for certificate in key.certificates + key.elsewhere:
+    for certificate in key.certificates + key.remote_certificates:
         derived |= read_certificate_usages(certificate, key.algorithm)
     if key.ssh_uses or key.container == "openssh":
         derived.add("authentication")
@@ -92,35 +92,35 @@ def _choose_usage(statements: tuple[tuple[str, str], ...], derived: frozenset[st
     return undetermined
 
 
-def _list_stated(key: KeySeen, vault: VaultSeen | None) -> Iterable[tuple[str, str | None]]:
+def _list_stated_usages(key: ObservedKey, vault: ObservedVault | None) -> Iterable[tuple[str, str | None]]:
     """Yield a description of each source that can state a key's usage, with the usage that it states or None."""
     yield "the key itself", key.usage
     yield "keyops_keys", key.declared.get("usage")
     if key.receipt:
         yield "the host's receipt", key.receipt.usage
     if key.algorithm:
-        yield "its type", _algorithms.find_usage_of_type(key.algorithm)
+        yield "its type", _algorithms.find_only_usage(key.algorithm)
     if vault and key.key_id in vault.records:
         yield "the archive record", vault.records[key.key_id][-1].usage
 
 
-def read_certificate_usages(certificate: CertificateSeen, algorithm: str | None) -> frozenset[str]:
+def read_certificate_usages(certificate: ObservedCertificate, algorithm: str | None) -> frozenset[str]:
     """Return the usages that a certificate or CSR implies for a key of this algorithm; none if it allows everything."""
-    return certified_usages.read(
+    return certified_usages.derive(
         certificate.key_usage, certificate.extended_key_usage, algorithm, _is_for_efs(certificate)
     )
 
 
-def _is_for_efs(certificate: CertificateSeen) -> bool:
+def _is_for_efs(certificate: ObservedCertificate) -> bool:
     """Return whether this is a certificate (not a CSR) that is only for the Windows Encrypting File System."""
     if certificate.kind != "certificate":
         return False
     return usages.is_for_efs(certificate.key_usage, certificate.extended_key_usage, certificate.ca)
 
 
-def list_surplus_uses(certificate: CertificateSeen, usage: str) -> tuple[str, ...]:
+def list_surplus_uses(certificate: ObservedCertificate, usage: str) -> tuple[str, ...]:
     """Return readable names of the uses that a certificate or CSR allows beyond the key's own usage."""
-    allowed_bits = USAGE_BITS[usage] | _ALSO[usage]
+    allowed_bits = USAGE_BITS[usage] | _TOLERATED_BITS[usage]
     if usage == "authentication" and usages.is_for_tls(certificate.key_usage, certificate.extended_key_usage):
         return ()
 
@@ -131,11 +131,11 @@ def list_surplus_uses(certificate: CertificateSeen, usage: str) -> tuple[str, ..
 
     surplus = [bit for bit in certificate.key_usage if bit not in allowed_bits]
     if usage in usages.NONSIGNING:
-        surplus += usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage)
+        surplus += usages.list_non_encryption_purposes(certificate.key_usage, certificate.extended_key_usage)
     return tuple(surplus)
 
 
-def list_signing_uses(certificate: CertificateSeen) -> tuple[str, ...]:
+def list_signing_uses(certificate: ObservedCertificate) -> tuple[str, ...]:
     """Return readable names of the signing uses that a certificate or CSR allows.
 
     A certificate without a key usage extension allows signing, unless it is only for EFS. A CSR without that extension
@@ -149,5 +149,5 @@ def list_signing_uses(certificate: CertificateSeen) -> tuple[str, ...]:
         uses = [bit for bit in certificate.key_usage if bit not in usages.NONSIGNING_BITS]
     elif certificate.kind == "certificate":
         uses = [_UNRESTRICTED]
-    uses += usages.list_beyond_encryption(certificate.key_usage, certificate.extended_key_usage)
+    uses += usages.list_non_encryption_purposes(certificate.key_usage, certificate.extended_key_usage)
     return tuple(uses)

@@ -20,13 +20,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 
 
 @functools.lru_cache(maxsize=1024)
-def _share(text: str) -> str:
+def _intern(text: str) -> str:
     """Return a cached string equal to ``text``, to save memory: half of a fleet's findings repeat another's text."""
     return text
 
 
 @functools.lru_cache(maxsize=1024)
-def _begin_with_capital(text: str) -> str:
+def _capitalize_first(text: str) -> str:
     """Capitalize the first letter and leave the rest unchanged. Equal results share their memory."""
     return text[:1].upper() + text[1:]
 
@@ -38,7 +38,7 @@ class Finding:
     Attributes:
         kind: One of the constants in ``finding_kinds``.
         host: The inventory name, or empty for a problem in the vault.
-        place: The location of the problem, such as a file path, a token URI or a path in the vault.
+        location: The location of the problem, such as a file path, a token URI or a path in the vault.
         key_id: Empty if the finding is not about a single key.
         detail: A description of the problem. Its first letter is capitalized automatically.
         subject: Distinguishes findings of one kind at one location, for example by rule or by certificate. It is part
@@ -49,7 +49,7 @@ class Finding:
 
     kind: Kind
     host: str = ""
-    place: str = ""
+    location: str = ""
     key_id: str = ""
     detail: str = ""
     subject: str = ""
@@ -58,18 +58,18 @@ class Finding:
 
     def __post_init__(self) -> None:
         # Capitalizing here rather than on output keeps one copy of each text in memory instead of two.
-        object.__setattr__(self, "detail", _begin_with_capital(self.detail))
-        object.__setattr__(self, "subject", _share(self.subject))
+        object.__setattr__(self, "detail", _capitalize_first(self.detail))
+        object.__setattr__(self, "subject", _intern(self.subject))
 
     @property
     def fingerprint(self) -> str:
         """A hash that identifies the finding across audits, for as long as the problem persists."""
-        parts = (self.kind.id, self.host, self.place, self.key_id, self.subject)
+        parts = (self.kind.id, self.host, self.location, self.key_id, self.subject)
         return hashlib.sha256("\0".join(parts).encode("utf-8", "surrogatepass")).hexdigest()[:20]
 
 
 @dataclass(frozen=True, slots=True)
-class CertificateSeen:
+class ObservedCertificate:
     """A certificate or CSR that was found on a host.
 
     Attributes:
@@ -79,7 +79,7 @@ class CertificateSeen:
         extended_key_usage: Names or OIDs, or None without the extension.
         not_before, not_after: Timestamps as text, or None.
         ca: Whether it is a CA certificate.
-        others: The paths of further copies on the same host.
+        other_paths: The paths of further copies on the same host.
         der: Empty if the host did not send the content.
     """
 
@@ -93,12 +93,12 @@ class CertificateSeen:
     not_before: str | None = None
     not_after: str | None = None
     ca: bool = False
-    others: tuple[str, ...] = ()
+    other_paths: tuple[str, ...] = ()
     der: bytes = field(default=b"", repr=False)
 
 
 @dataclass(frozen=True, slots=True)
-class ReceiptSeen:
+class ObservedReceipt:
     """A host's receipt for an archived key.
 
     Attributes:
@@ -115,16 +115,16 @@ class ReceiptSeen:
 
 
 @dataclass(frozen=True, slots=True)
-class KeySeen:
+class ObservedKey:
     """One private key at one location on one host.
 
     Attributes:
-        place: The key's location. If a file contains several keys, this includes the key's number in the file.
+        location: The key's location. If a file contains several keys, this includes the key's number in the file.
         key_id, algorithm, public_key: None if the key could not be read. The public key is in PEM format.
         usage: The usage that is stored in the key, ``conflict``, or None.
         encrypted, mode, owner, group: None if unknown. Keys on tokens have no mode.
         certificates: The key's certificates and CSRs on this host.
-        elsewhere: The key's certificates and CSRs on other hosts, except copies of those on this host.
+        remote_certificates: The key's certificates and CSRs on other hosts, except copies of those on this host.
         ssh_uses: The SSH files that contain its public key.
         refusal: The reason why the key cannot be archived, or None.
         error: The reason why the key could not be read, or None.
@@ -134,7 +134,7 @@ class KeySeen:
     """
 
     host: str
-    place: str
+    location: str
     key_id: str | None = None
     algorithm: str | None = None
     public_key: str | None = field(default=None, repr=False)
@@ -145,10 +145,10 @@ class KeySeen:
     owner: str | None = None
     group: str | None = None
     modified: str | None = None
-    certificates: tuple[CertificateSeen, ...] = ()
-    elsewhere: tuple[CertificateSeen, ...] = ()
+    certificates: tuple[ObservedCertificate, ...] = ()
+    remote_certificates: tuple[ObservedCertificate, ...] = ()
     ssh_uses: tuple[str, ...] = ()
-    receipt: ReceiptSeen | None = None
+    receipt: ObservedReceipt | None = None
     refusal: str | None = None
     error: str | None = None
     declared: DeclaredKey = field(default_factory=DeclaredKey, repr=False)
@@ -158,36 +158,36 @@ class KeySeen:
     @property
     def on_token(self) -> bool:
         """Whether the key is stored on a PKCS#11 token."""
-        return self.place.startswith("pkcs11:")
+        return self.location.startswith("pkcs11:")
 
 
 @dataclass(frozen=True, slots=True)
-class HostSeen:
+class ObservedHost:
     """The facts that one host reported.
 
     Attributes:
         not_looked_at: The host's sentences about what it did not search.
-        authorized: The key ID and location of each entry in an authorized_keys file.
+        ssh_entries: The key ID and location of each entry in an authorized_keys file.
         public_keys: By key ID, the PEM public keys whose private key is not on this host.
-        cut_short: Whether a limit stopped the search early.
+        search_incomplete: Whether a limit stopped the search early.
         problem: The reason why facts are missing, or None.
-        absent: The locations of the keys that the host's ``keyops_keys`` lists but that do not exist.
+        missing_keys: The locations of the keys that the host's ``keyops_keys`` lists but that do not exist.
     """
 
     name: str
-    keys: tuple[KeySeen, ...] = ()
-    certificates: tuple[CertificateSeen, ...] = ()
-    receipts: tuple[ReceiptSeen, ...] = ()
+    keys: tuple[ObservedKey, ...] = ()
+    certificates: tuple[ObservedCertificate, ...] = ()
+    receipts: tuple[ObservedReceipt, ...] = ()
     not_looked_at: tuple[str, ...] = ()
-    authorized: tuple[tuple[str, str], ...] = ()
+    ssh_entries: tuple[tuple[str, str], ...] = ()
     public_keys: dict[str, str] = field(default_factory=dict, repr=False)
-    cut_short: bool = False
+    search_incomplete: bool = False
     problem: str | None = None
-    absent: tuple[str, ...] = ()
+    missing_keys: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
-class VaultSeen:
+class ObservedVault:
     """The facts that the audit needs from the vault.
 
     Attributes:
@@ -200,7 +200,7 @@ class VaultSeen:
         findings: The problems with the vault's objects and its event log.
         alarms: The key ID and detail of each alarm that is already in the event log.
         head: The number and digest of the latest event.
-        belongs: By host and key location, the ID of the archived key that is expected there.
+        expected_keys: By host and key location, the ID of the archived key that is expected there.
         survey: The recoverability of every key.
         events: The events that the archive status needs.
         unlayered: By key ID, a recovery group that can decrypt the key without a post-quantum key. None if the vault
@@ -218,7 +218,7 @@ class VaultSeen:
     findings: tuple[Finding, ...] = ()
     alarms: frozenset[tuple[str, str]] = frozenset()
     head: tuple[int, str] = (0, "0" * 64)
-    belongs: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    expected_keys: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     survey: Survey = field(default_factory=Survey)
     events: tuple[Event, ...] = ()
     unlayered: Mapping[str, str] | None = None
@@ -227,8 +227,8 @@ class VaultSeen:
 
 
 @dataclass(frozen=True, slots=True)
-class Moment:
+class AuditTime:
     """The time of the audit, and how long before an expiry it starts to warn."""
 
     now: datetime.datetime
-    warn: datetime.timedelta
+    warning_period: datetime.timedelta

@@ -10,35 +10,35 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_certificates import NO_FOLDER
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.lost_keys import request_command
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.lost_keys import build_request_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    CertificateSeen,
+    AuditTime,
     Finding,
-    HostSeen,
-    KeySeen,
-    Moment,
-    VaultSeen,
+    ObservedCertificate,
+    ObservedHost,
+    ObservedKey,
+    ObservedVault,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.key_findings import parse_moment
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.key_findings import parse_timestamp
 
 #: The most locations that a finding about copies lists.
-_NAMED = 20
-_MISSING_SEVERITY = "medium"
+_MAX_LISTED_LOCATIONS = 20
+_MISSING_DIRECTORY_SEVERITY = "medium"
 _KEEP_CERTIFICATE = "Keep the certificate. If its key is needed, recover it with the playbook request."
 _RENEW_DATA_RECOVERY_AGENT = (
     "Have a new certificate issued, and add it to the domain policy: Windows cannot encrypt files while the policy "
     "has an expired one. Keep the old certificate and its key for existing files."
 )
 #: The names of the options of private_key_info that can stop a search early.
-_BOUND = re.compile(r"search\.max_(?:files|seconds|results)")
+_SEARCH_LIMIT = re.compile(r"search\.max_(?:files|seconds|results)")
 
 
-def find_copies(keys: Iterable[KeySeen]) -> Iterator[Finding]:
+def find_copies(keys: Iterable[ObservedKey]) -> Iterator[Finding]:
     """Yield one finding for each private key that is stored in more than one location in the fleet."""
-    copies_by_key: dict[str, list[KeySeen]] = {}
+    copies_by_key: dict[str, list[ObservedKey]] = {}
     for key in keys:
         if key.key_id:
             copies_by_key.setdefault(key.key_id, []).append(key)
@@ -46,18 +46,18 @@ def find_copies(keys: Iterable[KeySeen]) -> Iterator[Finding]:
     for key_id, copies in copies_by_key.items():
         if len(copies) == 1:
             continue
-        locations = [f"{key.host}:{key.place}" for key in copies]
-        detail = f"it is stored in {len(locations)} locations: {', '.join(locations[:_NAMED])}"
-        if len(locations) > _NAMED:
-            detail += f" and {len(locations) - _NAMED} more"
+        locations = [f"{key.host}:{key.location}" for key in copies]
+        detail = f"it is stored in {len(locations)} locations: {', '.join(locations[:_MAX_LISTED_LOCATIONS])}"
+        if len(locations) > _MAX_LISTED_LOCATIONS:
+            detail += f" and {len(locations) - _MAX_LISTED_LOCATIONS} more"
 
         # All locations are part of the fingerprint, so accepting two copies does not accept a third.
         subject = "\n".join(sorted(locations))
         first = copies[0]
-        yield Finding(finding_kinds.KEY_IN_TWO_PLACES, first.host, first.place, key_id, detail, subject)
+        yield Finding(finding_kinds.KEY_IN_TWO_PLACES, first.host, first.location, key_id, detail, subject)
 
 
-def find_lost_keys(hosts: Sequence[HostSeen], vault: VaultSeen, inventory: Sequence[str]) -> Iterator[Finding]:
+def find_lost_keys(hosts: Sequence[ObservedHost], vault: ObservedVault, inventory: Sequence[str]) -> Iterator[Finding]:
     """Yield a finding for each archived key that is missing from its location and is nowhere else in the fleet.
 
     Args:
@@ -65,9 +65,9 @@ def find_lost_keys(hosts: Sequence[HostSeen], vault: VaultSeen, inventory: Seque
     """
     existing_key_ids = _collect_key_ids(hosts)
     for host in hosts:
-        expected_keys = vault.belongs.get(host.name, {})
-        for location in host.absent:
-            key_id = expected_keys.get(places.normalize(location))
+        expected_keys = vault.expected_keys.get(host.name, {})
+        for location in host.missing_keys:
+            key_id = expected_keys.get(location_notes.normalize(location))
             if not key_id or key_id in existing_key_ids:
                 continue
 
@@ -76,12 +76,12 @@ def find_lost_keys(hosts: Sequence[HostSeen], vault: VaultSeen, inventory: Seque
             if revisions:
                 on_date = " on " + revisions[0].created[:10]
             detail = f"the key was archived{on_date} and is now missing from the host"
-            command = request_command(inventory, host.name, [location])
+            command = build_request_command(inventory, host.name, [location])
             remedy = f"Do not generate a replacement. Request its recovery before it is needed: {command}"
             yield Finding(finding_kinds.KEY_LOST, host.name, location, key_id, detail, remedy=remedy)
 
 
-def _collect_key_ids(hosts: Sequence[HostSeen]) -> set[str]:
+def _collect_key_ids(hosts: Sequence[ObservedHost]) -> set[str]:
     """Return the IDs of all private keys on these hosts."""
     key_ids = set()
     for host in hosts:
@@ -91,8 +91,8 @@ def _collect_key_ids(hosts: Sequence[HostSeen]) -> set[str]:
     return key_ids
 
 
-def find_lonely_certificates(
-    hosts: Sequence[HostSeen], agent_key_ids: frozenset[str], vault: VaultSeen | None
+def find_certificates_without_key(
+    hosts: Sequence[ObservedHost], agent_key_ids: frozenset[str], vault: ObservedVault | None
 ) -> Iterator[Finding]:
     """Yield a finding for each certificate whose private key is on no host, except for CAs and recovery agents."""
     known_key_ids = _collect_key_ids(hosts)
@@ -113,7 +113,7 @@ def find_lonely_certificates(
             yield Finding(
                 finding_kinds.CERTIFICATE_WITHOUT_KEY,
                 host=host.name,
-                place=certificate.source,
+                location=certificate.source,
                 key_id=certificate.key_id,
                 detail=detail,
                 subject=certificate.not_after or "",
@@ -121,7 +121,7 @@ def find_lonely_certificates(
             )
 
 
-def find_expiring_certificates(keys: Iterable[KeySeen], audit_time: Moment) -> Iterator[Finding]:
+def find_expiring_certificates(keys: Iterable[ObservedKey], audit_time: AuditTime) -> Iterator[Finding]:
     """Yield a finding for each key in ``keyops_keys`` whose certificate has expired or expires soon."""
     for key in keys:
         if not key.declared:
@@ -129,8 +129,8 @@ def find_expiring_certificates(keys: Iterable[KeySeen], audit_time: Moment) -> I
         certificate = _choose_certificate_in_use(key)
         if certificate is None:
             continue
-        not_after = parse_moment(certificate.not_after)
-        if not_after is None or not_after > audit_time.now + audit_time.warn:
+        not_after = parse_timestamp(certificate.not_after)
+        if not_after is None or not_after > audit_time.now + audit_time.warning_period:
             continue
 
         if not_after > audit_time.now:
@@ -140,10 +140,10 @@ def find_expiring_certificates(keys: Iterable[KeySeen], audit_time: Moment) -> I
             kind = finding_kinds.CERTIFICATE_EXPIRED
             verb = "expired"
         detail = f"the certificate {certificate.source} {verb} on {certificate.not_after}"
-        yield Finding(kind, key.host, key.place, key.key_id or "", detail, subject=certificate.not_after or "")
+        yield Finding(kind, key.host, key.location, key.key_id or "", detail, subject=certificate.not_after or "")
 
 
-def _choose_certificate_in_use(key: KeySeen) -> CertificateSeen | None:
+def _choose_certificate_in_use(key: ObservedKey) -> ObservedCertificate | None:
     """Return the certificate that the key's item in ``keyops_keys`` names, or else the one that expires last."""
     issued = [certificate for certificate in key.certificates if certificate.kind == "certificate"]
     declared_path = key.declared.get("certificate")
@@ -152,13 +152,13 @@ def _choose_certificate_in_use(key: KeySeen) -> CertificateSeen | None:
     return max(candidates, key=lambda certificate: certificate.not_after or "", default=None)
 
 
-def _is_stored_at(certificate: CertificateSeen, path: str | None) -> bool:
+def _is_stored_at(certificate: ObservedCertificate, path: str | None) -> bool:
     """Return whether the certificate, or a copy of it, was found at this path."""
-    return path == certificate.source or path in certificate.others
+    return path == certificate.source or path in certificate.other_paths
 
 
-def find_ending_requesters(
-    hosts: Sequence[HostSeen], paths_by_host: Mapping[str, Any], audit_time: Moment
+def find_expiring_requester_certificates(
+    hosts: Sequence[ObservedHost], paths_by_host: Mapping[str, Any], audit_time: AuditTime
 ) -> Iterator[Finding]:
     """Yield a finding for each expired or expiring certificate with which a host signs its recovery requests.
 
@@ -170,7 +170,7 @@ def find_ending_requesters(
         for certificate in host.certificates:
             if certificate.kind != "certificate" or not _is_stored_at(certificate, path):
                 continue
-            expiry = _judge_end(certificate, audit_time)
+            expiry = _check_expiry(certificate, audit_time)
             if expiry is None:
                 continue
 
@@ -178,7 +178,7 @@ def find_ending_requesters(
             yield Finding(
                 finding_kinds.REQUESTER_CERTIFICATE_ENDS,
                 host=host.name,
-                place=path,
+                location=path,
                 key_id=certificate.key_id,
                 detail=f"the requester's certificate {verb} on {certificate.not_after}",
                 subject=certificate.not_after or "",
@@ -186,12 +186,12 @@ def find_ending_requesters(
             )
 
 
-def find_ending_data_recovery_agents(hosts: Sequence[HostSeen], audit_time: Moment) -> Iterator[Finding]:
+def find_expiring_data_recovery_agents(hosts: Sequence[ObservedHost], audit_time: AuditTime) -> Iterator[Finding]:
     """Yield a finding for each Windows EFS data recovery agent whose newest certificate has expired or expires soon.
 
     Older certificates are not reported, because they are kept for existing files.
     """
-    newest_by_subject: dict[str, CertificateSeen] = {}
+    newest_by_subject: dict[str, ObservedCertificate] = {}
     for host in hosts:
         for certificate in host.certificates:
             if certificate.kind != "certificate" or "msEFSRecovery" not in (certificate.extended_key_usage or ()):
@@ -201,7 +201,7 @@ def find_ending_data_recovery_agents(hosts: Sequence[HostSeen], audit_time: Mome
                 newest_by_subject[certificate.subject] = certificate
 
     for subject, certificate in newest_by_subject.items():
-        expiry = _judge_end(certificate, audit_time)
+        expiry = _check_expiry(certificate, audit_time)
         if expiry is None:
             continue
 
@@ -209,7 +209,7 @@ def find_ending_data_recovery_agents(hosts: Sequence[HostSeen], audit_time: Mome
         yield Finding(
             finding_kinds.AGENT_CERTIFICATE_EXPIRING,
             host=certificate.host,
-            place=certificate.source,
+            location=certificate.source,
             key_id=certificate.key_id,
             detail=f"the certificate of the data recovery agent {subject} {verb} on {certificate.not_after}",
             subject=subject,
@@ -218,21 +218,21 @@ def find_ending_data_recovery_agents(hosts: Sequence[HostSeen], audit_time: Mome
         )
 
 
-def _judge_end(certificate: CertificateSeen, audit_time: Moment) -> tuple[str, str] | None:
+def _check_expiry(certificate: ObservedCertificate, audit_time: AuditTime) -> tuple[str, str] | None:
     """Check whether a certificate has expired or expires soon.
 
     Returns:
         The verb for the finding's text and its severity (empty for the default), or None if there is no finding.
     """
-    not_after = parse_moment(certificate.not_after)
-    if not_after is None or not_after > audit_time.now + audit_time.warn:
+    not_after = parse_timestamp(certificate.not_after)
+    if not_after is None or not_after > audit_time.now + audit_time.warning_period:
         return None
     if not_after > audit_time.now:
         return "expires", ""
     return "expired", "high"
 
 
-def find_receipts_without_record(hosts: Sequence[HostSeen], vault: VaultSeen) -> Iterator[Finding]:
+def find_receipts_without_record(hosts: Sequence[ObservedHost], vault: ObservedVault) -> Iterator[Finding]:
     """Yield a finding for each host's archive receipt that no valid archive record in the vault matches."""
     for host in hosts:
         for receipt in host.receipts:
@@ -250,7 +250,7 @@ def find_receipts_without_record(hosts: Sequence[HostSeen], vault: VaultSeen) ->
             )
 
 
-def find_frozen_keys(vault: VaultSeen, already_reported: frozenset[str]) -> Iterator[Finding]:
+def find_frozen_keys(vault: ObservedVault, already_reported: frozenset[str]) -> Iterator[Finding]:
     """Yield a finding for each archived key whose recovery is blocked by a freeze.
 
     Args:
@@ -262,13 +262,13 @@ def find_frozen_keys(vault: VaultSeen, already_reported: frozenset[str]) -> Iter
             yield Finding(finding_kinds.KEY_FROZEN, latest.host, latest.place, key_id, reason)
 
 
-def find_unaudited_places(hosts: Sequence[HostSeen]) -> Iterator[Finding]:
+def find_unaudited_locations(hosts: Sequence[ObservedHost]) -> Iterator[Finding]:
     """Yield findings for hosts that were not audited, searches that stopped early, and paths that were skipped."""
     for host in hosts:
         if host.problem:
             yield Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=host.problem)
 
-        if host.cut_short:
+        if host.search_incomplete:
             limits = ", ".join(_list_exceeded_limits(host.not_looked_at)) or "a limit"
             detail = f"the search ended early, because of {limits}"
             # The files beyond the limit are as unknown as those of a host that was not audited.
@@ -278,7 +278,7 @@ def find_unaudited_places(hosts: Sequence[HostSeen]) -> Iterator[Finding]:
         for path, reasons in _group_reasons_by_path(host.not_looked_at).items():
             # A missing directory is more serious, because the operator asked for it to be searched. The host
             # (host_search.py) writes this reason from the same constant, so the two sides cannot drift apart.
-            severity = _MISSING_SEVERITY if NO_FOLDER in reasons else ""
+            severity = _MISSING_DIRECTORY_SEVERITY if NOT_A_DIRECTORY in reasons else ""
             detail = "; ".join(dict.fromkeys(reasons))
             yield Finding(finding_kinds.PLACE_NOT_AUDITED, host.name, path, detail=detail, severity=severity)
 
@@ -287,7 +287,7 @@ def _list_exceeded_limits(not_looked_at: Iterable[str]) -> list[str]:
     """Return the distinct search limit options that a host names as reasons for skipping files."""
     limits = []
     for sentence in not_looked_at:
-        for limit in _BOUND.findall(sentence):
+        for limit in _SEARCH_LIMIT.findall(sentence):
             if limit not in limits:
                 limits.append(limit)
     return limits

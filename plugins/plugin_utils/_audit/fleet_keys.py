@@ -19,14 +19,14 @@ from typing import NamedTuple
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, host_rows, weak_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, HostSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedHost
 
 
 class _Claim(NamedTuple):
     """A host's unverified statement about a key. The public key is in PEM format."""
 
     host: str
-    place: str
+    location: str
     key_id: str
     algorithm: str | None
     public_key: str | None
@@ -37,17 +37,17 @@ class PublicKeys:
     """The fleet's public keys, and the results of verifying the hosts' claims about them.
 
     Attributes:
-        known: By key ID, the algorithm and the PEM public key. Either is None if no host sent it.
+        by_key_id: By key ID, the algorithm and the PEM public key. Either is None if no host sent it.
         contradictions: Findings for claims that the accompanying public key disproves.
-        unproven: The host and location of each private key whose key ID is not confirmed by a public key.
+        unverified_locations: The host and location of each private key whose key ID is not confirmed by a public key.
     """
 
-    known: dict[str, tuple[str | None, str | None]]
+    by_key_id: dict[str, tuple[str | None, str | None]]
     contradictions: tuple[Finding, ...]
-    unproven: frozenset[tuple[str, str]] = frozenset()
+    unverified_locations: frozenset[tuple[str, str]] = frozenset()
 
 
-def collect_public_keys(hosts: Sequence[HostSeen]) -> PublicKeys:
+def collect_public_keys(hosts: Sequence[ObservedHost]) -> PublicKeys:
     """Collect the distinct public keys of all hosts, and check the reported key IDs and algorithms against them."""
     verified: dict[str, tuple[str | None, str | None]] = {}
     claimed: dict[str, tuple[str | None, str | None]] = {}
@@ -57,10 +57,10 @@ def collect_public_keys(hosts: Sequence[HostSeen]) -> PublicKeys:
     for claim in _list_claims(hosts):
         actual = None
         if claim.public_key:
-            actual = _identify(claim.public_key)
+            actual = _identify_public_key(claim.public_key)
             detail = _find_contradiction(claim, actual)
             if detail:
-                finding = Finding(finding_kinds.FACTS_CONTRADICT, claim.host, claim.place, claim.key_id, detail)
+                finding = Finding(finding_kinds.FACTS_CONTRADICT, claim.host, claim.location, claim.key_id, detail)
                 contradictions.append(finding)
 
         if actual:
@@ -69,25 +69,25 @@ def collect_public_keys(hosts: Sequence[HostSeen]) -> PublicKeys:
                 verified[key_id] = (algorithm, claim.public_key)
                 continue
 
-        unverified_locations.add((claim.host, claim.place))
-        if claim.key_id not in claimed or weak_keys.judge_size(claim.algorithm):
+        unverified_locations.add((claim.host, claim.location))
+        if claim.key_id not in claimed or weak_keys.find_algorithm_weakness(claim.algorithm):
             claimed[claim.key_id] = (claim.algorithm, None)
 
     return PublicKeys(claimed | verified, tuple(contradictions), frozenset(unverified_locations))
 
 
-def _list_claims(hosts: Sequence[HostSeen]) -> Iterator[_Claim]:
+def _list_claims(hosts: Sequence[ObservedHost]) -> Iterator[_Claim]:
     """Yield the key ID, algorithm and public key that the hosts report for each private or public key."""
     for host in hosts:
         for key in host.keys:
             if key.key_id:
-                yield _Claim(host.name, key.place, key.key_id, key.algorithm, key.public_key)
+                yield _Claim(host.name, key.location, key.key_id, key.algorithm, key.public_key)
         for key_id, pem in host.public_keys.items():
             yield _Claim(host.name, "", key_id, None, pem)
 
 
 @functools.lru_cache(maxsize=1024)  # A key may be stored in many locations.
-def _identify(pem: str) -> tuple[str, str] | None:
+def _identify_public_key(pem: str) -> tuple[str, str] | None:
     """Compute the key ID and algorithm of a PEM public key, or return None if it cannot be parsed."""
     body = "".join(line for line in pem.splitlines() if not line.startswith("-----"))
     try:

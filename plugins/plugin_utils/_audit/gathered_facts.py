@@ -11,8 +11,8 @@ freezes a key.
 
 Everything that a host sends enters the audit here, so it is sanitized here:
 
-1. All text is escaped (``names.show``), so that terminals, logs and pages display it literally, without control
-   characters, line breaks or changes of the writing direction.
+1. All text is escaped (``names.escape_controls``), so that terminals, logs and pages display it literally, without
+   control characters, line breaks or changes of the writing direction.
 2. The content of each row is bounded, and so is the number of algorithms per host. The number of rows is bounded when
    they reach the controller (plugin_utils/_tasks/private_key_info.py).
 """
@@ -34,27 +34,27 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import s
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import host_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    CertificateSeen,
-    HostSeen,
-    KeySeen,
-    ReceiptSeen,
+    ObservedCertificate,
+    ObservedHost,
+    ObservedKey,
+    ObservedReceipt,
 )
 
 #: A SHA-256 digest in hexadecimal, such as a key ID.
-_KEY_ID = re.compile(r"[0-9a-f]{64}")
+_SHA256_HEX = re.compile(r"[0-9a-f]{64}")
 _NO_FACTS = "no facts: the host was not reached, or its task failed"
 #: The highest event number that a receipt may contain.
-_LARGEST = 2**53
+_MAX_EVENT_NUMBER = 2**53
 #: The most certificates from other hosts that are attached to one key.
-_ELSEWHERE = 100
+_MAX_REMOTE_CERTIFICATES = 100
 #: The most distinct algorithms that one host may report.
-_ALGORITHMS = 32
+_MAX_ALGORITHMS = 32
 #: The item of every key that is not in ``keyops_keys``. Nearly all keys share it.
 _UNDECLARED: DeclaredKey = {}
 _PUBLIC_KEY_PEM = "-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n"
 
 
-def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tuple[HostSeen, ...]:
+def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tuple[ObservedHost, ...]:
     """Parse and sanitize each host's result of private_key_info, and return the hosts sorted by name.
 
     Args:
@@ -64,25 +64,27 @@ def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tupl
     """
     hosts = []
     for name in sorted(gathered):
-        hosts.append(_check_host(str(name), gathered[name], declared.get(name)))
-    return _add_elsewhere(hosts)
+        hosts.append(_load_host(str(name), gathered[name], declared.get(name)))
+    return _link_certificates_across_hosts(hosts)
 
 
-def _add_elsewhere(hosts: Sequence[HostSeen]) -> tuple[HostSeen, ...]:
+def _link_certificates_across_hosts(hosts: Sequence[ObservedHost]) -> tuple[ObservedHost, ...]:
     """Return copies of the hosts in which each key also lists its certificates on other hosts."""
-    certificates_by_key: dict[str, list[CertificateSeen]] = {}
+    certificates_by_key: dict[str, list[ObservedCertificate]] = {}
     for host in hosts:
         for certificate in host.certificates:
             certificates_by_key.setdefault(certificate.key_id, []).append(certificate)
 
     completed = []
     for host in hosts:
-        keys = tuple(_add_others(key, certificates_by_key) for key in host.keys)
+        keys = tuple(_attach_remote_certificates(key, certificates_by_key) for key in host.keys)
         completed.append(replace(host, keys=keys))
     return tuple(completed)
 
 
-def _add_others(key: KeySeen, certificates_by_key: Mapping[str, Sequence[CertificateSeen]]) -> KeySeen:
+def _attach_remote_certificates(
+    key: ObservedKey, certificates_by_key: Mapping[str, Sequence[ObservedCertificate]]
+) -> ObservedKey:
     """Return the key with its certificates from other hosts attached, without duplicates."""
     if not key.key_id:
         return key
@@ -101,10 +103,10 @@ def _add_others(key: KeySeen, certificates_by_key: Mapping[str, Sequence[Certifi
             remote[content] = certificate
 
     ordered = sorted(remote.values(), key=lambda certificate: (certificate.host, certificate.source))
-    return replace(key, elsewhere=tuple(ordered[:_ELSEWHERE]))
+    return replace(key, remote_certificates=tuple(ordered[:_MAX_REMOTE_CERTIFICATES]))
 
 
-def _identify_content(certificate: CertificateSeen) -> tuple[object, ...]:
+def _identify_content(certificate: ObservedCertificate) -> tuple[object, ...]:
     """Return a hashable value that is equal for all copies of a certificate."""
     if certificate.der:
         return (certificate.der,)
@@ -118,18 +120,18 @@ def _identify_content(certificate: CertificateSeen) -> tuple[object, ...]:
     )
 
 
-def _check_host(name: str, result: Any, declared: Any) -> HostSeen:
+def _load_host(name: str, result: Any, declared: Any) -> ObservedHost:
     """Load and parse one host's result of private_key_info. If it has no facts, return a host with only the reason."""
     try:
         result = spool.take(result)
     except FileError as error:
-        return HostSeen(name, problem=str(error))
+        return ObservedHost(name, problem=str(error))
 
     problem = explain_failure(result)
     if problem:
-        return HostSeen(name, problem=problem)
+        return ObservedHost(name, problem=problem)
     if not isinstance(result.get("results"), (list, tuple)):
-        return HostSeen(name, problem=_NO_FACTS)
+        return ObservedHost(name, problem=_NO_FACTS)
     return _read_host(name, result, declared)
 
 
@@ -147,12 +149,14 @@ def explain_failure(result: Any) -> str | None:
     return None
 
 
-def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> HostSeen:
+def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedHost:
     """Parse a successful result of private_key_info, skipping and counting malformed rows."""
-    reader = host_rows.Reader(result)
-    certificates = reader.each("certificates", lambda row: _read_certificate(name, row, "certificate"))
-    certificates += reader.each("certificate_requests", lambda row: _read_certificate(name, row, "certificate request"))
-    certificates_by_key: dict[str, list[CertificateSeen]] = {}
+    reader = host_rows.RowReader(result)
+    certificates = reader.read_rows("certificates", lambda row: _read_certificate(name, row, "certificate"))
+    certificates += reader.read_rows(
+        "certificate_requests", lambda row: _read_certificate(name, row, "certificate request")
+    )
+    certificates_by_key: dict[str, list[ObservedCertificate]] = {}
     for certificate in certificates:
         certificates_by_key.setdefault(certificate.key_id, []).append(certificate)
 
@@ -160,41 +164,41 @@ def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> HostSeen:
     for item in host_rows.read_dicts(declared):
         if item.get("key"):
             path = host_rows.read_text(item.get("key")) or ""
-            declared_by_path[path] = _read_declared(item)
+            declared_by_path[path] = _read_declared_key(item)
 
-    def read_existing_key(row: protocol.Row) -> KeySeen | None:
+    def read_existing_key(row: protocol.Row) -> ObservedKey | None:
         """Parse a key's row, or return None if the key does not exist."""
         if not _exists(row):
             return None
         return _read_key(name, row, certificates_by_key, declared_by_path)
 
-    keys = reader.each("results", read_existing_key)
+    keys = reader.read_rows("results", read_existing_key)
     keys = _limit_algorithms(keys, reader)
     for key in keys:
         certificates += key.certificates
     distinct_certificates = tuple(dict.fromkeys(certificates))
 
-    listed_receipts = reader.each("receipts", lambda row: _read_receipt(name, row))
-    not_looked_at = reader.each("not_looked_at", host_rows.require_text)
-    ssh_entries = reader.each("authorized_keys", _read_entry)
+    listed_receipts = reader.read_rows("receipts", lambda row: _read_receipt(name, row))
+    not_looked_at = reader.read_rows("not_looked_at", host_rows.require_text)
+    ssh_entries = reader.read_rows("authorized_keys", _read_ssh_entry)
     public_keys = reader.read(_read_public_keys, result.get("public_keys"))
-    cut_short = reader.read(_is_cut_short, result.get("searched"))
-    absent = reader.each("results", _read_absent_key)
-    return HostSeen(
+    cut_short = reader.read(_is_search_incomplete, result.get("searched"))
+    absent = reader.read_rows("results", _read_absent_key)
+    return ObservedHost(
         name=name,
         keys=tuple(keys),
         certificates=distinct_certificates,
         receipts=_merge_receipts(listed_receipts, keys),
         not_looked_at=tuple(not_looked_at),
-        authorized=tuple(ssh_entries),
+        ssh_entries=tuple(ssh_entries),
         public_keys=public_keys or {},
-        cut_short=bool(cut_short),
+        search_incomplete=bool(cut_short),
         problem=reader.problem,
-        absent=tuple(absent),
+        missing_keys=tuple(absent),
     )
 
 
-def _merge_receipts(listed: Iterable[ReceiptSeen], keys: Iterable[KeySeen]) -> tuple[ReceiptSeen, ...]:
+def _merge_receipts(listed: Iterable[ObservedReceipt], keys: Iterable[ObservedKey]) -> tuple[ObservedReceipt, ...]:
     """Return one archive receipt per key ID: those that the host listed, then those found only in the keys' rows."""
     receipts = {receipt.key_id: receipt for receipt in listed}
     unlisted = {}
@@ -217,7 +221,7 @@ def _read_absent_key(row: protocol.Row) -> str | None:
     return host_rows.read_text(row.get("key"))
 
 
-def _limit_algorithms(keys: Sequence[KeySeen], reader: host_rows.Reader) -> list[KeySeen]:
+def _limit_algorithms(keys: Sequence[ObservedKey], reader: host_rows.RowReader) -> list[ObservedKey]:
     """Replace the algorithms beyond the limit for one host with ``unknown``, and count their rows as malformed.
 
     Each algorithm becomes a time series in the metrics and a filter choice in the report, so their number is bounded.
@@ -225,22 +229,22 @@ def _limit_algorithms(keys: Sequence[KeySeen], reader: host_rows.Reader) -> list
     accepted: set[str | None] = set()
     limited = []
     for key in keys:
-        if len(accepted) < _ALGORITHMS:
+        if len(accepted) < _MAX_ALGORITHMS:
             accepted.add(key.algorithm)
         if key.algorithm in accepted:
             limited.append(key)
         else:
             limited.append(replace(key, algorithm=host_rows.UNKNOWN))
-            reader.unread += 1
+            reader.malformed_count += 1
     return limited
 
 
-def _is_cut_short(statistics: protocol.SearchStatistics | None) -> bool:
+def _is_search_incomplete(statistics: protocol.SearchStatistics | None) -> bool:
     """Return whether the host reports that its search for keys was incomplete."""
     return statistics is not None and statistics.get("complete") is False
 
 
-def _read_entry(row: protocol.AuthorizedKeyRow) -> tuple[str, str] | None:
+def _read_ssh_entry(row: protocol.AuthorizedKeyRow) -> tuple[str, str] | None:
     """Return the key ID and location of an entry in an authorized_keys file, or None if the entry has no key."""
     path = host_rows.read_text(row.get("path"))
     line = host_rows.read_text(row.get("line"))
@@ -264,9 +268,9 @@ def _read_public_keys(value: Any) -> dict[str, str]:
 def _read_key(
     host: str,
     row: protocol.Row,
-    certificates_by_key: Mapping[str, list[CertificateSeen]],
+    certificates_by_key: Mapping[str, list[ObservedCertificate]],
     declared_by_path: Mapping[str, DeclaredKey],
-) -> KeySeen:
+) -> ObservedKey:
     """Parse a host's row for one private key, and attach its certificates and its item in ``keyops_keys``."""
     path = host_rows.read_text(row.get("key")) or ""
     key_id = _read_digest(row.get("key_id"))
@@ -295,34 +299,34 @@ def _read_key(
     if not isinstance(encrypted, bool):
         encrypted = None
 
-    return KeySeen(
+    return ObservedKey(
         host=host,
-        place=location,
+        location=location,
         key_id=key_id,
         algorithm=host_rows.read_algorithm(row.get("algorithm")),
         public_key=host_rows.read_pem(row.get("public_key")),
-        usage=host_rows.read_word(row.get("usage")),
+        usage=host_rows.read_name(row.get("usage")),
         container=host_rows.read_text(row.get("container")),
         encrypted=encrypted,
         mode=host_rows.read_mode(row.get("mode")),
         owner=host_rows.read_text(row.get("owner")),
         group=host_rows.read_text(row.get("group")),
         modified=host_rows.read_text(row.get("modified")),
-        certificates=_merge(certificates_by_key.get(key_id or "", ()), nearby),
+        certificates=_merge_certificates(certificates_by_key.get(key_id or "", ()), nearby),
         ssh_uses=host_rows.require_texts(ssh_uses) or (),
         receipt=receipt,
-        refusal=_read_message(row.get("refusal")),
-        error=_read_message(row.get("error")),
-        declared=_name_owner(declared_by_path.get(path, _UNDECLARED), row),
+        refusal=_read_error_message(row.get("refusal")),
+        error=_read_error_message(row.get("error")),
+        declared=_resolve_numeric_owner(declared_by_path.get(path, _UNDECLARED), row),
         path=path,
         allows_everything=_allows_everything(row.get("token")),
     )
 
 
-def _read_nearby_certificates(host: str, key_id: str, rows: object) -> list[CertificateSeen]:
+def _read_nearby_certificates(host: str, key_id: str, rows: object) -> list[ObservedCertificate]:
     """Parse the certificates and CSRs that a host lists in a key's own row, skipping those for other keys."""
     certificates = []
-    for row in host_rows.read_dicts(rows)[: host_rows.IN_ROW]:
+    for row in host_rows.read_dicts(rows)[: host_rows.MAX_ITEMS_PER_ROW]:
         if row.get("for_this_key", True):
             kind = host_rows.read_text(row.get("kind")) or "certificate"
             certificates.append(_read_certificate(host, {**row, "key_id": key_id}, kind))
@@ -331,7 +335,7 @@ def _read_nearby_certificates(host: str, key_id: str, rows: object) -> list[Cert
 
 def _read_digest(value: object) -> str | None:
     """Return the value if it is a SHA-256 digest in lower-case hexadecimal, and otherwise None."""
-    if isinstance(value, str) and _KEY_ID.fullmatch(value):
+    if isinstance(value, str) and _SHA256_HEX.fullmatch(value):
         return value
     return None
 
@@ -344,16 +348,16 @@ def _allows_everything(token: object) -> bool:
     return isinstance(attributes, Mapping) and token_facts.allows_everything(attributes)
 
 
-def _read_declared(item: Mapping[str, Any]) -> DeclaredKey:
+def _read_declared_key(item: Mapping[str, Any]) -> DeclaredKey:
     """Convert the values in an item of ``keyops_keys`` to the types that the modules use."""
     try:
-        return typed.read_listed_key(item)
+        return typed.normalize_declared_key(item)
     except OptionError:
         # The roles reject such an item. Here it must not stop the audit of all hosts, so it is used unconverted.
         return cast(DeclaredKey, dict(item))
 
 
-def _name_owner(item: DeclaredKey, row: protocol.Row) -> DeclaredKey:
+def _resolve_numeric_owner(item: DeclaredKey, row: protocol.Row) -> DeclaredKey:
     """Return an item of ``keyops_keys`` in which the key file's numeric UID and GID are replaced with their names."""
     names: dict[str, str | None] = {}
     if "owner" in item and str(item["owner"]) == str(row.get("uid")):
@@ -365,14 +369,16 @@ def _name_owner(item: DeclaredKey, row: protocol.Row) -> DeclaredKey:
     return cast(DeclaredKey, {**item, **names})
 
 
-def _merge(searched: Sequence[CertificateSeen], nearby: Sequence[CertificateSeen]) -> tuple[CertificateSeen, ...]:
+def _merge_certificates(
+    searched: Sequence[ObservedCertificate], nearby: Sequence[ObservedCertificate]
+) -> tuple[ObservedCertificate, ...]:
     """Return a key's certificates from the host-wide search, then those next to the key that the search missed."""
     if not nearby:
         return tuple(searched)
 
     known = set()
     for certificate in searched:
-        for path in (certificate.source, *certificate.others):
+        for path in (certificate.source, *certificate.other_paths):
             known.add((path, certificate.kind, certificate.subject, certificate.not_after))
 
     merged = list(searched)
@@ -382,7 +388,7 @@ def _merge(searched: Sequence[CertificateSeen], nearby: Sequence[CertificateSeen
     return tuple(merged)
 
 
-def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> CertificateSeen:
+def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> ObservedCertificate:
     """Parse a host's row for one certificate or CSR."""
     key_usage = row.get("key_usage")
     extended_key_usage = row.get("extended_key_usage")
@@ -391,24 +397,24 @@ def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> Certif
         source = host_rows.read_text(row.get("source")) or ""
         paths = (source,)
 
-    return CertificateSeen(
+    return ObservedCertificate(
         host=host,
         source=paths[0],
         kind=kind,
         key_id=host_rows.read_text(row.get("key_id")) or "",
-        key_usage=_share(host_rows.require_texts(key_usage)),
-        extended_key_usage=_share(host_rows.require_texts(extended_key_usage)),
+        key_usage=_intern(host_rows.require_texts(key_usage)),
+        extended_key_usage=_intern(host_rows.require_texts(extended_key_usage)),
         subject=host_rows.read_text(row.get("subject")) or "",
         not_before=host_rows.read_text(row.get("not_before")),
         not_after=host_rows.read_text(row.get("not_after")),
         ca=bool(row.get("ca")),
-        others=paths[1:],
+        other_paths=paths[1:],
         der=_read_der(row.get("content")),
     )
 
 
 @functools.lru_cache(maxsize=256)
-def _share(usages: tuple[str, ...] | None) -> tuple[str, ...] | None:
+def _intern(usages: tuple[str, ...] | None) -> tuple[str, ...] | None:
     """Return a cached tuple equal to ``usages``, to save memory: nearly all certificates have one of a few."""
     return usages
 
@@ -423,7 +429,7 @@ def _read_der(text: object) -> bytes:
         return b""
 
 
-def _read_receipt(host: str, row: Mapping[str, object]) -> ReceiptSeen | None:
+def _read_receipt(host: str, row: Mapping[str, object]) -> ObservedReceipt | None:
     """Parse a host's receipt for an archived key. Return None unless it has a valid key ID and sealed key digest."""
     key_id = _read_digest(row.get("key_id"))
     sealed_key = _read_digest(row.get("sealed_key"))
@@ -431,10 +437,10 @@ def _read_receipt(host: str, row: Mapping[str, object]) -> ReceiptSeen | None:
         return None
 
     log_number = row.get("log_number")
-    if not isinstance(log_number, int) or not 0 <= log_number <= _LARGEST:
+    if not isinstance(log_number, int) or not 0 <= log_number <= _MAX_EVENT_NUMBER:
         log_number = 0
 
-    return ReceiptSeen(
+    return ObservedReceipt(
         host=host,
         key_id=key_id,
         sealed_key=sealed_key,
@@ -444,7 +450,7 @@ def _read_receipt(host: str, row: Mapping[str, object]) -> ReceiptSeen | None:
     )
 
 
-def _read_message(error: object) -> str | None:
+def _read_error_message(error: object) -> str | None:
     """Return the escaped message of an error that a host reported, or None."""
     if not isinstance(error, Mapping):
         return None

@@ -19,52 +19,52 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithm
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
 
 #: The most characters in any text, and in a short name such as a usage.
-_LONGEST = 8192
-_LONGEST_WORD = 64
+_MAX_TEXT_LENGTH = 8192
+_MAX_NAME_LENGTH = 64
 #: The most items in a list within a row. Honest hosts send fewer: 32 certificates and SSH uses, in addition to those
 #: that keyops_keys names.
-IN_ROW = 200
+MAX_ITEMS_PER_ROW = 200
 _OID = r"[0-2](?:\.(?:0|[1-9][0-9]{0,9})){2,15}"
 _ALGORITHM = re.compile(
     rf"rsa(?:ssa-pss)?(?:-[1-9][0-9]{{1,4}})?|dsa|(?:ec-)?{_OID}|"
     r"ec-(?:explicit|p[0-9]{3}|(?:sec[pt]|brainpoolp)[0-9]{3}[kr][12])"
 )
-_ALGORITHM_WORDS = frozenset([*_algorithms.BY_WORD, *_algorithms.ML_DSA.values()])
+_ALGORITHM_NAMES = frozenset([*_algorithms.BY_NAME, *_algorithms.ML_DSA.values()])
 UNKNOWN = "unknown"
 _MODE = re.compile("[0-7]{3,5}")
 _ValueT = TypeVar("_ValueT")
 
 
-class Reader:
+class RowReader:
     """A parser for the rows of one host's module result, which counts the rows that it has to skip.
 
     Attributes:
-        unread: The number of malformed rows.
-        cut: The number of rows beyond a limit.
+        malformed_count: The number of malformed rows.
+        excess_count: The number of rows beyond a limit.
     """
 
     def __init__(self, result: Mapping[str, Any]) -> None:
         self._result = result
-        self.unread = 0
-        self.cut = 0
+        self.malformed_count = 0
+        self.excess_count = 0
 
-    def each(self, name: str, parse: Callable[[Any], _ValueT | None]) -> list[_ValueT]:
+    def read_rows(self, name: str, parse: Callable[[Any], _ValueT | None]) -> list[_ValueT]:
         """Parse each row of the result's list ``name``, skipping malformed rows and those that parse to None."""
         return self._read_all(self._result.get(name), parse)
 
     def list_dicts(self, row: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
         """Return a bounded number of dictionaries from the list ``row[name]``, skipping malformed items."""
-        return self._read_all(row.get(name), dict, IN_ROW)
+        return self._read_all(row.get(name), dict, MAX_ITEMS_PER_ROW)
 
     def _read_all(self, rows: Any, parse: Callable[[Any], _ValueT | None], limit: int | None = None) -> list[_ValueT]:
         """Parse up to ``limit`` rows, and count those that are malformed or beyond the limit."""
         if rows is None:
             return []
         if not isinstance(rows, (list, tuple)):
-            self.unread += 1
+            self.malformed_count += 1
             return []
         if limit:
-            self.cut += len(rows[limit:])
+            self.excess_count += len(rows[limit:])
 
         values = []
         for row in rows[:limit]:
@@ -79,17 +79,17 @@ class Reader:
             return parse(value)
         # These are raised when a value does not have the documented type, or is out of range.
         except (TypeError, ValueError, KeyError, AttributeError, ArithmeticError, RecursionError):
-            self.unread += 1
+            self.malformed_count += 1
             return None
 
     @property
     def problem(self) -> str | None:
         """A description of the rows that were skipped, or None if there were none."""
         problems = []
-        if self.unread:
-            problems.append(f"{self.unread} of the rows that it sent are malformed and were left out")
-        if self.cut:
-            problems.append(f"{self.cut} rows exceed the limit for one host and were left out")
+        if self.malformed_count:
+            problems.append(f"{self.malformed_count} of the rows that it sent are malformed and were left out")
+        if self.excess_count:
+            problems.append(f"{self.excess_count} rows exceed the limit for one host and were left out")
         if not problems:
             return None
         problems.append("somebody may have tampered with the host")
@@ -105,12 +105,12 @@ def read_dicts(value: object) -> list[Mapping[str, Any]]:
 
 def read_text(value: object) -> str | None:
     """Convert an untrusted value to escaped text of bounded length that is safe to display. None stays None."""
-    if isinstance(value, str) and len(value) <= _LONGEST and value.isprintable():
+    if isinstance(value, str) and len(value) <= _MAX_TEXT_LENGTH and value.isprintable():
         return str(value)  # This is the usual case, and does not copy a plain string.
     if value is None:
         return None
-    escaped = names.show(str(value)[:_LONGEST])
-    return escaped[:_LONGEST]
+    escaped = names.escape_controls(str(value)[:_MAX_TEXT_LENGTH])
+    return escaped[:_MAX_TEXT_LENGTH]
 
 
 def read_pem(value: object) -> str | None:
@@ -123,9 +123,9 @@ def read_pem(value: object) -> str | None:
     """
     if value is None:
         return None
-    if isinstance(value, str) and len(value) <= _LONGEST and value.replace("\n", "").isprintable():
+    if isinstance(value, str) and len(value) <= _MAX_TEXT_LENGTH and value.replace("\n", "").isprintable():
         return value  # This is the usual case, and avoids a copy for each key.
-    lines = _describe_whole(value).splitlines()
+    lines = _truncate_string(value).splitlines()
     return "\n".join(require_text(line) for line in lines)
 
 
@@ -133,7 +133,7 @@ def read_algorithm(value: object) -> str | None:
     """Return a recognized algorithm name unchanged, ``unknown`` for any other string, and None for other types."""
     if not isinstance(value, str):
         return None
-    if value in _ALGORITHM_WORDS or _ALGORITHM.fullmatch(value):
+    if value in _ALGORITHM_NAMES or _ALGORITHM.fullmatch(value):
         return value
     return UNKNOWN
 
@@ -148,14 +148,14 @@ def read_message(value: object) -> str | None:
 
 def require_text(value: object) -> str:
     """Escape and truncate an untrusted string; raise TypeError if the value is not a string."""
-    return read_text(_describe_whole(value)) or ""
+    return read_text(_truncate_string(value)) or ""
 
 
-def _describe_whole(value: object) -> str:
+def _truncate_string(value: object) -> str:
     """Truncate a string to the maximum length, without escaping it; raise TypeError for any other type."""
     if not isinstance(value, str):
         raise TypeError("not a string")
-    return value[:_LONGEST]
+    return value[:_MAX_TEXT_LENGTH]
 
 
 def require_texts(value: object) -> tuple[str, ...] | None:
@@ -168,15 +168,15 @@ def require_texts(value: object) -> tuple[str, ...] | None:
         return None
     if not isinstance(value, (list, tuple)):
         raise TypeError("not a list")
-    return tuple(map(require_text, value[:IN_ROW]))
+    return tuple(map(require_text, value[:MAX_ITEMS_PER_ROW]))
 
 
-def read_word(value: object) -> str | None:
+def read_name(value: object) -> str | None:
     """Escape and truncate a short untrusted name, such as a usage. Return None if the value is not a string."""
     if not isinstance(value, str):
         return None
     text = read_text(value) or ""
-    return text[:_LONGEST_WORD]
+    return text[:_MAX_NAME_LENGTH]
 
 
 def read_mode(value: object) -> int | None:

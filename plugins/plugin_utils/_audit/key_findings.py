@@ -25,20 +25,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import dec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    CertificateSeen,
+    AuditTime,
     Finding,
-    KeySeen,
-    Moment,
-    VaultSeen,
+    ObservedCertificate,
+    ObservedKey,
+    ObservedVault,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_judge
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Violation
 
 _OPEN_TO_OTHERS = 0o077
 _MODE = re.compile("0?[0-7]{3}")
-_LAST = datetime.datetime(9000, 1, 1, tzinfo=datetime.timezone.utc)
+_MAX_TIME = datetime.datetime(9000, 1, 1, tzinfo=datetime.timezone.utc)
 #: The policy rules that have their own kind of finding. A violation of any other rule is KL023.
-_KINDS = {
+_KIND_BY_RULE = {
     "maximum_mode": finding_kinds.READABLE_BY_OTHERS,
     "owners": finding_kinds.WRONG_OWNER,
     "groups": finding_kinds.WRONG_OWNER,
@@ -54,53 +54,55 @@ _CertificatePurposes = tuple[str | None, tuple[str, ...], tuple[str, ...]]
 
 
 @dataclass(frozen=True)
-class Known:
+class KeyContext:
     """The context in which all keys of one audit are evaluated.
 
     Attributes:
         vault: None if there is no vault, in which case archiving is not checked.
-        signing: The IDs of the archived keys with evidence that they sign.
-        of_type: A cache of the policy violations that follow from a key's usage, algorithm and protection.
-        of_purposes: A cache of the policy violations that follow from a key's usage and what its certificate allows.
+        signing_key_ids: The IDs of the archived keys with evidence that they sign.
+        violations_by_key_type: A cache of the policy violations that follow from a key's usage, algorithm and
+            protection.
+        violations_by_purposes: A cache of the policy violations that follow from a key's usage and what its certificate
+            allows.
     """
 
     policy: Policy | None
-    vault: VaultSeen | None
-    moment: Moment
-    signing: frozenset[str] = frozenset()
-    of_type: dict[_KeyType, tuple[Violation, ...]] = field(default_factory=dict)
-    of_purposes: dict[_CertificatePurposes, tuple[Violation, ...]] = field(default_factory=dict)
+    vault: ObservedVault | None
+    audit_time: AuditTime
+    signing_key_ids: frozenset[str] = frozenset()
+    violations_by_key_type: dict[_KeyType, tuple[Violation, ...]] = field(default_factory=dict)
+    violations_by_purposes: dict[_CertificatePurposes, tuple[Violation, ...]] = field(default_factory=dict)
 
 
-def judge_key(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+def evaluate_key(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
     """Yield all audit findings for one private key at one location."""
-    yield from _judge_file(key, usage, context)
+    yield from _evaluate_file(key, usage, context)
     if key.key_id is None:
         detail = key.error or "its public key cannot be read without a passphrase"
-        yield _make_finding(key, finding_kinds.KEY_UNREADABLE, detail)
+        yield _build_finding(key, finding_kinds.KEY_UNREADABLE, detail)
         return
 
-    if key.key_id not in context.signing:
-        yield from _judge_usage(key, usage)
-    yield from _judge_certificates(key, usage, context)
-    yield from _judge_archive(key, usage, context)
-    yield from _judge_policy(key, usage, context)
+    if key.key_id not in context.signing_key_ids:
+        yield from _evaluate_usage(key, usage)
+    yield from _evaluate_certificates(key, usage, context)
+    yield from _evaluate_archive(key, usage, context)
+    yield from _evaluate_policy(key, usage, context)
 
 
-class FirstSight(NamedTuple):
+class EarliestTime(NamedTuple):
     """The earliest time at which a key is known to have existed.
 
     Attributes:
-        what: A description of the source of this time, such as a certificate.
+        source: A description of the source of this time, such as a certificate.
         text: The time as that source writes it.
     """
 
-    moment: datetime.datetime
-    what: str
+    time: datetime.datetime
+    source: str
     text: str
 
 
-def find_first_sight(key: KeySeen, vault: VaultSeen | None) -> FirstSight | None:
+def estimate_creation_time(key: ObservedKey, vault: ObservedVault | None) -> EarliestTime | None:
     """Estimate when a key was generated, from its certificates, the vault or its file. Return None if unknown."""
     timestamps = []
     for certificate in key.certificates:
@@ -119,20 +121,20 @@ def find_first_sight(key: KeySeen, vault: VaultSeen | None) -> FirstSight | None
     return _choose_earliest([(key.modified, "the file's last change")])
 
 
-def _choose_earliest(timestamps: list[tuple[str | None, str]]) -> FirstSight | None:
+def _choose_earliest(timestamps: list[tuple[str | None, str]]) -> EarliestTime | None:
     """Return the earliest valid time among pairs of a timestamp and its source, or None."""
     candidates = []
     for text, source in timestamps:
         if not text:
             continue
-        time = parse_moment(text)
+        time = parse_timestamp(text)
         if time:
-            candidates.append(FirstSight(time, source, text))
+            candidates.append(EarliestTime(time, source, text))
     return min(candidates, default=None)
 
 
 @functools.lru_cache(maxsize=4096)  # Several rules need the same timestamps of a key.
-def parse_moment(text: str | None) -> datetime.datetime | None:
+def parse_timestamp(text: str | None) -> datetime.datetime | None:
     """Parse a timestamp that a host sent, capped at the year 9000. Return None if it is missing or malformed."""
     if not text:
         return None
@@ -141,10 +143,10 @@ def parse_moment(text: str | None) -> datetime.datetime | None:
     except FormatError:
         return None
     # 9999-12-31 means "no expiry" (RFC 5280 section 4.1.2.5), and would overflow when a period is added.
-    return min(time, _LAST)
+    return min(time, _MAX_TIME)
 
 
-def is_archived(key_id: str | None, vault: VaultSeen | None) -> bool | None:
+def is_archived(key_id: str | None, vault: ObservedVault | None) -> bool | None:
     """Return whether the vault has a complete archive of the key, or None without a vault or key ID."""
     if vault is None or key_id is None:
         return None
@@ -152,7 +154,7 @@ def is_archived(key_id: str | None, vault: VaultSeen | None) -> bool | None:
     return any((revision.key_id, revision.number) not in vault.incomplete for revision in revisions)
 
 
-def read_declared_mode(key: KeySeen) -> int | None:
+def read_declared_mode(key: ObservedKey) -> int | None:
     """Return the file mode that ``keyops_keys`` specifies for a key.
 
     Return None if there is none, or if the modules would reject it, such as 384 (0600 without quotes).
@@ -163,14 +165,14 @@ def read_declared_mode(key: KeySeen) -> int | None:
     return int(text, 8)
 
 
-def _make_finding(key: KeySeen, kind: Kind, detail: str, subject: str = "", severity: str = "") -> Finding:
+def _build_finding(key: ObservedKey, kind: Kind, detail: str, subject: str = "", severity: str = "") -> Finding:
     """Build a finding with the host, location and ID of this key."""
-    return Finding(kind, key.host, key.place, key.key_id or "", detail, subject, severity)
+    return Finding(kind, key.host, key.location, key.key_id or "", detail, subject, severity)
 
 
-def _judge_file(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+def _evaluate_file(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
     """Check a key file's mode, owner and group against ``keyops_keys`` and the audit's defaults."""
-    rules = context.policy.rule_for(usage.name) if context.policy else {}
+    rules = context.policy.get_rules(usage.name) if context.policy else {}
 
     if key.mode is not None and key.mode & _OPEN_TO_OTHERS and "maximum_mode" not in rules:
         declared_mode = read_declared_mode(key)
@@ -178,34 +180,34 @@ def _judge_file(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]
             detail = f"its mode is {key.mode:04o}, owner {key.owner}:{key.group}"
             # The mode and owner are part of the fingerprint, so an acceptance lapses when they change.
             subject = f"{key.mode:04o} {key.owner}:{key.group}"
-            yield _make_finding(key, finding_kinds.READABLE_BY_OTHERS, detail, subject)
+            yield _build_finding(key, finding_kinds.READABLE_BY_OTHERS, detail, subject)
 
     declared_owner = key.declared.get("owner")
     declared_group = key.declared.get("group")
     for name, actual, declared in (("owner", key.owner, declared_owner), ("group", key.group, declared_group)):
         if declared is not None and actual is not None and str(declared) != actual:
             detail = f"its {name} is {actual}, but keyops_keys specifies {declared}"
-            yield _make_finding(key, finding_kinds.WRONG_OWNER, detail, f"{name} {actual}")
+            yield _build_finding(key, finding_kinds.WRONG_OWNER, detail, f"{name} {actual}")
 
     has_numeric_owner = key.owner is not None and key.owner.isdigit()
     if has_numeric_owner and declared_owner is None and "owners" not in rules:
         detail = f"its owner is UID {key.owner}, which is not a user on the host"
-        yield _make_finding(key, finding_kinds.WRONG_OWNER, detail, f"owner {key.owner}")
+        yield _build_finding(key, finding_kinds.WRONG_OWNER, detail, f"owner {key.owner}")
 
 
-def _judge_usage(key: KeySeen, usage: Usage) -> Iterator[Finding]:
+def _evaluate_usage(key: ObservedKey, usage: Usage) -> Iterator[Finding]:
     """Check that a key has exactly one usage, and that its certificates and CSRs allow no more than that."""
     if usage.is_dual:
-        yield _make_finding(key, finding_kinds.DUAL_USAGE, _explain_dual_usage(key, usage))
+        yield _build_finding(key, finding_kinds.DUAL_USAGE, _explain_dual_usage(key, usage))
         return
     if usage.name is None:
         detail = "no usage is stated in the key, in a certificate or in keyops_keys"
-        yield _make_finding(key, finding_kinds.UNKNOWN_USAGE, detail)
+        yield _build_finding(key, finding_kinds.UNKNOWN_USAGE, detail)
         return
     if not usage.stated:
         return
 
-    for certificate in key.certificates + key.elsewhere:
+    for certificate in key.certificates + key.remote_certificates:
         surplus = declared_usage.list_surplus_uses(certificate, usage.name)
         if not surplus:
             continue
@@ -213,15 +215,15 @@ def _judge_usage(key: KeySeen, usage: Usage) -> Iterator[Finding]:
         if certificate.host != key.host:
             source = f"{certificate.host}:{certificate.source}"
         detail = f"the {certificate.kind} {source} allows {', '.join(surplus)}, but the key's usage is {usage.name}"
-        yield _make_finding(key, finding_kinds.USAGE_AGAINST_CERTIFICATE, detail, f"{source} {certificate.kind}")
+        yield _build_finding(key, finding_kinds.USAGE_AGAINST_CERTIFICATE, detail, f"{source} {certificate.kind}")
 
 
-def _explain_dual_usage(key: KeySeen, usage: Usage) -> str:
+def _explain_dual_usage(key: ObservedKey, usage: Usage) -> str:
     """Describe a key's conflicting usages and their sources."""
     if usage.stated:
         return "; ".join(f"{source}: {name}" for source, name in usage.stated.items())
 
-    remote_locations = [f"{certificate.host}:{certificate.source}" for certificate in key.elsewhere]
+    remote_locations = [f"{certificate.host}:{certificate.source}" for certificate in key.remote_certificates]
     also_remote = ""
     if remote_locations:
         distinct_locations = ", ".join(dict.fromkeys(remote_locations))
@@ -229,13 +231,13 @@ def _explain_dual_usage(key: KeySeen, usage: Usage) -> str:
     return f"certificates{also_remote}: {', '.join(sorted(usage.derived))}"
 
 
-def _judge_certificates(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+def _evaluate_certificates(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
     """Check a key's certificates against the policy, and report a key that should have a certificate but has none."""
     issued = [certificate for certificate in key.certificates if certificate.kind == "certificate"]
     if context.policy:
         for certificate in issued:
             for violation in _list_certificate_violations(context.policy, usage.name, certificate, context):
-                yield _make_violation(key, violation, f"{certificate.source}: ")
+                yield _build_violation_finding(key, violation, f"{certificate.source}: ")
 
     is_ssh_key = bool(key.ssh_uses) or key.container == "openssh"
     # A key that is declared without a CSR is not meant to have a certificate.
@@ -244,28 +246,28 @@ def _judge_certificates(key: KeySeen, usage: Usage, context: Known) -> Iterator[
         detail = "no certificate on this host matches it."
         if key.certificates:
             detail += " A CSR exists."
-        yield _make_finding(key, finding_kinds.KEY_WITHOUT_CERTIFICATE, detail)
+        yield _build_finding(key, finding_kinds.KEY_WITHOUT_CERTIFICATE, detail)
 
 
 def _list_certificate_violations(
-    policy: Policy, usage_name: str | None, certificate: CertificateSeen, context: Known
+    policy: Policy, usage_name: str | None, certificate: ObservedCertificate, context: KeyContext
 ) -> tuple[Violation, ...]:
     """Return the policy violations of a certificate's validity period, key usage and extended key usage."""
     key_usage = certificate.key_usage or ()
     extended_key_usage = certificate.extended_key_usage or ()
     purposes = (usage_name, key_usage, extended_key_usage)
-    if purposes not in context.of_purposes:
-        context.of_purposes[purposes] = policy_judge.judge_certificate(
+    if purposes not in context.violations_by_purposes:
+        context.violations_by_purposes[purposes] = policy_evaluation.evaluate_certificate(
             policy, usage_name, key_usage=key_usage, extended_key_usage=extended_key_usage
         )
 
-    not_before = parse_moment(certificate.not_before)
-    not_after = parse_moment(certificate.not_after)
-    of_validity = policy_judge.judge_certificate(policy, usage_name, not_before=not_before, not_after=not_after)
-    return of_validity + context.of_purposes[purposes]
+    not_before = parse_timestamp(certificate.not_before)
+    not_after = parse_timestamp(certificate.not_after)
+    of_validity = policy_evaluation.evaluate_certificate(policy, usage_name, not_before=not_before, not_after=not_after)
+    return of_validity + context.violations_by_purposes[purposes]
 
 
-def _judge_archive(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+def _evaluate_archive(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
     """Yield a finding if an encryption key should be archived but is not."""
     archived = is_archived(key.key_id, context.vault)
     if archived is None or archived or usage.name not in NONSIGNING:
@@ -273,7 +275,7 @@ def _judge_archive(key: KeySeen, usage: Usage, context: Known) -> Iterator[Findi
 
     rule = None
     if context.policy:
-        rule = context.policy.rule_for(usage.name).get("archive")
+        rule = context.policy.get_rules(usage.name).get("archive")
     obstacle = ""
     if key.refusal:
         obstacle = f" It cannot be archived: {key.refusal}"
@@ -281,69 +283,71 @@ def _judge_archive(key: KeySeen, usage: Usage, context: Known) -> Iterator[Findi
 
     if rule is None:
         if not has_opted_out:
-            yield _make_finding(key, finding_kinds.NOT_ARCHIVED, f"its usage is {usage.name}.{obstacle}")
+            yield _build_finding(key, finding_kinds.NOT_ARCHIVED, f"its usage is {usage.name}.{obstacle}")
     elif rule.value == "required":
         detail = f"its usage is {usage.name}, and the policy requires its archive (source: {rule.source}).{obstacle}"
-        yield _make_finding(key, finding_kinds.NOT_ARCHIVED, detail, severity=rule.severity)
+        yield _build_finding(key, finding_kinds.NOT_ARCHIVED, detail, severity=rule.severity)
     elif rule.value == "allowed" and not has_opted_out:
         detail = f"its usage is {usage.name}; the policy allows an archive, but does not require it.{obstacle}"
-        yield _make_finding(key, finding_kinds.NOT_ARCHIVED, detail, severity="low")
+        yield _build_finding(key, finding_kinds.NOT_ARCHIVED, detail, severity="low")
 
 
-def _judge_policy(key: KeySeen, usage: Usage, context: Known) -> Iterator[Finding]:
+def _evaluate_policy(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
     """Check a key's algorithm, protection, file permissions, age and archive against the policy."""
     policy = context.policy
     if policy is None:
         return
 
-    earliest = find_first_sight(key, context.vault)
-    created = earliest.moment if earliest else None
-    violations = list(_judge_type(key, usage, context, policy))
-    violations += policy_judge.judge_file(
+    earliest = estimate_creation_time(key, context.vault)
+    created = earliest.time if earliest else None
+    violations = list(_list_key_type_violations(key, usage, context, policy))
+    violations += policy_evaluation.evaluate_file(
         policy, usage.name, mode=key.mode, owner=key.owner, group=key.group, encrypted=key.encrypted
     )
-    violations += policy_judge.judge_cryptoperiod(policy, usage.name, created, context.moment.now)
+    violations += policy_evaluation.evaluate_cryptoperiod(policy, usage.name, created, context.audit_time.now)
 
     revisions = None
     if context.vault:
         revisions = context.vault.records.get(key.key_id or "")
     if revisions:
-        if key.key_id not in context.signing:
-            violations += policy_judge.judge_archive(policy, usage.name, True)
+        if key.key_id not in context.signing_key_ids:
+            violations += policy_evaluation.evaluate_archive(policy, usage.name, True)
         groups = [(group.name, group.threshold, len(group.agents)) for group in revisions[-1].groups]
-        violations += policy_judge.judge_recovery_groups(policy, usage.name, groups)
+        violations += policy_evaluation.evaluate_recovery_groups(policy, usage.name, groups)
 
     for violation in violations:
         suffix = ""
         if earliest and "period" in violation.rule:
-            suffix = f" (known since: {earliest.what})"
-        yield _make_violation(key, violation, suffix=suffix)
+            suffix = f" (known since: {earliest.source})"
+        yield _build_violation_finding(key, violation, suffix=suffix)
 
 
-def _judge_type(key: KeySeen, usage: Usage, context: Known, policy: Policy) -> tuple[Violation, ...]:
+def _list_key_type_violations(
+    key: ObservedKey, usage: Usage, context: KeyContext, policy: Policy
+) -> tuple[Violation, ...]:
     """Return the policy violations of a key's algorithm, and of its storage in a file or on a token."""
     key_type = (usage.name, key.algorithm, key.on_token)
-    if key_type not in context.of_type:
+    if key_type not in context.violations_by_key_type:
         protection = "token" if key.on_token else "file"
-        violations = list(policy_judge.judge_algorithm(policy, usage.name, key.algorithm))
-        violations += policy_judge.judge_protection(policy, usage.name, protection)
-        context.of_type[key_type] = tuple(violations)
-    return context.of_type[key_type]
+        violations = list(policy_evaluation.evaluate_algorithm(policy, usage.name, key.algorithm))
+        violations += policy_evaluation.evaluate_protection(policy, usage.name, protection)
+        context.violations_by_key_type[key_type] = tuple(violations)
+    return context.violations_by_key_type[key_type]
 
 
-def _make_violation(key: KeySeen, violation: Violation, prefix: str = "", suffix: str = "") -> Finding:
+def _build_violation_finding(key: ObservedKey, violation: Violation, prefix: str = "", suffix: str = "") -> Finding:
     """Convert a policy violation to a finding. ``prefix`` and ``suffix`` surround the violation's text."""
     rule_name = violation.rule.rsplit(".", 1)[-1]
-    kind = _KINDS.get(rule_name, finding_kinds.POLICY_VIOLATION)
+    kind = _KIND_BY_RULE.get(rule_name, finding_kinds.POLICY_VIOLATION)
     detail = (
         f"{prefix}{violation.text}{suffix}. Rule {violation.rule}: {violation.allowed} (source: {violation.source})"
     )
     subject = f"{prefix}{violation.rule} {violation.text}"
-    remedy = _write_sentence(violation.remedy)
-    return Finding(kind, key.host, key.place, key.key_id or "", detail, subject, violation.severity, remedy)
+    remedy = _format_sentence(violation.remedy)
+    return Finding(kind, key.host, key.location, key.key_id or "", detail, subject, violation.severity, remedy)
 
 
 @functools.lru_cache(maxsize=256)  # A policy has few remedies, so the findings can share their strings.
-def _write_sentence(text: str) -> str:
+def _format_sentence(text: str) -> str:
     """Capitalize the first letter and append a full stop."""
     return f"{text[:1].upper()}{text[1:]}."

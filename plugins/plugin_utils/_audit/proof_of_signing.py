@@ -23,27 +23,30 @@ from dataclasses import dataclass
 from itertools import chain, islice, zip_longest
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import CertificateSeen, KeySeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+    ObservedCertificate,
+    ObservedKey,
+)
 
 try:
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: The most intermediate CAs between a certificate and its trust anchor.
-_DEPTH = 8
+_MAX_CHAIN_DEPTH = 8
 #: The most CA keys that are trusted under one subject name.
-_WIDTH = 20
+_MAX_KEYS_PER_SUBJECT = 20
 #: The most CA certificates from hosts that are considered.
-_AUTHORITIES = 5000
+_MAX_CA_CERTIFICATES = 5000
 
 
 @dataclass(frozen=True)
@@ -85,7 +88,7 @@ class Chain:
     certificates: tuple[bytes, ...]
 
 
-class Anchors:
+class TrustStore:
     """The configured trust anchors, and the intermediate CAs below them whose certificates the hosts sent.
 
     An attacker can craft certificates whose chains are expensive to follow. CAs are therefore verified in a few rounds
@@ -93,25 +96,25 @@ class Anchors:
     subject name, once per key, so no number of forged or renewed certificates can displace a genuine CA.
     """
 
-    def __init__(self, pems: Iterable[str], certificates: Iterable[CertificateSeen] = ()) -> None:
+    def __init__(self, pems: Iterable[str], certificates: Iterable[ObservedCertificate] = ()) -> None:
         """Load the PEM trust anchors, and trust each CA among ``certificates`` that chains to one of them."""
         # By subject name and encoded public key, each trusted CA's public key and chain.
         self._trusted: dict[x509.Name, dict[bytes, tuple[Any, Chain]]] = {}
 
         anchors = [_load_anchor(der) for der in read_certificates(pems, "trust_anchors")]
         for anchor, name in anchors:
-            self._trust(anchor, Chain(name, (_decode(anchor),)))
+            self._trust(anchor, Chain(name, (_encode_certificate(anchor),)))
         if not anchors:
             return
 
-        pending = _list_authorities(certificates)
-        for _round in range(_DEPTH):
+        pending = _load_ca_certificates(certificates)
+        for _round in range(_MAX_CHAIN_DEPTH):
             unverified = self._trust_next_level(pending)
             if len(unverified) == len(pending):
                 break
             pending = unverified
 
-    def chain_of(self, certificate: x509.Certificate) -> Chain | None:
+    def find_chain(self, certificate: x509.Certificate) -> Chain | None:
         """Return the verified chain from a certificate's issuer to a trust anchor, or None if there is none."""
         issuers = self._trusted.get(certificate.issuer, {})
         for public_key, issuer_chain in issuers.values():
@@ -122,12 +125,12 @@ class Anchors:
     def _trust_next_level(self, candidates: Sequence[x509.Certificate]) -> list[x509.Certificate]:
         """Trust the CA certificates that an already trusted CA has issued, and return the remaining ones."""
         # All chains are looked up before any candidate is trusted, so that one call descends exactly one level.
-        issuer_chains = [self.chain_of(candidate) for candidate in candidates]
+        issuer_chains = [self.find_chain(candidate) for candidate in candidates]
 
         unverified = []
         for candidate, issuer_chain in zip(candidates, issuer_chains):
             if issuer_chain:
-                chain_certificates = (_decode(candidate), *issuer_chain.certificates)
+                chain_certificates = (_encode_certificate(candidate), *issuer_chain.certificates)
                 self._trust(candidate, Chain(issuer_chain.anchor, chain_certificates))
             else:
                 unverified.append(candidate)
@@ -138,11 +141,11 @@ class Anchors:
         public_key = certificate.public_key()
         encoded_key = _encode_public_key(public_key)
         same_subject = self._trusted.setdefault(certificate.subject, {})
-        if encoded_key not in same_subject and len(same_subject) < _WIDTH:
+        if encoded_key not in same_subject and len(same_subject) < _MAX_KEYS_PER_SUBJECT:
             same_subject[encoded_key] = (public_key, ca_chain)
 
 
-def _list_authorities(certificates: Iterable[CertificateSeen]) -> list[x509.Certificate]:
+def _load_ca_certificates(certificates: Iterable[ObservedCertificate]) -> list[x509.Certificate]:
     """Parse a bounded number of the distinct CA certificates that the hosts sent.
 
     They are taken in turns, the first of every host, then the second of every host, and so on. A host that sends very
@@ -157,15 +160,15 @@ def _list_authorities(certificates: Iterable[CertificateSeen]) -> list[x509.Cert
     distinct = dict.fromkeys(der for der in interleaved if der)
 
     ca_certificates = []
-    for der in islice(distinct, _AUTHORITIES):
-        parsed = _load(x509.load_der_x509_certificate, der)
-        if parsed is not None and _may_issue(parsed):
+    for der in islice(distinct, _MAX_CA_CERTIFICATES):
+        parsed = _parse_or_none(x509.load_der_x509_certificate, der)
+        if parsed is not None and _is_usable_ca(parsed):
             ca_certificates.append(parsed)
     return ca_certificates
 
 
 def find_evidence(
-    copies: Sequence[KeySeen], certificates: Iterable[CertificateSeen], anchors: Anchors
+    copies: Sequence[ObservedKey], certificates: Iterable[ObservedCertificate], anchors: TrustStore
 ) -> list[Evidence]:
     """Return all evidence on the hosts that an archived key signs, starting with what cannot be forged.
 
@@ -177,14 +180,14 @@ def find_evidence(
     for certificate in certificates:
         signing_uses = declared_usage.list_signing_uses(certificate)
         if signing_uses:
-            piece = _make_from_certificate(certificate, signing_uses, anchors)
+            piece = _build_certificate_evidence(certificate, signing_uses, anchors)
             content = certificate.der or piece.text.encode()
             evidence.setdefault(hashlib.sha256(content).hexdigest(), piece)
 
     for key in copies:
         if key.usage in SIGNING and not key.allows_everything:
-            piece = Evidence(f"{key.host}:{key.place} carries the usage {key.usage}")
-            evidence[f"usage {key.host} {key.place}"] = piece
+            piece = Evidence(f"{key.host}:{key.location} carries the usage {key.usage}")
+            evidence[f"usage {key.host} {key.location}"] = piece
         for ssh_location in key.ssh_uses:
             evidence[f"ssh {key.host} {ssh_location}"] = build_ssh_evidence(key.host, ssh_location)
 
@@ -196,12 +199,14 @@ def build_ssh_evidence(host: str, location: str) -> Evidence:
     return Evidence(f"it stands for SSH in {host}:{location}", is_ssh_use=True)
 
 
-def _make_from_certificate(certificate: CertificateSeen, signing_uses: Sequence[str], anchors: Anchors) -> Evidence:
+def _build_certificate_evidence(
+    certificate: ObservedCertificate, signing_uses: Sequence[str], anchors: TrustStore
+) -> Evidence:
     """Build the evidence from a certificate or CSR that allows signing, with a proof if it can be verified."""
     text = f"{certificate.kind} {certificate.host}:{certificate.source} allows {', '.join(signing_uses)}"
     if not certificate.der:
         return Evidence(text)
-    parsed = _load_or_none(certificate)
+    parsed = _parse_certificate_or_csr(certificate)
     if parsed is None:
         return Evidence(text)
 
@@ -211,7 +216,9 @@ def _make_from_certificate(certificate: CertificateSeen, signing_uses: Sequence[
     return Evidence(text, proof, (certificate.der, *ca_certificates))
 
 
-def _find_proof(parsed: Any, certificate: CertificateSeen, anchors: Anchors) -> tuple[str | None, tuple[bytes, ...]]:
+def _find_proof(
+    parsed: Any, certificate: ObservedCertificate, anchors: TrustStore
+) -> tuple[str | None, tuple[bytes, ...]]:
     """Verify that a certificate or CSR allows signing, and that the key itself or a trusted CA has signed it.
 
     Returns:
@@ -220,38 +227,38 @@ def _find_proof(parsed: Any, certificate: CertificateSeen, anchors: Anchors) -> 
     # The host's description is not trusted, so the key and the key usage are read from the DER content.
     if identity.key_id_of_public_key(parsed.public_key()) != certificate.key_id:
         return None, ()
-    if not _really_signs(parsed, certificate.kind):
+    if not _allows_signing(parsed, certificate.kind):
         return None, ()
 
     if is_signed_by(parsed, parsed.public_key()):
         return "the key itself has signed it", ()
     if certificate.kind == "certificate":
-        issuer_chain = anchors.chain_of(parsed)
+        issuer_chain = anchors.find_chain(parsed)
         if issuer_chain:
             return f"it chains to the trust anchor {issuer_chain.anchor}", issuer_chain.certificates
     return None, ()
 
 
-def _really_signs(parsed: Any, kind: str) -> bool:
+def _allows_signing(parsed: Any, kind: str) -> bool:
     """Return whether the extensions of a parsed certificate or CSR allow signing."""
     try:
         key_usage = parsed.extensions.get_extension_for_class(x509.KeyUsage).value
     except x509.ExtensionNotFound:
         if kind != "certificate":
             return False
-        facts = certificate_reading.read_tolerantly(_decode(parsed), kind)
+        facts = certificate_reading.read_tolerantly(_encode_certificate(parsed), kind)
         return not facts.is_for_efs
     return key_usage.digital_signature or key_usage.content_commitment or key_usage.key_cert_sign or key_usage.crl_sign
 
 
-def _load_or_none(certificate: CertificateSeen) -> Any:
+def _parse_certificate_or_csr(certificate: ObservedCertificate) -> Any:
     """Parse the DER content of a certificate or CSR, or return None if it is malformed."""
     if certificate.kind == "certificate":
-        return _load(x509.load_der_x509_certificate, certificate.der)
-    return _load(x509.load_der_x509_csr, certificate.der)
+        return _parse_or_none(x509.load_der_x509_certificate, certificate.der)
+    return _parse_or_none(x509.load_der_x509_csr, certificate.der)
 
 
-def _load(parse: Callable[[bytes], Any], der: bytes) -> Any:
+def _parse_or_none(parse: Callable[[bytes], Any], der: bytes) -> Any:
     """Return ``parse(der)``, or None if the content is malformed."""
     return _try_reading(lambda: parse(der), None)
 
@@ -272,7 +279,7 @@ def _load_anchor(der: bytes) -> tuple[x509.Certificate, str]:
     Raises:
         OptionError: The public key or the name cannot be read, so no chain could ever end at this anchor.
     """
-    certificate = _load(x509.load_der_x509_certificate, der)
+    certificate = _parse_or_none(x509.load_der_x509_certificate, der)
     name = None
     if certificate:
         name = _try_reading(lambda: _read_anchor_name(certificate), None)
@@ -287,7 +294,7 @@ def _read_anchor_name(certificate: x509.Certificate) -> str:
     return certificate.subject.rfc4514_string()
 
 
-def _decode(certificate: x509.Certificate) -> bytes:
+def _encode_certificate(certificate: x509.Certificate) -> bytes:
     """Return the DER encoding of a certificate."""
     return certificate.public_bytes(serialization.Encoding.DER)
 
@@ -297,12 +304,12 @@ def _encode_public_key(key: Any) -> bytes:
     return key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
 
 
-def _may_issue(certificate: x509.Certificate) -> bool:
+def _is_usable_ca(certificate: x509.Certificate) -> bool:
     """Return whether this is a CA certificate in which every field needed for chain building can be parsed."""
-    return bool(_try_reading(lambda: _is_authority(certificate), False))
+    return bool(_try_reading(lambda: _is_ca(certificate), False))
 
 
-def _is_authority(certificate: x509.Certificate) -> bool:
+def _is_ca(certificate: x509.Certificate) -> bool:
     """Return whether a certificate may issue others. The library raises an exception for a malformed field."""
     _encode_public_key(certificate.public_key())  # only to detect an unreadable key
     subject = certificate.subject

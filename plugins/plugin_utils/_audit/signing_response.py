@@ -20,18 +20,18 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import ResponseRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import Evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_log import DETAIL_LIMIT
 
 REASON = "archived, and evidence shows that it signs"
 #: The most pieces of evidence that a freeze stores in full.
-_KEPT = 3
+_MAX_FULL_EVIDENCE = 3
 #: The most pieces of evidence that a freeze lists.
-_NAMED = 100
+_MAX_LISTED_EVIDENCE = 100
 #: The most characters of encoded certificates in one piece of evidence. The key's holder can create a certificate that
 #: is too large for any vault object.
-_ROOM = 100_000
+_MAX_ATTACHMENT_LENGTH = 100_000
 #: Separates the ID, description and certificates of a piece of evidence in a stored freeze.
 _FIELD_SEPARATOR = ": "
 
@@ -52,7 +52,7 @@ class Response:
 
 
 def plan(
-    evidence_by_key: Mapping[str, Sequence[Evidence]], stored_by_key: Mapping[str, Sequence[str]], vault: VaultSeen
+    evidence_by_key: Mapping[str, Sequence[Evidence]], stored_by_key: Mapping[str, Sequence[str]], vault: ObservedVault
 ) -> Response:
     """Decide which archived keys to freeze and which alarms to raise, given the evidence that these keys sign.
 
@@ -62,11 +62,11 @@ def plan(
     response = Response()
     for key_id, evidence in evidence_by_key.items():
         proven = [piece for piece in evidence if piece.proof]
-        detail = _write_detail(proven, evidence)
+        detail = _build_alarm_detail(proven, evidence)
 
-        new_evidence = _list_not_held(key_id, proven, stored_by_key.get(key_id, ()))
+        new_evidence = _list_new_evidence(key_id, proven, stored_by_key.get(key_id, ()))
         if new_evidence:
-            response.freezes[key_id] = _shorten_pieces(key_id, new_evidence)
+            response.freezes[key_id] = _format_for_freeze(key_id, new_evidence)
 
         is_new_alarm = (key_id, detail) not in vault.alarms
         if is_new_alarm:
@@ -79,7 +79,7 @@ def plan(
     return response
 
 
-def _write_detail(proven: Sequence[Evidence], evidence: Sequence[Evidence]) -> str:
+def _build_alarm_detail(proven: Sequence[Evidence], evidence: Sequence[Evidence]) -> str:
     """Build an alarm's text: whether signing is proven, a digest of all evidence, and one example of the evidence."""
     if proven:
         verdict = "proven"
@@ -94,16 +94,16 @@ def _write_detail(proven: Sequence[Evidence], evidence: Sequence[Evidence]) -> s
     return detail[:DETAIL_LIMIT]
 
 
-def _list_not_held(key_id: str, proven: Sequence[Evidence], stored: Sequence[str]) -> list[Evidence]:
+def _list_new_evidence(key_id: str, proven: Sequence[Evidence], stored: Sequence[str]) -> list[Evidence]:
     """Return the verified evidence of signing that none of the key's existing freezes lists.
 
     Once agents have unfrozen a key, the same evidence therefore does not freeze it again, but new evidence does.
     """
     stored_ids = {text.split(_FIELD_SEPARATOR)[0] for text in stored}
-    return [piece for piece in _choose_first(key_id, proven) if _mark(key_id, piece) not in stored_ids]
+    return [piece for piece in _select_evidence(key_id, proven) if _identify_evidence(key_id, piece) not in stored_ids]
 
 
-def _choose_first(key_id: str, proven: Sequence[Evidence]) -> list[Evidence]:
+def _select_evidence(key_id: str, proven: Sequence[Evidence]) -> list[Evidence]:
     """Select as much evidence as a freeze can list, in an order that does not depend on where it was found.
 
     Self-signed evidence comes last, because the key's holder can create any amount of it.
@@ -112,19 +112,19 @@ def _choose_first(key_id: str, proven: Sequence[Evidence]) -> list[Evidence]:
     def rank(piece: Evidence) -> tuple[bool, str]:
         """Return the sort key for a piece of evidence."""
         is_self_signed = len(piece.attachments) == 1
-        return is_self_signed, _mark(key_id, piece)
+        return is_self_signed, _identify_evidence(key_id, piece)
 
-    return sorted(proven, key=rank)[:_NAMED]
+    return sorted(proven, key=rank)[:_MAX_LISTED_EVIDENCE]
 
 
-def _shorten_pieces(key_id: str, evidence: Sequence[Evidence]) -> list[str]:
+def _format_for_freeze(key_id: str, evidence: Sequence[Evidence]) -> list[str]:
     """Format evidence for storage in a freeze: the first few pieces in full for later review, the others by ID."""
-    texts = [_write_whole(key_id, piece) for piece in evidence[:_KEPT]]
-    texts += [_mark(key_id, piece) for piece in evidence[_KEPT:]]
+    texts = [_format_in_full(key_id, piece) for piece in evidence[:_MAX_FULL_EVIDENCE]]
+    texts += [_identify_evidence(key_id, piece) for piece in evidence[_MAX_FULL_EVIDENCE:]]
     return texts
 
 
-def _mark(key_id: str, piece: Evidence) -> str:
+def _identify_evidence(key_id: str, piece: Evidence) -> str:
     """Return a stable ID for verified evidence: the digest of its certificate or CSR, or its signing register path.
 
     The ID depends neither on where the certificate was found nor on its chain.
@@ -134,10 +134,10 @@ def _mark(key_id: str, piece: Evidence) -> str:
     return paths.signing_key(key_id)
 
 
-def _write_whole(key_id: str, piece: Evidence) -> str:
+def _format_in_full(key_id: str, piece: Evidence) -> str:
     """Format a piece of evidence as its ID, its description and, unless they are too large, its certificates."""
-    encoded = " ".join(canonical.encode(der) for der in piece.attachments)
-    fields = [_mark(key_id, piece), piece.describe()]
-    if 0 < len(encoded) <= _ROOM:
+    encoded = " ".join(canonical.encode_base64(der) for der in piece.attachments)
+    fields = [_identify_evidence(key_id, piece), piece.describe()]
+    if 0 < len(encoded) <= _MAX_ATTACHMENT_LENGTH:
         fields.append(encoded)
     return _FIELD_SEPARATOR.join(fields)

@@ -14,11 +14,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import fin
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
 
 #: The most failing probes that are reported for one host.
-_PROBES = 1000
+_MAX_FAILING_PROBES = 1000
 
 
 @dataclass(frozen=True)
-class Probed:
+class ProbeResults:
     """The results of probing one host's tokens.
 
     Attributes:
@@ -30,15 +30,15 @@ class Probed:
     problem: str | None = None
 
 
-def read_probes(result: Any) -> Probed:
+def read_probes(result: Any) -> ProbeResults:
     """Extract the failed security tests of PKCS#11 tokens from one host's untrusted result of hsm_info."""
     problem = gathered_facts.explain_failure(result)
     if problem:
-        return Probed(problem=problem)
+        return ProbeResults(problem=problem)
 
-    reader = host_rows.Reader(result)
+    reader = host_rows.RowReader(result)
     failing = []
-    for row in reader.each("results", dict):
+    for row in reader.read_rows("results", dict):
         for token in reader.list_dicts(row, "tokens"):
             for probe in reader.list_dicts(token, "probe"):
                 if probe.get("outcome") == "fails":
@@ -47,11 +47,11 @@ def read_probes(result: Any) -> Probed:
                     detail = host_rows.read_text(probe.get("detail")) or ""
                     failing.append((label, name, detail))
 
-    reader.cut += len(failing[_PROBES:])
-    return Probed(tuple(failing[:_PROBES]), reader.problem)
+    reader.excess_count += len(failing[_MAX_FAILING_PROBES:])
+    return ProbeResults(tuple(failing[:_MAX_FAILING_PROBES]), reader.problem)
 
 
-def find_unsound_tokens(
+def find_token_problems(
     results_by_host: Mapping[str, Any], already_reported: frozenset[str] = frozenset()
 ) -> Iterator[Finding]:
     """Yield findings for security properties that a token does not enforce, and for tokens that could not be tested.

@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Va
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import pag
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def find_unproven(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]) -> Iterator[Finding]:
+def find_unfinished_resharings(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]) -> Iterator[Finding]:
     """Yield a finding for each recovery group that has new shares while the archive records still name the old agents.
 
     Args:
@@ -45,7 +45,7 @@ def find_unproven(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]
             certificates[agent.agent_id] = agent.signing_certificate
 
     newest_by_group: dict[str, tuple[str, Handover]] = {}
-    for signer_id, handover in _list_made(vault, statement_paths, certificates):
+    for signer_id, handover in _read_resharing_statements(vault, statement_paths, certificates):
         group_name = handover.successor.name
         if group_name in newest_by_group:
             _signer_id, newest = newest_by_group[group_name]
@@ -57,23 +57,23 @@ def find_unproven(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]
         new_group = handover.successor
         if not isinstance(new_group, NewGroup):
             continue
-        pending = _find_waiting(vault, revisions_by_key, new_group, signer_id)
+        pending = _find_pending_archives(vault, revisions_by_key, new_group, signer_id)
         if not pending:
             continue
 
         key_count = len(_collect_key_ids(pending))
-        awaited = missing_steps.list_awaited(vault, new_group, signer_id, pending)
+        awaited = missing_steps.list_pending_agents(vault, new_group, signer_id, pending)
         detail = (
             f"{key_count} keys are being reshared to {new_group.threshold} of {len(new_group.agents)} agents, whose "
-            f"shares were created on {handover.created}; {missing_steps.describe_awaited(new_group, awaited)}"
+            f"shares were created on {handover.created}; {missing_steps.describe_pending_agents(new_group, awaited)}"
         )
         location = f"recovery group {group_name}"
-        yield Finding(finding_kinds.GROUP_UNPROVEN, place=location, detail=detail, subject=new_group.agent_id)
+        yield Finding(finding_kinds.GROUP_UNPROVEN, location=location, detail=detail, subject=new_group.agent_id)
 
 
-def _find_waiting(
+def _find_pending_archives(
     vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]], new_group: NewGroup, signer_id: str
-) -> set[Place]:
+) -> set[GroupRef]:
     """Return the key ID, revision and group name of each archive that has new shares but no record of the new group.
 
     The keys are identified from the shares. Comparing agents is not enough: some agents of the new group may have been
@@ -81,10 +81,10 @@ def _find_waiting(
     """
     affected_key_ids = set()
     for key_id, revisions in revisions_by_key.items():
-        if any(successions.is_concerned(group, "", new_group) for group in revisions[-1].groups):
+        if any(successions.is_affected(group, "", new_group) for group in revisions[-1].groups):
             affected_key_ids.add(key_id)
 
-    pending: set[Place] = set()
+    pending: set[GroupRef] = set()
     if affected_key_ids:  # The shares are large, so they are read only if the result depends on them.
         stored_handovers = handovers.walk_handovers(vault, paths.handover, new_group.prover_id, signer_id)
         for _path, _envelope, handover in stored_handovers:
@@ -93,19 +93,19 @@ def _find_waiting(
             for share in handover.shares:
                 if share.key_id not in affected_key_ids:
                     continue
-                if _is_waiting(revisions_by_key[share.key_id], share.record, new_group):
-                    pending.add(share.place)
+                if _is_resharing_pending(revisions_by_key[share.key_id], share.record, new_group):
+                    pending.add(share.group_ref)
 
     destroyed = destroyed_archives.find(vault, _collect_key_ids(pending))
     return {(key_id, number, group_name) for key_id, number, group_name in pending if key_id not in destroyed}
 
 
-def _collect_key_ids(references: set[Place]) -> set[str]:
+def _collect_key_ids(references: set[GroupRef]) -> set[str]:
     """Return the key IDs from triples of key ID, revision number and group name."""
     return {key_id for key_id, _number, _group_name in references}
 
 
-def _is_waiting(revisions: Sequence[Record], number: int, new_group: NewGroup) -> bool:
+def _is_resharing_pending(revisions: Sequence[Record], number: int, new_group: NewGroup) -> bool:
     """Return whether revision ``number`` exists, and no later revision assigns its sealed key to the new group."""
     sealed_keys = {revision.sealed_key for revision in revisions if revision.number == number}
     if not sealed_keys:
@@ -113,12 +113,12 @@ def _is_waiting(revisions: Sequence[Record], number: int, new_group: NewGroup) -
 
     for revision in revisions:
         is_later_revision = revision.number > number and revision.sealed_key in sealed_keys
-        if is_later_revision and any(new_group.is_group(group) for group in revision.groups):
+        if is_later_revision and any(new_group.matches_group(group) for group in revision.groups):
             return False
     return True
 
 
-def _list_made(
+def _read_resharing_statements(
     vault: Vault, statement_paths: list[str], certificates: dict[str, bytes]
 ) -> Iterator[tuple[str, Handover]]:
     """Yield the signer's ID and each verified statement in which an agent declares having created a new group's shares.
@@ -129,7 +129,7 @@ def _list_made(
     known_paths = (path for path in statement_paths if _get_signer_id(path) in certificates)
     for path, envelope in paging.read_each(vault, known_paths):
         signer_id = _get_signer_id(path)
-        for handover in Handover.list_verified([envelope], certificates[signer_id]):
+        for handover in Handover.iter_verified([envelope], certificates[signer_id]):
             if isinstance(handover.successor, NewGroup) and not handover.recipient_id:
                 yield signer_id, handover
 

@@ -25,7 +25,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, unproven_groups
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ReceiptSeen, VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+    Finding,
+    ObservedReceipt,
+    ObservedVault,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import LogReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
@@ -36,24 +40,24 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import pag
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The number of objects in one vault request.
-_NAMES = 5000
+_PATHS_PER_REQUEST = 5000
 #: The number of keys whose post-quantum layer is checked at once.
-_KEYS = 500
+_KEYS_PER_BATCH = 500
 #: The action of the events that the audit writes.
 ACTION = "audit"
 #: The length of a SHA-256 digest in hexadecimal.
-_DIGEST = 64
+_DIGEST_LENGTH = 64
 
 
 def read_vault(
     vault: Vault,
-    receipts: Iterable[ReceiptSeen],
+    receipts: Iterable[ObservedReceipt],
     expected_heads: Iterable[Head] = (),
     known_problems: Iterable[str] = (),
     signing_certificates: Iterable[bytes] = (),
     recovery_groups: Sequence[Mapping[str, Any]] = (),
     hosts: frozenset[str] = frozenset(),
-) -> VaultSeen:
+) -> ObservedVault:
     """Read the archive records, signing register and freezes for the audit, and verify the vault's objects and log.
 
     Args:
@@ -68,25 +72,25 @@ def read_vault(
     keys = [assessment.key for assessment in survey.keys.values()]
     revisions_by_key = {key.key_id: key.revisions for key in keys if key.revisions}
     frozen = {key.key_id: _explain_freeze(key.freeze) for key in keys if key.freeze}
-    incomplete = _list_incomplete(vault, keys)
+    incomplete = _list_incomplete_revisions(vault, keys)
 
-    findings = list(_find_damage(vault, survey, incomplete))
+    findings = list(_find_damaged_records(vault, survey, incomplete))
     findings += _find_orphans(vault, _collect_referenced_paths(keys))
-    findings += _find_strangers(vault)
-    findings += unproven_groups.find_unproven(vault, revisions_by_key)
-    registered, proven, created = _register(vault, revisions_by_key)
+    findings += _find_invalid_names(vault)
+    findings += unproven_groups.find_unfinished_resharings(vault, revisions_by_key)
+    registered, proven, created = _read_signing_register(vault, revisions_by_key)
 
-    heads = _list_heads(receipts)
+    heads = _list_receipt_heads(receipts)
     heads += expected_heads
     log = event_log.verify(vault, heads, list(signing_certificates))
-    log_findings, alarms = _judge_log(log, set(known_problems))
+    log_findings, alarms = _evaluate_log(log, set(known_problems))
 
-    ban_paths = _list_notes(vault, paths.ban(""), findings)
-    replacement_paths = _list_notes(vault, paths.REPLACED_KEYS, findings)
+    ban_paths = _list_paths_if_allowed(vault, paths.ban(""), findings)
+    replacement_paths = _list_paths_if_allowed(vault, paths.REPLACED_KEYS, findings)
     findings += log_findings
-    unlayered = _find_unlayered(vault, revisions_by_key)
+    unlayered = _find_keys_without_post_quantum_layer(vault, revisions_by_key)
 
-    return VaultSeen(
+    return ObservedVault(
         records=revisions_by_key,
         incomplete=frozenset((revision.key_id, revision.number) for revision in incomplete),
         registered=registered,
@@ -109,11 +113,11 @@ def _collect_referenced_paths(keys: Iterable[ArchivedKey]) -> set[str]:
     referenced: set[str] = set()
     for key in keys:
         for revision in key.revisions:
-            referenced.update(records.parts_of(revision))
+            referenced.update(records.list_object_paths(revision))
     return referenced
 
 
-def _list_notes(vault: Vault, prefix: str, findings: list[Finding]) -> frozenset[str]:
+def _list_paths_if_allowed(vault: Vault, prefix: str, findings: list[Finding]) -> frozenset[str]:
     """Return the vault paths below a prefix. If listing is forbidden, append a finding and return no paths."""
     try:
         return frozenset(paging.walk_paths(vault, prefix))
@@ -124,10 +128,12 @@ def _list_notes(vault: Vault, prefix: str, findings: list[Finding]) -> frozenset
 
 def _build_forbidden_finding(prefix: str) -> Finding:
     """Build the finding for a vault prefix that the audit's credential may not list."""
-    return _make_finding(finding_kinds.PLACE_NOT_AUDITED, prefix, "this credential may not list it; use the auditor's")
+    return _build_finding(finding_kinds.PLACE_NOT_AUDITED, prefix, "this credential may not list it; use the auditor's")
 
 
-def _find_unlayered(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]) -> dict[str, str] | None:
+def _find_keys_without_post_quantum_layer(
+    vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]
+) -> dict[str, str] | None:
     """Return, by key ID, a recovery group that can decrypt the archived key without a post-quantum key.
 
     If no share in the vault has post-quantum encryption, return None without reading further.
@@ -141,12 +147,12 @@ def _find_unlayered(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record
 
     unlayered: dict[str, str] = {}
     remaining = iter(revisions_by_key.items())
-    while batch := dict(islice(remaining, _KEYS)):
-        unlayered.update(coverage.find_open(batch))
+    while batch := dict(islice(remaining, _KEYS_PER_BATCH)):
+        unlayered.update(coverage.find_unprotected_keys(batch))
     return unlayered
 
 
-def _explain_freeze(freeze: freezes.Frozen) -> str:
+def _explain_freeze(freeze: freezes.FrozenKey) -> str:
     """Return the reason why a key's recovery is blocked, and name any revisions that are already unfrozen.
 
     A key counts as frozen until all revisions of its archive record are unfrozen, regardless of who wrote them.
@@ -157,7 +163,7 @@ def _explain_freeze(freeze: freezes.Frozen) -> str:
     return f"{freeze.reason} (unfrozen for revision {unfrozen} of its record only)"
 
 
-def _list_incomplete(vault: Vault, keys: Iterable[ArchivedKey]) -> list[Record]:
+def _list_incomplete_revisions(vault: Vault, keys: Iterable[ArchivedKey]) -> list[Record]:
     """Return the revisions of archive records whose sealed key or shares are missing from the vault.
 
     If the vault is an escrow deposit, only the shares of the deposit's own group are expected.
@@ -170,12 +176,12 @@ def _list_incomplete(vault: Vault, keys: Iterable[ArchivedKey]) -> list[Record]:
     incomplete = []
     for key in damaged_keys:
         for revision in key.revisions:
-            if records.parts_of(revision, deposited_group) & key.missing:
+            if records.list_object_paths(revision, deposited_group) & key.missing:
                 incomplete.append(revision)
     return incomplete
 
 
-def _find_damage(vault: Vault, survey: Survey, incomplete: Sequence[Record]) -> Iterator[Finding]:
+def _find_damaged_records(vault: Vault, survey: Survey, incomplete: Sequence[Record]) -> Iterator[Finding]:
     """Yield findings for archive records that are incomplete, invalid or unreachable."""
     still_needed = {}
     for revision in incomplete:
@@ -187,7 +193,7 @@ def _find_damage(vault: Vault, survey: Survey, incomplete: Sequence[Record]) -> 
     superseded = current_revisions.find_superseded(vault, still_needed)
     for revision in incomplete:
         if revision.key_id in still_needed and revision.number not in superseded[revision.key_id]:
-            yield _make_incomplete(revision)
+            yield _build_incomplete_finding(revision)
 
     for kind, problems in (
         (finding_kinds.RECORD_UNSOUND, survey.invalid),
@@ -195,12 +201,12 @@ def _find_damage(vault: Vault, survey: Survey, incomplete: Sequence[Record]) -> 
     ):
         for problem in problems:
             key_id = problem.path.split("/")[1]
-            yield _make_finding(kind, problem.path, problem.text, key_id)
+            yield _build_finding(kind, problem.path, problem.text, key_id)
 
 
-def _make_incomplete(record: Record) -> Finding:
+def _build_incomplete_finding(record: Record) -> Finding:
     """Build the finding for an archive record whose sealed key or shares are missing."""
-    return _make_finding(
+    return _build_finding(
         finding_kinds.ARCHIVE_INCOMPLETE,
         paths.record(record.key_id, record.number),
         f"its sealed key or some of its shares are missing or damaged; archived from {record.host}:{record.place}",
@@ -214,34 +220,34 @@ def _find_orphans(vault: Vault, referenced: set[str]) -> Iterator[Finding]:
         unreferenced = []
         try:
             for path in paging.walk_paths(vault, prefix):
-                if stored_shares.name_plainly(path) not in referenced:
+                if stored_shares.convert_to_plain_path(path) not in referenced:
                     unreferenced.append(path)
         except VaultForbidden:
             yield _build_forbidden_finding(prefix)
             continue
 
         # Destroyed objects remain in listings, but are not orphans.
-        for start in range(0, len(unreferenced), _NAMES):
-            existing = vault.exists(unreferenced[start : start + _NAMES])
+        for start in range(0, len(unreferenced), _PATHS_PER_REQUEST):
+            existing = vault.exists(unreferenced[start : start + _PATHS_PER_REQUEST])
             for path in sorted(existing):
-                yield _make_finding(finding_kinds.VAULT_ORPHAN, path, "no record refers to it")
+                yield _build_finding(finding_kinds.VAULT_ORPHAN, path, "no record refers to it")
 
 
-def _find_strangers(vault: Vault) -> Iterator[Finding]:
+def _find_invalid_names(vault: Vault) -> Iterator[Finding]:
     """Yield a finding for each vault object whose name the vault format does not allow."""
     detail = "this is not a valid name for a vault object; something else wrote it"
-    for prefix in paths.FOLDERS:
+    for prefix in paths.PREFIXES:
         if prefix == "events":
             continue  # Verifying the event log detects these.
         try:
-            for name in vault.strangers(f"{prefix}/"):
+            for name in vault.list_invalid_names(f"{prefix}/"):
                 escaped = name.encode("unicode_escape").decode("ascii")
-                yield _make_finding(finding_kinds.VAULT_SHADOWED, escaped[:200], detail)
+                yield _build_finding(finding_kinds.VAULT_SHADOWED, escaped[:200], detail)
         except VaultForbidden:
             continue
 
 
-def _register(
+def _read_signing_register(
     vault: Vault, revisions_by_key: dict[str, tuple[Record, ...]]
 ) -> tuple[frozenset[str], frozenset[str], dict[str, str]]:
     """Read the vault's register of signing keys.
@@ -260,10 +266,10 @@ def _register(
 
     created: dict[str, str] = {}
     key_ids = sorted(registered)
-    for start in range(0, len(key_ids), _NAMES):
-        entry_paths = [paths.signing_key(key_id) for key_id in key_ids[start : start + _NAMES]]
+    for start in range(0, len(key_ids), _PATHS_PER_REQUEST):
+        entry_paths = [paths.signing_key(key_id) for key_id in key_ids[start : start + _PATHS_PER_REQUEST]]
         for path, content in vault.read(entry_paths).items():
-            timestamp = _read_created(content)
+            timestamp = _read_creation_time(content)
             if timestamp:
                 created[path.split("/")[1]] = timestamp
 
@@ -272,7 +278,7 @@ def _register(
     return frozenset(registered), proven, created
 
 
-def _read_created(content: bytes) -> str:
+def _read_creation_time(content: bytes) -> str:
     """Return the creation time in an entry of the signing register, or an empty string if the entry is malformed."""
     try:
         entry = canonical.loads(content)
@@ -287,17 +293,17 @@ def _read_created(content: bytes) -> str:
     return created
 
 
-def _list_heads(receipts: Iterable[ReceiptSeen]) -> list[Head]:
+def _list_receipt_heads(receipts: Iterable[ObservedReceipt]) -> list[Head]:
     """Return the distinct event log heads (event number and digest) that the hosts' receipts contain, in order."""
     distinct = {(receipt.log_number, receipt.log_digest) for receipt in receipts}
     heads = []
     for number, digest in sorted(distinct):
-        if number > 0 and len(digest) == _DIGEST:
+        if number > 0 and len(digest) == _DIGEST_LENGTH:
             heads.append(Head(number, digest))
     return heads
 
 
-def _judge_log(report: LogReport, acknowledged: set[str]) -> tuple[list[Finding], frozenset[tuple[str, str]]]:
+def _evaluate_log(report: LogReport, acknowledged: set[str]) -> tuple[list[Finding], frozenset[tuple[str, str]]]:
     """Convert the result of verifying the event log to findings, except for problems that the operator acknowledged.
 
     Returns:
@@ -310,7 +316,7 @@ def _judge_log(report: LogReport, acknowledged: set[str]) -> tuple[list[Finding]
         kind = finding_kinds.LOG_WENT_BACK if problem.kind == "cut_off" else finding_kinds.LOG_UNSOUND
         path = paths.event(problem.number) if problem.number else "events/"
         identifier = problem.mark or problem.text
-        findings.append(Finding(kind, place=path, detail=problem.text, subject=f"{problem.kind} {identifier}"))
+        findings.append(Finding(kind, location=path, detail=problem.text, subject=f"{problem.kind} {identifier}"))
 
     alarms = set()
     for event in report.events:
@@ -320,6 +326,6 @@ def _judge_log(report: LogReport, acknowledged: set[str]) -> tuple[list[Finding]
     return findings, frozenset(alarms)
 
 
-def _make_finding(kind: finding_kinds.Kind, path: str, detail: str, key_id: str = "") -> Finding:
+def _build_finding(kind: finding_kinds.Kind, path: str, detail: str, key_id: str = "") -> Finding:
     """Build a finding about a path in the vault."""
-    return Finding(kind, place=path, key_id=key_id, detail=detail)
+    return Finding(kind, location=path, key_id=key_id, detail=detail)

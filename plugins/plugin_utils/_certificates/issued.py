@@ -28,67 +28,67 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
     FormatError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content, list_alt_names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import Content, alternatives_of
 
 try:
     from cryptography import x509
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-_CLOCKS = datetime.timedelta(minutes=5)
+_CLOCK_SKEW = datetime.timedelta(minutes=5)
 
 
 @dataclass(frozen=True)
-class Issued:
+class IssuedCertificate:
     """A certificate and its chain.
 
     Attributes:
         facts: The parsed facts of the certificate.
-        shown: The certificate as ``private_key_info`` describes it to users.
-        loaded: The certificate, followed by its chain.
-        unused: The subjects of other certificates in the same reply that are not part of the chain.
+        description: The certificate as ``private_key_info`` describes it to users.
+        chain: The certificate, followed by its chain.
+        unused_subjects: The subjects of other certificates in the same reply that are not part of the chain.
     """
 
     facts: CertificateFacts
-    shown: CertificateDescription
-    loaded: tuple[x509.Certificate, ...] = field(repr=False)
-    unused: str = ""
+    description: CertificateDescription
+    chain: tuple[x509.Certificate, ...] = field(repr=False)
+    unused_subjects: str = ""
 
     @property
     def pem(self) -> str:
         """The certificate and its chain as PEM."""
-        return "".join(certificate.public_bytes(serialization.Encoding.PEM).decode() for certificate in self.loaded)
+        return "".join(certificate.public_bytes(serialization.Encoding.PEM).decode() for certificate in self.chain)
 
     @property
     def names(self) -> tuple[str, tuple[str, ...]]:
         """The certificate's subject and subject alternative names."""
-        return self.loaded[0].subject.rfc4514_string(), alternatives_of(self.loaded[0])
+        return self.chain[0].subject.rfc4514_string(), list_alt_names(self.chain[0])
 
     @property
     def validity(self) -> tuple[datetime.datetime, datetime.datetime]:
         """The start and end of the validity period. ``check_moment`` refuses a certificate that lacks either."""
-        begin = times.parse(self.shown["not_before"] or "")
-        end = times.parse(self.shown["not_after"] or "")
+        begin = times.parse(self.description["not_before"] or "")
+        end = times.parse(self.description["not_after"] or "")
         return begin, end
 
-    def check_moment(self) -> None:
+    def require_currently_valid(self) -> None:
         """Raise CertificateRefused unless the certificate is currently valid, allowing for clock skew at its start."""
-        begin = self.shown["not_before"]
-        end = self.shown["not_after"]
-        if not begin or not end or not times.parse(begin) - _CLOCKS <= times.now() < times.parse(end):
+        begin = self.description["not_before"]
+        end = self.description["not_after"]
+        if not begin or not end or not times.parse(begin) - _CLOCK_SKEW <= times.now() < times.parse(end):
             raise CertificateRefused(f"it is not currently valid (valid from {begin} to {end})")
 
-    def ends_within(self, period: datetime.timedelta) -> bool:
+    def expires_within(self, period: datetime.timedelta) -> bool:
         """Return whether the certificate expires within the period and is in the last third of its lifetime.
 
         Without the second condition, a short-lived certificate would be replaced on every run.
@@ -98,11 +98,11 @@ class Issued:
 
 
 @dataclass(frozen=True)
-class Terms:
+class Requirements:
     """The requirements against which a certificate is validated.
 
     Attributes:
-        asked: The content of the CSR.
+        requested: The content of the CSR.
         usage: The key's usage. Without one, steps 3, 4 and 7 do not apply.
         policy: The option ``policy`` as the user wrote it, or None.
         issued_by: The issuer's certificate in PEM, or None if it is unknown.
@@ -111,7 +111,7 @@ class Terms:
         days: The validity period that was requested, if any.
     """
 
-    asked: Content
+    requested: Content
     usage: str | None
     policy: object = None
     issued_by: str | None = None
@@ -120,12 +120,12 @@ class Terms:
     days: int | None = None
 
     @property
-    def bits(self) -> tuple[str, ...]:
+    def effective_allowed_bits(self) -> tuple[str, ...]:
         """The key usage bits that the certificate may have."""
-        return self.allowed_bits or self.asked.key_usage
+        return self.allowed_bits or self.requested.key_usage
 
 
-def read(pem: str, key_id: str | None = None) -> Issued:
+def read(pem: str, key_id: str | None = None) -> IssuedCertificate:
     """Parse a certificate and its chain. With ``key_id``, select that key's certification path from a CA's reply.
 
     Raises:
@@ -140,40 +140,40 @@ def read(pem: str, key_id: str | None = None) -> Issued:
         chain = ca_replies.build_path(parts, key_id) if key_id else parts
         certificates = tuple(x509.load_der_x509_certificate(part.der) for part in chain)
         description = describe.describe_certificate(chain[0])
-        return Issued(chain[0], description, certificates, ca_replies.name_unused(parts, chain))
+        return IssuedCertificate(chain[0], description, certificates, ca_replies.format_unused_subjects(parts, chain))
     except (FormatError, ValueError, UnsupportedAlgorithm) as error:
         raise CertificateRefused(f"it is not a readable certificate: {error}") from error
 
 
-def validate(certificate: Issued, terms: Terms, path: str) -> list[str]:
+def validate(certificate: IssuedCertificate, terms: Requirements, path: str) -> list[str]:
     """Validate a new certificate against its CSR and the policy, and return warnings that name its ``path``.
 
     Raises:
         CertificateRefused, PolicyRefused: One of the numbered checks in the module's docstring failed.
     """
     facts = certificate.facts
-    requested = terms.asked
+    requested = terms.requested
     if facts.key_id != requested.key_id:  # 1
         raise CertificateRefused(f"it is the certificate of another key ({facts.key_id[:16]}...)")
-    certificate.check_moment()  # 2
+    certificate.require_currently_valid()  # 2
 
-    _require_purposes(facts, requested)  # 4
+    _require_requested_purposes(facts, requested)  # 4
     excess_usages = []
     if terms.usage:
-        excess_usages = _check_usages(facts, terms, terms.usage)  # 3, 4
-    if certificate.shown["ca"] and not requested.certificate_authority:  # 5
+        excess_usages = _check_excess_usages(facts, terms, terms.usage)  # 3, 4
+    if certificate.description["ca"] and not requested.certificate_authority:  # 5
         raise CertificateRefused("it is a CA certificate, which was not requested")
-    _judge_signatures(certificate, terms.issued_by)  # 6
+    _verify_signatures(certificate, terms.issued_by)  # 6
 
     differences = list(excess_usages)
-    differences.extend(_list_changed(certificate, requested))
-    differences.extend(_list_changed_limits(certificate, terms, bool(excess_usages)))
+    differences.extend(_list_content_differences(certificate, requested))
+    differences.extend(_list_constraint_differences(certificate, terms, bool(excess_usages)))
     warnings = []
     if differences:
         warnings.append(f"{path}: the certificate differs from the CSR: {'; '.join(differences)}")
-    if certificate.unused:
+    if certificate.unused_subjects:
         warnings.append(
-            f"{path}: ignored certificates in the reply that are not part of its chain: {certificate.unused}"
+            f"{path}: ignored certificates in the reply that are not part of its chain: {certificate.unused_subjects}"
         )
 
     if terms.usage:
@@ -182,7 +182,7 @@ def validate(certificate: Issued, terms: Terms, path: str) -> list[str]:
     return warnings
 
 
-def _require_purposes(facts: CertificateFacts, requested: Content) -> None:
+def _require_requested_purposes(facts: CertificateFacts, requested: Content) -> None:
     """Raise CertificateRefused if the certificate has extended key usages, but lacks one that the CSR requests."""
     granted = facts.extended_key_usage
     if not granted:
@@ -190,45 +190,50 @@ def _require_purposes(facts: CertificateFacts, requested: Content) -> None:
     lacking = [oid for oid in requested.purposes if oid not in granted]
     if lacking:
         raise CertificateRefused(
-            f"it is for {_name_purposes(granted)}, and lacks the requested {_name_purposes(lacking)}"
+            f"it is for {_format_purposes(granted)}, and lacks the requested {_format_purposes(lacking)}"
         )
 
 
-def _name_purposes(oids: Iterable[str]) -> str:
+def _format_purposes(oids: Iterable[str]) -> str:
     """Return the names of these extended key usages, separated by commas."""
-    return ", ".join(usages.name_extended_key_usage(oid) for oid in oids)
+    return ", ".join(usages.format_extended_key_usage(oid) for oid in oids)
 
 
-def _check_usages(facts: CertificateFacts, terms: Terms, usage: str) -> list[str]:
+def _check_excess_usages(facts: CertificateFacts, terms: Requirements, usage: str) -> list[str]:
     """Raise CertificateRefused if the certificate's key usage or extended key usage allows too much.
 
-    With ``Terms.may_exceed``, return the reason instead, unless the certificate has none of the allowed key usage bits.
+    With ``Requirements.may_exceed``, return the reason instead, unless the certificate has none of the allowed key
+    usage bits.
     """
     try:
-        _judge_key_usage(facts, terms.bits, usage)
-        _judge_purposes(facts, terms.asked, usage)
+        _validate_key_usage(facts, terms.effective_allowed_bits, usage)
+        _validate_extended_key_usage(facts, terms.requested, usage)
     except CertificateRefused as error:
         if not terms.may_exceed:
             raise
-        if terms.bits and facts.key_usage and set(terms.bits).isdisjoint(facts.key_usage):
+        if (
+            terms.effective_allowed_bits
+            and facts.key_usage
+            and set(terms.effective_allowed_bits).isdisjoint(facts.key_usage)
+        ):
             raise
         return [str(error)]
     return []
 
 
-def _check_policy(policy: object, path: str, usage: str, certificate: Issued) -> list[str]:
+def _check_policy(policy: object, path: str, usage: str, certificate: IssuedCertificate) -> list[str]:
     """Raise PolicyRefused if the policy forbids the certificate, and otherwise return the policy's warnings."""
     if policy is None:
         return []
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
         policy_enforcement,
-        policy_judge,
+        policy_evaluation,
         policy_loading,
     )
 
     begin, end = certificate.validity
-    violations = policy_judge.judge_certificate(
+    violations = policy_evaluation.evaluate_certificate(
         policy_loading.load_policy(policy),
         usage,
         not_before=begin,
@@ -239,7 +244,7 @@ def _check_policy(policy: object, path: str, usage: str, certificate: Issued) ->
     return policy_enforcement.refuse_violations((path, violation) for violation in violations)
 
 
-def _judge_key_usage(facts: CertificateFacts, allowed_bits: tuple[str, ...], usage: str) -> None:
+def _validate_key_usage(facts: CertificateFacts, allowed_bits: tuple[str, ...], usage: str) -> None:
     """Raise CertificateRefused if the certificate has no key usage extension, or a bit that is not allowed.
 
     A TLS certificate may have the usual TLS bits, and the EFS certificate of a nonsigning key may lack the extension.
@@ -261,31 +266,31 @@ def _judge_key_usage(facts: CertificateFacts, allowed_bits: tuple[str, ...], usa
     )
 
 
-def _judge_purposes(facts: CertificateFacts, requested: Content, usage: str) -> None:
+def _validate_extended_key_usage(facts: CertificateFacts, requested: Content, usage: str) -> None:
     """Raise CertificateRefused if the extended key usage exceeds the key's usage, or was requested and is missing."""
     if usage in usages.NONSIGNING:
-        surplus = usages.list_beyond_encryption(facts.key_usage, facts.extended_key_usage)
+        surplus = usages.list_non_encryption_purposes(facts.key_usage, facts.extended_key_usage)
     else:
         allowed = [usages.EXTENDED_KEY_USAGES[name] for name in usages.ALLOWED_EXTENDED_KEY_USAGES[usage]]
         # An OID that this collection has no name for is allowed only if it was requested.
-        allowed.extend(oid for oid in requested.purposes if usages.is_own(oid))
+        allowed.extend(oid for oid in requested.purposes if usages.is_custom_oid(oid))
         granted = facts.extended_key_usage or ()
         surplus = tuple(oid for oid in granted if oid not in allowed)
     if surplus:
-        raise CertificateRefused(f"it is for {_name_purposes(surplus)}, which the usage {usage} does not allow")
+        raise CertificateRefused(f"it is for {_format_purposes(surplus)}, which the usage {usage} does not allow")
 
     if requested.purposes and not facts.extended_key_usage:
-        names = _name_purposes(requested.purposes)
+        names = _format_purposes(requested.purposes)
         raise CertificateRefused(
             f"it has no extended key usage, so it is valid for any purpose instead of only {names}"
         )
 
 
-def _judge_signatures(certificate: Issued, issued_by: str | None) -> None:
+def _verify_signatures(certificate: IssuedCertificate, issued_by: str | None) -> None:
     """Verify the certificate's signature against its issuer, if that is known, and each signature within its chain."""
-    chain = certificate.loaded
+    chain = certificate.chain
     if issued_by is not None:
-        issuer = read(issued_by).loaded[0]
+        issuer = read(issued_by).chain[0]
         _require_signed_by(chain[0], issuer)
     for subject, issuer in zip(chain, chain[1:]):
         _require_signed_by(subject, issuer)
@@ -294,51 +299,53 @@ def _judge_signatures(certificate: Issued, issued_by: str | None) -> None:
 def _require_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> None:
     """Raise CertificateRefused unless the certificate names this issuer and has its signature."""
     if certificate.issuer != issuer.subject or not is_signed_by(certificate, issuer.public_key()):
-        subject_name = describe.make_printable(certificate.subject.rfc4514_string())
-        issuer_name = describe.make_printable(issuer.subject.rfc4514_string())
+        subject_name = describe.escape_for_display(certificate.subject.rfc4514_string())
+        issuer_name = describe.escape_for_display(issuer.subject.rfc4514_string())
         raise CertificateRefused(f"the certificate of {subject_name} is not signed by {issuer_name}, its issuer")
 
 
-def _list_changed(certificate: Issued, requested: Content) -> list[str]:
+def _list_content_differences(certificate: IssuedCertificate, requested: Content) -> list[str]:
     """Describe how the certificate's subject, alternative names and custom extensions differ from the CSR."""
     changes = []
     subject, alternative_names = certificate.names
     requested_subject = requested.subject.rfc4514_string()
     if subject != requested_subject:
-        changes.append(f"the subject is {describe.make_printable(subject)!r} instead of {requested_subject!r}")
+        changes.append(f"the subject is {describe.escape_for_display(subject)!r} instead of {requested_subject!r}")
 
-    omitted_names = set(requested.alternatives) - set(alternative_names)
-    added_names = set(alternative_names) - set(requested.alternatives)
+    omitted_names = set(requested.alt_names) - set(alternative_names)
+    added_names = set(alternative_names) - set(requested.alt_names)
     for verb, names in (("left out", omitted_names), ("added", added_names)):
         if names:
-            changes.append(f"{verb} {describe.make_printable(', '.join(sorted(names)))}")
+            changes.append(f"{verb} {describe.escape_for_display(', '.join(sorted(names)))}")
 
     values = certificate_parts.read(certificate.facts.der, tolerant=True).extensions or {}
-    for extension in requested.further:
+    for extension in requested.other_extensions:
         if values.get(extension.oid, b"").hex() != extension.value:
             verb = "changed" if extension.oid in values else "left out"
             changes.append(f"{verb} the extension {extension.oid}")
     return changes
 
 
-def _list_changed_limits(certificate: Issued, terms: Terms, usages_are_reported: bool) -> Iterator[str]:
+def _list_constraint_differences(
+    certificate: IssuedCertificate, terms: Requirements, usages_are_reported: bool
+) -> Iterator[str]:
     """Describe how the certificate's usages, CA flag and validity period differ from what was requested.
 
     Whatever the CSR does not specify is the CA's choice, and is not a difference.
     """
     facts = certificate.facts
-    csr = terms.asked
+    csr = terms.requested
     if not usages_are_reported:
         for requested, granted in ((csr.key_usage, facts.key_usage), (csr.purposes, facts.extended_key_usage)):
             if requested and granted and set(requested) != set(granted):
-                yield f"it allows {_name_purposes(granted)} instead of {_name_purposes(requested)}"
+                yield f"it allows {_format_purposes(granted)} instead of {_format_purposes(requested)}"
     if "keyCertSign" in csr.key_usage and csr.certificate_authority and not facts.is_authority:
         yield "it is not a CA certificate"
 
-    critical = {extension.oid.dotted_string: extension.critical for extension in certificate.loaded[0].extensions}
+    critical = {extension.oid.dotted_string: extension.critical for extension in certificate.chain[0].extensions}
     if csr.is_for_time_stamps and critical.get(x509.ExtendedKeyUsage.oid.dotted_string) is False:
         yield "its extended key usage is not critical, which timeStamping requires"
 
     begin, end = certificate.validity
-    if terms.days and (end - begin + _CLOCKS).days < terms.days:
-        yield f"it expires at {certificate.shown['not_after']}, earlier than the requested {terms.days} days"
+    if terms.days and (end - begin + _CLOCK_SKEW).days < terms.days:
+        yield f"it expires at {certificate.description['not_after']}, earlier than the requested {terms.days} days"

@@ -20,23 +20,26 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ACME, REQUESTED_BY_SIGNER
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ACME, SIGNING_CSR_CONTENT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 
-_REVOCATION = ("records", "crl_days", "crl_url", "ca_issuers_url", "ocsp_url")
+_REVOCATION_SETTINGS = ("records", "crl_days", "crl_url", "ca_issuers_url", "ocsp_url")
 #: By kind, the required and the optional settings. The value of ``tasks`` is a path instead.
-_MEMBERS: dict[str, tuple[set[str], set[str]]] = {
+_SETTINGS_BY_KIND: dict[str, tuple[set[str], set[str]]] = {
     "acme": ({"directory", "account_key"}, set(ACME["acme"]["options"]) - {"directory", "account_key"}),
     "pki": ({"role"}, {"mount", "days", "vault"}),
-    "authority": ({"key", "certificate"}, {"key_passphrase", "key_pin", "days", "host", "extensions", *_REVOCATION}),
+    "authority": (
+        {"key", "certificate"},
+        {"key_passphrase", "key_pin", "days", "host", "extensions", *_REVOCATION_SETTINGS},
+    ),
     "tasks": (set(), set()),
 }
-_SECRETS = ("key_passphrase", "key_pin")
+_SECRET_SETTINGS = ("key_passphrase", "key_pin")
 #: Not every token can rotate a key, so certificates of keys on tokens are renewed.
 _RENEW_DAYS = 30
 #: The suboptions of an item's ``request`` that key_certificate consumes.
-_ASKED = ("path", *REQUESTED_BY_SIGNER)
+_CSR_OPTIONS = ("path", *SIGNING_CSR_CONTENT)
 
 
 class IssuerGroup(TypedDict):
@@ -48,14 +51,14 @@ class IssuerGroup(TypedDict):
     certificates: list[dict[str, Any]]
 
 
-def issuer_of(item: Mapping[str, Any], default: object) -> dict[str, Any] | None:
+def get_issuer(item: Mapping[str, Any], default: object) -> dict[str, Any] | None:
     """Return a declared key's own issuer or the default one, or None if this collection does not certify the key.
 
     Raises:
         OptionError: The issuer is invalid, or the key has its own issuer but no CSR.
     """
     if not (default is None or default is False or isinstance(default, Mapping)):
-        raise OptionError(f"keyops_issuer: it must be a dictionary with one of {', '.join(_MEMBERS)}")
+        raise OptionError(f"keyops_issuer: it must be a dictionary with one of {', '.join(_SETTINGS_BY_KIND)}")
     declared = item.get("issuer", default)
     if item.get("state", "present") == "absent" or not declared:
         return None
@@ -64,7 +67,7 @@ def issuer_of(item: Mapping[str, Any], default: object) -> dict[str, Any] | None
             raise OptionError(f"issuer: {item.get('key')} has no request.path, so there is no CSR to sign")
         return None
 
-    issuer = check(declared, str(item.get("key")))
+    issuer = validate_issuer(declared, str(item.get("key")))
     if "tasks" in issuer:
         return issuer
     csr_options = {**item, **item["request"]}
@@ -73,17 +76,17 @@ def issuer_of(item: Mapping[str, Any], default: object) -> dict[str, Any] | None
     return issuer
 
 
-def check(issuer: object, key: str) -> dict[str, Any]:
+def validate_issuer(issuer: object, key: str) -> dict[str, Any]:
     """Return a copy of a key's issuer, or raise OptionError unless it has one kind and the settings of that kind."""
-    if not isinstance(issuer, Mapping) or len(issuer) != 1 or next(iter(issuer)) not in _MEMBERS:
-        raise OptionError(f"issuer: for {key}: it must have exactly one of {', '.join(_MEMBERS)}")
+    if not isinstance(issuer, Mapping) or len(issuer) != 1 or next(iter(issuer)) not in _SETTINGS_BY_KIND:
+        raise OptionError(f"issuer: for {key}: it must have exactly one of {', '.join(_SETTINGS_BY_KIND)}")
     kind, settings = split_issuer(issuer)
     if kind == "tasks":
         if not isinstance(settings, str) or not settings.startswith("/"):
             raise OptionError(f"issuer.tasks: for {key}: it must be the absolute path of a task file on the controller")
         return dict(issuer)
 
-    required, optional = _MEMBERS[kind]
+    required, optional = _SETTINGS_BY_KIND[kind]
     if not isinstance(settings, Mapping) or not required <= set(settings) <= required | optional:
         raise OptionError(
             f"issuer.{kind}: for {key}: it needs {', '.join(sorted(required))}, and may have "
@@ -102,7 +105,7 @@ def split_issuer(issuer: Mapping[str, Any]) -> tuple[str, Any]:
     return kind, settings
 
 
-def certificate_of(item: Mapping[str, Any]) -> str:
+def get_certificate_path(item: Mapping[str, Any]) -> str:
     """Return the certificate path of a declared key that has a CSR. The default for ``mail.csr`` is ``mail.pem``.
 
     Raises:
@@ -142,7 +145,7 @@ def identify(issuer: Mapping[str, Any]) -> str:
         return ""
 
 
-def needs_tasks(issuer: Mapping[str, Any]) -> bool:
+def needs_separate_tasks(issuer: Mapping[str, Any]) -> bool:
     """Return whether only separate Ansible tasks can reach the issuer: the user's, or one on a CA's host or token."""
     kind, settings = split_issuer(issuer)
     if kind == "authority":
@@ -150,7 +153,7 @@ def needs_tasks(issuer: Mapping[str, Any]) -> bool:
     return kind == "tasks" or "dns_tasks" in settings
 
 
-def list_remarks(issuer: Mapping[str, Any], hosts: Collection[str]) -> list[str]:
+def list_warnings(issuer: Mapping[str, Any], hosts: Collection[str]) -> list[str]:
     """Return warnings about a CA whose host name or certificate path may be mistyped."""
     settings = issuer.get("authority", {})
     if "host" in settings and hosts and settings["host"] not in (*hosts, "localhost"):
@@ -160,7 +163,7 @@ def list_remarks(issuer: Mapping[str, Any], hosts: Collection[str]) -> list[str]
     return []
 
 
-def name_batch(issuer: Mapping[str, Any], scope: str) -> str:
+def compute_batch_id(issuer: Mapping[str, Any], scope: str) -> str:
     """Return an ID that is equal for all CSRs that one call of a CA can sign, or "" for other kinds of issuers.
 
     Args:
@@ -168,12 +171,12 @@ def name_batch(issuer: Mapping[str, Any], scope: str) -> str:
     """
     if "authority" not in issuer:
         return ""
-    public_settings = {name: str(value) for name, value in issuer["authority"].items() if name not in _SECRETS}
+    public_settings = {name: str(value) for name, value in issuer["authority"].items() if name not in _SECRET_SETTINGS}
     public_settings["key"] = public_settings["key"].partition("?")[0]  # a PIN may follow
     return canonical.hash_bytes(json.dumps([scope, public_settings], sort_keys=True).encode())
 
 
-def _pick_days(settings: object) -> dict[str, object]:
+def _get_days_option(settings: object) -> dict[str, object]:
     """Return the issuer's validity period as the option ``days``, or nothing if it sets none."""
     if isinstance(settings, Mapping) and settings.get("days"):
         return {"days": settings["days"]}
@@ -190,7 +193,7 @@ def describe_for_rotation(issuer: Mapping[str, Any]) -> dict[str, Any]:
     return options
 
 
-def sort_by_issuer(keys: Iterable[DeclaredKey], default: object, passphrases: bool = False) -> list[IssuerGroup]:
+def group_by_issuer(keys: Iterable[DeclaredKey], default: object, passphrases: bool = False) -> list[IssuerGroup]:
     """Group the declared keys by issuer, as items for key_certificate. Keys without an issuer are skipped.
 
     Args:
@@ -198,11 +201,11 @@ def sort_by_issuer(keys: Iterable[DeclaredKey], default: object, passphrases: bo
         passphrases: Whether the items include the keys' passphrases.
 
     Raises:
-        OptionError: See ``issuer_of`` and ``certificate_of``.
+        OptionError: See ``get_issuer`` and ``get_certificate_path``.
     """
     groups: list[IssuerGroup] = []
     for key in keys:
-        issuer = issuer_of(key, default)
+        issuer = get_issuer(key, default)
         if issuer is not None:
             group = _find_or_add_group(groups, issuer)
             group["certificates"].append(_build_certificate_item(key, passphrases))
@@ -211,7 +214,7 @@ def sort_by_issuer(keys: Iterable[DeclaredKey], default: object, passphrases: bo
         issuer_id = identify({group["kind"]: group["settings"]})
         for item in group["certificates"]:
             item["issuer_id"] = issuer_id
-            item.update(_pick_days(group["settings"]))
+            item.update(_get_days_option(group["settings"]))
     return groups
 
 
@@ -228,8 +231,8 @@ def _find_or_add_group(groups: list[IssuerGroup], issuer: Mapping[str, Any]) -> 
 
 def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str, Any]:
     """Convert a declared key to an item for key_certificate, without the options that depend on its issuer."""
-    csr_options = {name: value for name, value in key["request"].items() if name in _ASKED}
-    item: dict[str, Any] = {"key": key.get("key"), "certificate": certificate_of(key), **csr_options}
+    csr_options = {name: value for name, value in key["request"].items() if name in _CSR_OPTIONS}
+    item: dict[str, Any] = {"key": key.get("key"), "certificate": get_certificate_path(key), **csr_options}
     if key.get("usage"):
         item["usage"] = key["usage"]
     if is_token(str(key.get("key"))):
@@ -246,10 +249,10 @@ def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str
     return item
 
 
-def list_certificates(keys: Iterable[DeclaredKey], default: object) -> list[dict[str, Any]]:
+def list_certificate_items(keys: Iterable[DeclaredKey], default: object) -> list[dict[str, Any]]:
     """Convert the declared keys to key_certificate's option ``keys``, with passphrases and ordered by issuer."""
     items = []
-    for group in sort_by_issuer(keys, default, passphrases=True):
+    for group in group_by_issuer(keys, default, passphrases=True):
         for item in group["certificates"]:
             items.append({**item, "issuer": {group["kind"]: group["settings"]}})
     return items

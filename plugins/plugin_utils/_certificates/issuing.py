@@ -40,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 
 
 @dataclass(frozen=True)
-class Surroundings:
+class IssuerContext:
     """The parts of the task that an issuer needs.
 
     Attributes:
@@ -57,7 +57,7 @@ class Surroundings:
 
 
 @dataclass(frozen=True)
-class Reply:
+class IssuerReply:
     """An issuer's reply to one CSR: certificates as text, or an error."""
 
     issued: str = ""
@@ -66,12 +66,14 @@ class Reply:
     error_class: str = ""
 
 
-def submit(issuer: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings) -> list[Reply]:
+def submit(
+    issuer: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: IssuerContext
+) -> list[IssuerReply]:
     """Submit CSRs to an issuer, and return one reply for each. A failure of the issuer is reported in the replies."""
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # this process is about to hold the issuer's key
     kind, settings = issuers.split_issuer(issuer)
     try:
-        result = _ISSUERS[kind](settings, orders, context)
+        result = _ISSUE_FUNCTIONS_BY_KIND[kind](settings, orders, context)
     except HostFailed as error:
         result = error.result
     except KeyopsError as error:
@@ -88,13 +90,13 @@ def submit(issuer: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], co
         # If no ACME order was created, the rows are those of acme_order, which have no such member.
         issued = row.get("issued")
         if issued:
-            replies.append(Reply(issued, row.get("issued_by")))
+            replies.append(IssuerReply(issued, row.get("issued_by")))
         else:
-            replies.append(Reply(error=row["error"], error_class=error_class))
+            replies.append(IssuerReply(error=row["error"], error_class=error_class))
     return replies
 
 
-def _validate(spec: ArgumentSpec, options: dict[str, Any], context: Surroundings) -> dict[str, Any]:
+def _validate_options(spec: ArgumentSpec, options: dict[str, Any], context: IssuerContext) -> dict[str, Any]:
     """Validate an issuer's options against its module's argument spec, and return them with the defaults."""
     try:
         params, warnings = validation.read(spec, options)
@@ -104,8 +106,8 @@ def _validate(spec: ArgumentSpec, options: dict[str, Any], context: Surroundings
     return params
 
 
-def _sign_with_file(
-    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings
+def _sign_with_file_ca(
+    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: IssuerContext
 ) -> TaskResult:
     """Sign the CSRs with a CA whose key is in a file on the controller."""
     # Not at the top: it costs about 35 ms, and a run with nothing to sign does not need it.
@@ -113,7 +115,7 @@ def _sign_with_file(
 
     csrs = [order["request"] for order in orders]
     options = {**settings, "requests": csrs, "on_refusal": "skip"}
-    params = cast(SigningOptions, _validate(_options.SIGNING_CA, options, context))
+    params = cast(SigningOptions, _validate_options(_options.SIGNING_CA, options, context))
     if params["certificate"]:
         params["certificate"] = os.path.join(context.playbook_dir, params["certificate"])
     if params["records"]:
@@ -122,11 +124,14 @@ def _sign_with_file(
     outcome = run_flow(signed_certificates.run, HostTask(params))
     if isinstance(outcome, FlowResult):
         return {"results": outcome.results, "warnings": outcome.warnings}
-    return {**outcome, "msg": f"the CA with the key {_masking.show(params['key'])} cannot sign: {outcome['msg']}"}
+    return {
+        **outcome,
+        "msg": f"the CA with the key {_masking.quote_value(params['key'])} cannot sign: {outcome['msg']}",
+    }
 
 
-def _sign_with_engine(
-    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings
+def _sign_with_pki_engine(
+    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: IssuerContext
 ) -> TaskResult:
     """Have the CSRs signed by the PKI engine of the issuer's own vault server, or else of the task's."""
     # Not at the top: these need the optional library hvac.
@@ -137,7 +142,7 @@ def _sign_with_engine(
     )
 
     csrs = [order["request"] for order in orders]
-    validated = _validate(_options.PKI_ENGINE, {**settings, "requests": csrs}, context)
+    validated = _validate_options(_options.PKI_ENGINE, {**settings, "requests": csrs}, context)
     params = cast(EngineOptions, validated)
     issuer_vault = validated["vault"]
     if issuer_vault is None and hasattr(context.vault, "server"):
@@ -148,7 +153,7 @@ def _sign_with_engine(
             "issuer"
         )
 
-    _mistaken_secrets.refuse_in_header("issuer.pki.vault.token", issuer_vault["token"])
+    _mistaken_secrets.check_header_secret("issuer.pki.vault.token", issuer_vault["token"])
     server_options = read_server_options(issuer_vault, os.environ)
     with contextlib.closing(Server(server_options)) as server:
         result = pki_engine.sign(server, params)
@@ -157,14 +162,14 @@ def _sign_with_engine(
 
 
 def _order_by_acme(
-    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: Surroundings
+    settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: IssuerContext
 ) -> TaskResult:
     """Obtain certificates by ACME, and publish the HTTP-01 challenges in the host's webroot meanwhile."""
     # Not at the top: it costs about 90 ms, and needs the optional library acme.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_steps
 
-    acme: AcmeSettings = _validate(_options.ACME, {"acme": dict(settings)}, context)["acme"]
-    order_result = acme_steps.place_orders(acme, orders)
+    acme: AcmeSettings = _validate_options(_options.ACME, {"acme": dict(settings)}, context)["acme"]
+    order_result = acme_steps.create_orders(acme, orders)
     if not order_result["changed"]:
         return order_result
 
@@ -174,7 +179,7 @@ def _order_by_acme(
         for challenge in row["challenges"]:
             challenges[challenge["name"]] = challenge["value"]
 
-    # An issuer with dns_tasks instead of a webroot is not called here (issuers.needs_tasks).
+    # An issuer with dns_tasks instead of a webroot is not called here (issuers.needs_separate_tasks).
     relay = ChallengeRequest(webroot=acme["webroot"] or "", challenges=challenges)
     try:
         if challenges:
@@ -182,10 +187,10 @@ def _order_by_acme(
         return acme_steps.complete_orders(acme, rows)
     finally:
         if challenges:
-            _withdraw(relay, context)
+            _withdraw_challenges(relay, context)
 
 
-def _withdraw(relay: ChallengeRequest, context: Surroundings) -> None:
+def _withdraw_challenges(relay: ChallengeRequest, context: IssuerContext) -> None:
     """Remove the ACME challenge files from the host, and only warn if that fails.
 
     A leftover file is harmless, whereas an error would lose the certificates that were issued.
@@ -196,4 +201,4 @@ def _withdraw(relay: ChallengeRequest, context: Surroundings) -> None:
         context.warnings.append(f"ACME challenges are still published; remove them: {error}")
 
 
-_ISSUERS = {"authority": _sign_with_file, "pki": _sign_with_engine, "acme": _order_by_acme}
+_ISSUE_FUNCTIONS_BY_KIND = {"authority": _sign_with_file_ca, "pki": _sign_with_pki_engine, "acme": _order_by_acme}

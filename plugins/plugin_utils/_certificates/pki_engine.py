@@ -21,20 +21,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultError,
     VaultForbidden,
     VaultUnavailable,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_certificates import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import Answer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
 
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-_NAME = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
+_PATH_SEGMENT = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 
 
 def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResult:
@@ -51,7 +51,7 @@ def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResul
     mount = params["mount"]
     role = params["role"]
     days = params["days"]
-    if not re.fullmatch(f"{_NAME}(?:/{_NAME})*", mount) or not re.fullmatch(_NAME, role):
+    if not re.fullmatch(f"{_PATH_SEGMENT}(?:/{_PATH_SEGMENT})*", mount) or not re.fullmatch(_PATH_SEGMENT, role):
         raise OptionError(
             "mount, role: they must consist of letters, digits, '_', '.' and '-'; mount may also contain '/'"
         )
@@ -74,17 +74,17 @@ def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResul
             return outages[0]
         try:
             response = server.submit("post", path, {"csr": csrs[index], **options})
-            return _read_answer(response, path, index)
+            return _read_sign_response(response, path, index)
         except KeyopsError as error:
             if isinstance(error, VaultUnavailable):
                 outages.append(error)
             return error
 
-    outcomes = server.each(submit, range(len(csrs)))
-    return _make_result(outcomes)
+    outcomes = server.map_concurrently(submit, range(len(csrs)))
+    return _build_result(outcomes)
 
 
-def _make_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult:
+def _build_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult:
     """Combine the response or error of each CSR into a module result. If no CSR was signed, raise the first error."""
     errors = []
     rows = []
@@ -94,7 +94,7 @@ def _make_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult:
             errors.append(outcome)
             rows.append(IssuedRow(issued=None, issued_by=None, error=str(outcome)))
             continue
-        rows.append(_make_row(outcome["data"]))
+        rows.append(_build_row(outcome["data"]))
         for text in outcome.get("warnings") or []:
             warning = " ".join(str(text).split())[:300]
             if warning not in warnings:
@@ -110,7 +110,7 @@ def _make_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult:
     return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}
 
 
-def _read_answer(response: Answer, path: str, index: int) -> Mapping[str, Any]:
+def _read_sign_response(response: ServerResponse, path: str, index: int) -> Mapping[str, Any]:
     """Return the body of the engine's response to one CSR, or raise an error if it contains no certificate."""
     if response.status == 403:
         raise VaultForbidden(
@@ -128,7 +128,7 @@ def _read_answer(response: Answer, path: str, index: int) -> Mapping[str, Any]:
     return response.body
 
 
-def _make_row(data: Mapping[str, Any]) -> IssuedRow:
+def _build_row(data: Mapping[str, Any]) -> IssuedRow:
     """Return the result row with the certificate and its chain. The root is omitted: verifiers already have it."""
     chain = [data["certificate"]]
     for pem in data.get("ca_chain") or []:

@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     NotRevoked,
     VaultUnavailable,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -30,9 +30,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-_RANKS = ("unknown", "failed", "revoked")
+_STATES_BY_RANK = ("unknown", "failed", "revoked")
 
 
 @dataclass(frozen=True)
@@ -62,7 +62,7 @@ def revoke_each(certificates: Iterable[str], revoke: Callable[[x509.Certificate]
     outage = None
     for der in ders:
         if outage is not None:  # each remaining certificate would wait for the whole timeout
-            rows.append(_make_row(der, outage))
+            rows.append(_build_row(der, outage))
             continue
         try:
             outcome = _revoke_one(der, revoke)
@@ -70,7 +70,7 @@ def revoke_each(certificates: Iterable[str], revoke: Callable[[x509.Certificate]
             outcome = Outcome("failed", problem=str(error))
             if isinstance(error, (IssuerUnavailable, VaultUnavailable)):
                 outage = outcome
-        rows.append(_make_row(der, outcome))
+        rows.append(_build_row(der, outcome))
 
     result = {"changed": any(row["changed"] for row in rows), "results": rows}
     problems = [row["problem"] for row in rows if row["state"] == "failed"]
@@ -105,7 +105,7 @@ def merge(attempts: Iterable[Mapping[str, Any]]) -> list[RevocationRow]:
             unreported = Outcome("failed", problem=str(result.get("msg") or "the issuer reported nothing"))
 
         for text in attempt["certificates"]:
-            row = _make_row(read_leaf(text), unreported)
+            row = _build_row(read_leaf(text), unreported)
             digest = row["digest"]
             if digest in reported:
                 row = cast(RevocationRow, dict(reported[digest]))
@@ -116,10 +116,10 @@ def merge(attempts: Iterable[Mapping[str, Any]]) -> list[RevocationRow]:
 
 def _rank(row: RevocationRow) -> tuple[int, bool, bool]:
     """Return a sort key that ranks a revocation row by its state, then by a change, then by having a problem text."""
-    return _RANKS.index(row["state"]), bool(row["changed"]), bool(row["problem"])
+    return _STATES_BY_RANK.index(row["state"]), bool(row["changed"]), bool(row["problem"])
 
 
-def _make_row(der: bytes, outcome: Outcome) -> RevocationRow:
+def _build_row(der: bytes, outcome: Outcome) -> RevocationRow:
     return {
         "digest": hashlib.sha256(der).hexdigest(),
         "state": outcome.state,

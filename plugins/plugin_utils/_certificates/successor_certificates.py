@@ -13,28 +13,45 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, Refusal, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    Refusal,
+    record_missing_library,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import USAGE_BITS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
+    InspectionReply,
+    InspectionRow,
     KeyItem,
-    LookReply,
-    LookRow,
     SuccessorCertificate,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import aside, next_of
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles, usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.request_profiles import Content
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, checked_form
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
+    build_base_path,
+    build_successor_name,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    HostReply,
+    explain_malformed_reply,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
 
 try:
     from cryptography import x509
     from cryptography.exceptions import UnsupportedAlgorithm
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-_SEEN = {"certificate": str, "request": str, "digest": str, "problem": str, "archived_usage": str, "unused": str}
+_REPORTED_FILE_FIELDS = {
+    "certificate": str,
+    "request": str,
+    "digest": str,
+    "problem": str,
+    "archived_usage": str,
+    "unused": str,
+}
 
 
 @dataclass(frozen=True)
@@ -55,68 +72,72 @@ class Verdict:
     needs_revocation: bool = False
 
 
-def validate(policy: object, reply: HostReply[LookReply, LookRow], item: KeyItem, row: LookRow) -> Verdict:
+def validate(
+    policy: object, reply: HostReply[InspectionReply, InspectionRow], item: KeyItem, row: InspectionRow
+) -> Verdict:
     """Validate the certificate of one successor key. Raise FormatError if the host has not sent it."""
     file = _get_reported_file(reply, item)
     if file["problem"]:
         return Verdict(file["digest"], file["problem"])
 
-    path = next_of(aside(item, "certificate"))
+    path = build_successor_name(build_base_path(item, "certificate"))
     try:
         certificate = issued.read(file["certificate"])
     except Refusal as error:
         return Verdict(file["digest"], f"{path}: {error}")
-    certificate = replace(certificate, unused=describe.make_printable(file["unused"]))
+    certificate = replace(certificate, unused_subjects=describe.escape_for_display(file["unused"]))
 
     usage = file["archived_usage"] or item["usage"] or row["usage"]
     if usage not in USAGE_BITS:
         usage = None
     key_id = row["next_key_id"] or ""  # rotation_rows.py has checked that a successor has one
     try:
-        terms = _make_terms(certificate, file, key_id, usage)
+        terms = _build_requirements(certificate, file, key_id, usage)
         warnings = issued.validate(certificate, replace(terms, policy=policy), path)
     except Refusal as error:
         problem = f"{path}: {error}"
         needs_revocation = _needs_revocation(certificate, key_id)
         if needs_revocation:
-            problem += _explain_kept(certificate)
+            problem += _describe_revocation_remedy(certificate)
         return Verdict(file["digest"], problem, needs_revocation=needs_revocation)
     return Verdict(file["digest"], None, tuple(warnings), certificate.facts.der)
 
 
-def _get_reported_file(reply: HostReply[LookReply, LookRow], item: KeyItem) -> SuccessorCertificate:
+def _get_reported_file(reply: HostReply[InspectionReply, InspectionRow], item: KeyItem) -> SuccessorCertificate:
     """Return what the host has reported about the certificate file of a key's successor, after checking its form."""
-    with checked_form("its certificates"):
+    with explain_malformed_reply("its certificates"):
         files: object = reply.relay.get("certificates") if isinstance(reply.relay, dict) else None
         if not isinstance(files, dict) or item["key"] not in files:
             raise FormatError("a successor's certificate is missing")
         file: SuccessorCertificate = files[item["key"]]
-        canonical.check_fields(file, _SEEN, "a certificate")
+        canonical.check_fields(file, _REPORTED_FILE_FIELDS, "a certificate")
     return file
 
 
-def _needs_revocation(certificate: issued.Issued, key_id: str) -> bool:
+def _needs_revocation(certificate: issued.IssuedCertificate, key_id: str) -> bool:
     """Return whether a refused certificate must be revoked. An expired one, or another key's, may be overwritten."""
     if certificate.facts.key_id != key_id:
         return False
-    return (certificate.shown["not_after"] or "") >= times.write_time(times.now())
+    return (certificate.description["not_after"] or "") >= times.format_time(times.now())
 
 
-def _explain_kept(certificate: issued.Issued) -> str:
+def _describe_revocation_remedy(certificate: issued.IssuedCertificate) -> str:
     """Return the sentence that asks the operator to revoke a refused certificate and remove its file."""
-    return f". Have the serial number {certificate.shown['serial']} revoked, and remove the file to order another"
+    return f". Have the serial number {certificate.description['serial']} revoked, and remove the file to order another"
 
 
-def _make_terms(certificate: issued.Issued, file: SuccessorCertificate, key_id: str, usage: str | None) -> issued.Terms:
+def _build_requirements(
+    certificate: issued.IssuedCertificate, file: SuccessorCertificate, key_id: str, usage: str | None
+) -> issued.Requirements:
     """Return the requirements for a successor key's certificate, from its CSR or else from the key's usage."""
     usage_bits = tuple(sorted(USAGE_BITS[usage])) if usage else ()
-    requested = _read_request(file["request"])
+    requested = _parse_csr_content(file["request"])
     if requested is None or requested.key_id != key_id:
         _subject, alternative_names = certificate.names
         requested = Content(
             key_id=key_id,
-            subject=certificate.loaded[0].subject,
-            alternatives=alternative_names,
+            subject=certificate.chain[0].subject,
+            alt_names=alternative_names,
             key_usage=(),
             purposes=(),
             certificate_authority=usage in (None, "certificate_signing"),
@@ -125,13 +146,13 @@ def _make_terms(certificate: issued.Issued, file: SuccessorCertificate, key_id: 
         )
 
     if file["archived_usage"]:
-        return issued.Terms(requested, usage, allowed_bits=tuple(sorted(usages.NONSIGNING_BITS)))
-    return issued.Terms(requested, usage, may_exceed=True, allowed_bits=requested.key_usage or usage_bits)
+        return issued.Requirements(requested, usage, allowed_bits=tuple(sorted(usages.NONSIGNING_BITS)))
+    return issued.Requirements(requested, usage, may_exceed=True, allowed_bits=requested.key_usage or usage_bits)
 
 
-def _read_request(text: str) -> Content | None:
+def _parse_csr_content(text: str) -> Content | None:
     """Return the content of a PEM CSR, or None if there is none or it requests more than can be compared."""
     try:
-        return request_profiles.content_of(x509.load_pem_x509_csr(text.encode()))
+        return csr_profiles.extract_content(x509.load_pem_x509_csr(text.encode()))
     except (FormatError, ValueError, UnsupportedAlgorithm, x509.UnsupportedGeneralNameType, x509.DuplicateExtension):
         return None

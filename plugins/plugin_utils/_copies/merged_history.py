@@ -24,13 +24,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import d
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-_VERSION = "keyops-merged-log/1"
+_MERGED_LOG_FORMAT = "keyops-merged-log/1"
 #: The maximum total size in bytes of the events in one object, so that their Base64 encoding fits any vault.
-_LARGEST = 450_000
+_MAX_PART_SIZE = 450_000
 
 
 @dataclass
-class Retention:
+class RetentionChanges:
     """The legal holds and destruction marks to merge from a copy.
 
     Attributes:
@@ -46,9 +46,9 @@ class Retention:
     rejected: list[str] = field(default_factory=list)
 
 
-def read_missing(copy: Vault, vault: Vault) -> Retention:
+def find_retention_changes(copy: Vault, vault: Vault) -> RetentionChanges:
     """Return the legal holds and destruction marks that only the copy has, with the decisions that they cite."""
-    missing = Retention()
+    missing = RetentionChanges()
 
     copy_holds = decisions.read_holds(copy, _list_key_ids(copy, "holds/"))
     vault_holds = decisions.read_holds(vault, copy_holds)
@@ -59,7 +59,7 @@ def read_missing(copy: Vault, vault: Vault) -> Retention:
 
     key_ids = _list_key_ids(copy, "destroyed/")
     key_ids -= destroyed_archives.find_marked(vault, key_ids)
-    missing.marked = decisions.find_condemned(copy, key_ids)
+    missing.marked = decisions.find_approved_for_destruction(copy, key_ids)
     mark_paths = [paths.destroyed(key_id) for key_id in missing.marked]
     missing.objects.update(copy.read(mark_paths))
     decision_ids.update(missing.marked.values())
@@ -79,7 +79,7 @@ def _list_key_ids(vault: Vault, prefix: str) -> set[str]:
     return {path.split("/")[1] for path in vault.list(prefix)}
 
 
-def _add_decision(missing: Retention, copy: Vault, decision_id: str) -> None:
+def _add_decision(missing: RetentionChanges, copy: Vault, decision_id: str) -> None:
     """Add the objects of a quorum's decision in the copy to ``missing``, or reject a decision that cannot be read."""
     try:
         pages = decisions.read(copy, check_digest(decision_id)).pages
@@ -90,9 +90,11 @@ def _add_decision(missing: Retention, copy: Vault, decision_id: str) -> None:
     missing.objects.update(copy.read(decision_paths))
 
 
-def _add_holds(missing: Retention, key_id: str, copy_holds: Sequence[bytes], vault_holds: Sequence[bytes]) -> set[str]:
+def _add_holds(
+    missing: RetentionChanges, key_id: str, copy_holds: Sequence[bytes], vault_holds: Sequence[bytes]
+) -> set[str]:
     """Add a key's legal holds and releases that the vault lacks to ``missing``; return the releases' decision IDs."""
-    unmatched = Counter(_identify(decisions.parse_hold(content)) for content in vault_holds)
+    unmatched = Counter(_get_hold_identity(decisions.parse_hold(content)) for content in vault_holds)
     # A release covers all earlier holds, so it is merged only if the vault has no hold that the agents did not see.
     copy_extends_vault = list(vault_holds) == list(copy_holds[: len(vault_holds)])
 
@@ -100,7 +102,7 @@ def _add_holds(missing: Retention, key_id: str, copy_holds: Sequence[bytes], vau
     decision_ids = set()
     for content in copy_holds:
         hold = decisions.parse_hold(content)
-        identity = _identify(hold)
+        identity = _get_hold_identity(hold)
         is_release = bool(hold["decision_id"])
         if unmatched[identity] > 0:
             unmatched[identity] -= 1
@@ -114,12 +116,12 @@ def _add_holds(missing: Retention, key_id: str, copy_holds: Sequence[bytes], vau
     return decision_ids
 
 
-def _identify(hold: decisions.Hold) -> tuple[str, str, str]:
+def _get_hold_identity(hold: decisions.Hold) -> tuple[str, str, str]:
     """Return the fields that identify a legal hold or release, regardless of its number."""
     return hold["reason"], hold["decision_id"], hold["created"]
 
 
-def read_own_events(copy: Vault, vault: Vault) -> dict[str, bytes]:
+def pack_diverged_events(copy: Vault, vault: Vault) -> dict[str, bytes]:
     """Return, by path, the vault objects that would preserve the events that only the copy has.
 
     The result is empty if the vault has all of the copy's events, in its own log or from an earlier merge.
@@ -143,18 +145,20 @@ def read_own_events(copy: Vault, vault: Vault) -> dict[str, bytes]:
         events.append(copy.read([path])[path])
 
     objects = {}
-    for part_number, part in enumerate(_split(events), start=1):
-        encoded = [canonical.encode(event) for event in part]
-        objects[paths.merged_log(head.digest, part_number)] = canonical.dumps({"format": _VERSION, "events": encoded})
+    for part_number, part in enumerate(_split_events(events), start=1):
+        encoded = [canonical.encode_base64(event) for event in part]
+        objects[paths.merged_log(head.digest, part_number)] = canonical.dumps(
+            {"format": _MERGED_LOG_FORMAT, "events": encoded}
+        )
     return objects
 
 
-def _split(events: Sequence[bytes]) -> Iterator[list[bytes]]:
+def _split_events(events: Sequence[bytes]) -> Iterator[list[bytes]]:
     """Split serialized events into consecutive groups that each fit one vault object."""
     part: list[bytes] = []
     size = 0
     for event in events:
-        if part and size + len(event) > _LARGEST:
+        if part and size + len(event) > _MAX_PART_SIZE:
             yield part
             part = []
             size = 0

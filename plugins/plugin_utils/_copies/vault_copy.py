@@ -23,7 +23,7 @@ from operator import itemgetter
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultsDiffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import parts_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import list_object_paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -31,9 +31,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 PLACEHOLDER = b"keyops: this name was destroyed in the vault that it comes from\n"
 
 #: The number of objects whose contents are in memory at once.
-_PAGE = 200
+_PAGE_SIZE = 200
 #: The number of records whose sealed keys and shares are looked up at once.
-_RECORDS = 50
+_RECORDS_PER_BATCH = 50
 
 #: The positions of the two vaults' listings when they are merged.
 _SOURCE = 0
@@ -41,7 +41,7 @@ _DESTINATION = 1
 
 
 @dataclass
-class Count:
+class ObjectCounts:
     """The numbers of objects that one pass found under one prefix.
 
     Attributes:
@@ -75,15 +75,15 @@ class Copier:
     def __init__(self, source: Vault, destination: Vault, report_progress: Callable[[str, int], None]) -> None:
         self._source = source
         self._destination = destination
-        self._tell = report_progress
+        self._report_progress = report_progress
 
-    def compare(self, prefix: str) -> Count:
+    def compare(self, prefix: str) -> ObjectCounts:
         """Compare the objects under a prefix that both vaults have, and count the missing ones. Write nothing.
 
         Raises:
             VaultsDiffer: The destination has a name or content that the source does not have.
         """
-        count = Count()
+        count = ObjectCounts()
         for page in self._read_pages(prefix, count):
             placeholders, destroyed_common = self._compare(page.common)
             destroyed_missing = len(page.missing) - len(self._source.exists(page.missing))
@@ -91,20 +91,20 @@ class Copier:
             count.destroyed += destroyed_common + destroyed_missing
         return count
 
-    def copy(self, prefix: str) -> Count:
+    def copy(self, prefix: str) -> ObjectCounts:
         """Copy every object under a prefix that the destination lacks.
 
         Raises:
             VaultsDiffer: The destination has names that the source does not have.
         """
-        count = Count()
+        count = ObjectCounts()
         for page in self._read_pages(prefix, count):
             destroyed = self._copy(prefix, page.missing)
             count.destroyed += destroyed
             count.missing += len(page.missing)
         return count
 
-    def verify(self, prefix: str) -> Count:
+    def verify(self, prefix: str) -> ObjectCounts:
         """Copy the objects that were added under a prefix meanwhile, and compare the contents of all its objects.
 
         Raises:
@@ -112,7 +112,7 @@ class Copier:
         """
         return self._complete(prefix, compare_all=True)
 
-    def complete(self, prefix: str) -> Count:
+    def complete(self, prefix: str) -> ObjectCounts:
         """Copy and compare the objects that were added under a prefix meanwhile; of the rest, compare only the names.
 
         Raises:
@@ -120,9 +120,9 @@ class Copier:
         """
         return self._complete(prefix, compare_all=False)
 
-    def _complete(self, prefix: str, compare_all: bool) -> Count:
+    def _complete(self, prefix: str, compare_all: bool) -> ObjectCounts:
         """Copy the missing objects, compare them (or all objects), and destroy leftover placeholders among them."""
-        count = Count()
+        count = ObjectCounts()
         for page in self._read_pages(prefix, count):
             self._copy(prefix, page.missing)
 
@@ -136,7 +136,7 @@ class Copier:
             count.destroyed += destroyed
         return count
 
-    def _read_pages(self, prefix: str, count: Count) -> Iterator[_Page]:
+    def _read_pages(self, prefix: str, count: ObjectCounts) -> Iterator[_Page]:
         """List both vaults under a prefix, and yield the source's paths page by page, adding their number to ``count``.
 
         Raises:
@@ -144,8 +144,8 @@ class Copier:
         """
         source_paths = paging.walk_paths(self._source, f"{prefix}/")
         destination_paths = paging.walk_paths(self._destination, f"{prefix}/")
-        merged = _merge(source_paths, destination_paths)
-        while chunk := list(itertools.islice(merged, _PAGE)):
+        merged = _merge_listings(source_paths, destination_paths)
+        while chunk := list(itertools.islice(merged, _PAGE_SIZE)):
             page = _Page(missing=[], common=[])
             only_in_destination = []
             for path, listed_in in chunk:
@@ -159,7 +159,7 @@ class Copier:
 
             count.objects += len(page.missing) + len(page.common)
             yield page
-            self._tell(prefix, count.objects)
+            self._report_progress(prefix, count.objects)
 
     def _refuse_additional(self, paths: list[str]) -> None:
         """Raise VaultsDiffer unless these paths, which only the destination listed, now exist in the source too."""
@@ -167,7 +167,7 @@ class Copier:
         additional = sorted(set(paths) - self._source.exists(paths))
         if additional:
             raise VaultsDiffer(
-                f"the destination has objects that the source does not have: {_list_some(additional)}; it is a "
+                f"the destination has objects that the source does not have: {_summarize_paths(additional)}; it is a "
                 "different vault, or already in use. Nothing was overwritten; specify an empty destination"
             )
 
@@ -196,20 +196,20 @@ class Copier:
 
         if different:
             raise VaultsDiffer(
-                f"the destination and the source have different content under {_list_some(different)}. Nothing was "
-                "overwritten; find out which is genuine (objects in sealed/ and shares/ are named by their digest, "
-                "and events are hash-chained)"
+                f"the destination and the source have different content under {_summarize_paths(different)}. Nothing "
+                "was overwritten; find out which is genuine (objects in sealed/ and shares/ are named by their "
+                "digest, and events are hash-chained)"
             )
         if only_in_source:
             raise VaultsDiffer(
-                f"destroyed in the destination and not in the source: {_list_some(only_in_source)}. A destroyed object "
-                "cannot be written again; specify an empty destination, or destroy them in the source too"
+                f"destroyed in the destination and not in the source: {_summarize_paths(only_in_source)}. A destroyed "
+                "object cannot be written again; specify an empty destination, or destroy them in the source too"
             )
         not_destroyed = [path for path in only_in_destination if in_destination[path] != PLACEHOLDER]
         if not_destroyed:
             raise VaultsDiffer(
-                f"destroyed in the source and not in the destination: {_list_some(not_destroyed)}. Destroy them in the "
-                "destination with the destroyer credential, then run again"
+                f"destroyed in the source and not in the destination: {_summarize_paths(not_destroyed)}. Destroy them "
+                "in the destination with the destroyer credential, then run again"
             )
         return only_in_destination, len(paths) - len(in_source)
 
@@ -217,7 +217,7 @@ class Copier:
         """Copy objects to the destination, reserve the names of destroyed ones, and return how many are destroyed."""
         contents = self._source.read(paths)
         if prefix == "records":
-            self._copy_parts(contents)
+            self._copy_referenced_objects(contents)
         self._destination.create(contents)
 
         destroyed = [path for path in paths if path not in contents]
@@ -226,28 +226,28 @@ class Copier:
         self._destination.destroy(placeholders)
         return len(destroyed)
 
-    def _copy_parts(self, contents: Mapping[str, bytes]) -> None:
+    def _copy_referenced_objects(self, contents: Mapping[str, bytes]) -> None:
         """Copy the sealed keys and shares that the given archive records refer to and the destination lacks."""
         records = iter(contents.values())
-        while batch := list(itertools.islice(records, _RECORDS)):
+        while batch := list(itertools.islice(records, _RECORDS_PER_BATCH)):
             parts: set[str] = set()
             for content in batch:
-                parts.update(_list_parts(content))
+                parts.update(_list_referenced_paths(content))
 
-            names = stored_shares.list_names(parts)
+            names = stored_shares.include_layered_paths(parts)
             missing = names - self._destination.exists(names)
             self._destination.create(self._source.read(missing))
 
 
-def _list_parts(content: bytes) -> frozenset[str]:
+def _list_referenced_paths(content: bytes) -> frozenset[str]:
     """Return the paths of the sealed key and the shares that a serialized archive record refers to."""
     try:
-        return parts_of(record.parse(content))
+        return list_object_paths(record.parse(content))
     except FormatError:
         return frozenset()  # no reader accepts it as a record
 
 
-def _merge(*listings: Iterable[str]) -> Iterator[tuple[str, set[int]]]:
+def _merge_listings(*listings: Iterable[str]) -> Iterator[tuple[str, set[int]]]:
     """Merge sorted listings of paths, and yield each path once, with the indexes of the listings that contain it."""
     tagged_listings = [zip(listing, itertools.repeat(index)) for index, listing in enumerate(listings)]
     merged = heapq.merge(*tagged_listings)
@@ -255,7 +255,7 @@ def _merge(*listings: Iterable[str]) -> Iterator[tuple[str, set[int]]]:
         yield path, {index for _path, index in entries}
 
 
-def _list_some(paths: list[str]) -> str:
+def _summarize_paths(paths: list[str]) -> str:
     """Format the first five paths, and the number of further paths, for an error message."""
     text = ", ".join(paths[:5])
     if len(paths) > 5:

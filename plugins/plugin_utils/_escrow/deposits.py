@@ -20,11 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 _VERSION = "keyops-deposit-index/1"
 #: The number of keys in one page of an index, which keeps the page small enough for every vault backend.
-_KEYS = 5000
+_KEYS_PER_INDEX_PAGE = 5000
 #: The prefixes that the escrow agency itself writes to, and that the deposit's digest therefore excludes.
-_LIVING = ("requests", "approvals", "lifts", "deliveries", "events", "deposits")
+_MUTABLE_PREFIXES = ("requests", "approvals", "lifts", "deliveries", "events", "deposits")
 #: The number of objects whose contents are in memory at once.
-_PAGE = 200
+_PAGE_SIZE = 200
 
 
 @dataclass(frozen=True)
@@ -53,13 +53,13 @@ class Deposit:
         return max(numbers, default=0)
 
 
-def write_index(digest: str, index: Mapping[str, int]) -> dict[str, bytes]:
+def encode_index(digest: str, index: Mapping[str, int]) -> dict[str, bytes]:
     """Encode an escrow deposit's index, the last revision number by key ID, as vault objects by path."""
     items = sorted(index.items())
     pages = {}
-    for number, start in enumerate(range(0, len(items), _KEYS), start=1):
+    for number, start in enumerate(range(0, len(items), _KEYS_PER_INDEX_PAGE), start=1):
         path = paths.deposit_index(digest, number)
-        revisions = dict(items[start : start + _KEYS])
+        revisions = dict(items[start : start + _KEYS_PER_INDEX_PAGE])
         pages[path] = canonical.dumps({"format": _VERSION, "revisions": revisions})
     return pages
 
@@ -90,7 +90,7 @@ def read_received(vault: Vault, groups: Iterable[str]) -> list[Deposit]:
 
     newest: dict[str, DepositReceipt] = {}
     for group_hash, envelopes in stored.items():
-        for receipt in DepositReceipt.list_unverified(envelopes):
+        for receipt in DepositReceipt.iter_unverified(envelopes):
             if group_hash not in newest or receipt.deposited >= newest[group_hash].deposited:
                 newest[group_hash] = receipt
     return [read(vault, receipt) for receipt in newest.values()]
@@ -101,14 +101,14 @@ def hash_group(name: str) -> str:
     return canonical.hash_bytes(name.encode())
 
 
-def digest_of(vault: Vault) -> tuple[int, str]:
+def compute_digest(vault: Vault) -> tuple[int, str]:
     """Return the number of objects in an escrow deposit, and one digest over their paths and contents.
 
     Objects that the escrow agency may add, such as recovery requests and events, are excluded.
     """
     lines = []
     listed = _walk_immutable_paths(vault)
-    while page := list(islice(listed, _PAGE)):
+    while page := list(islice(listed, _PAGE_SIZE)):
         contents = vault.read(page)
         for path in page:
             digest = canonical.hash_bytes(contents[path]) if path in contents else "missing"
@@ -120,6 +120,6 @@ def digest_of(vault: Vault) -> tuple[int, str]:
 
 def _walk_immutable_paths(vault: Vault) -> Iterator[str]:
     """Yield the paths in a deposit, except under the prefixes that the escrow agency writes to."""
-    for prefix in paths.FOLDERS:
-        if prefix not in _LIVING:
+    for prefix in paths.PREFIXES:
+        if prefix not in _MUTABLE_PREFIXES:
             yield from paging.walk_paths(vault, f"{prefix}/")

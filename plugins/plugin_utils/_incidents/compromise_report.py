@@ -9,16 +9,16 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import Search
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 #: A heading and its lines.
 Section = tuple[str, Sequence[str]]
-_SHOWN = 3
-_BEGINNING = b"Reason:\n"
-_LARGEST_REPORT = 256 * 1024 * 1024
+_MAX_PROBLEMS_PER_HOST = 3
+_REPORT_PREFIX = b"Reason:\n"
+_MAX_REPORT_SIZE = 256 * 1024 * 1024
 
 _RECOVERABLE = (
     "It stays recoverable, but hosts do not keep it once it is replaced; to decrypt old data, run the playbook request "
@@ -29,24 +29,24 @@ _RECOVERABLE = (
 def check_destination(path: str) -> None:
     """Raise an error if the path has a nonempty file that is not a report, so that a typo cannot overwrite a key."""
     safe_files.check_target(path)
-    existing = safe_files.read_existing(path, _LARGEST_REPORT)
-    if existing is not None and existing.content and not existing.content.startswith(_BEGINNING):
+    existing = safe_files.read_existing(path, _MAX_REPORT_SIZE)
+    if existing is not None and existing.content and not existing.content.startswith(_REPORT_PREFIX):
         raise OptionError(f"dest: {path} exists and is not the report of a compromise; choose another path")
 
 
-def write_lines(sections: Iterable[Section]) -> list[str]:
+def format_sections(sections: Iterable[Section]) -> list[str]:
     """Return the lines of a report, without its empty sections. They are escaped, because hosts supply some text."""
     report = []
     for heading, lines in sections:
         if not lines:
             continue
-        report.append(show(f"{heading}:"))
+        report.append(escape_controls(f"{heading}:"))
         for line in lines:
-            report.append(show(f"  {line}"))
+            report.append(escape_controls(f"  {line}"))
     return report
 
 
-def list_exposed(survey: Survey, key_ids: Collection[str]) -> Iterator[str]:
+def describe_exposure(survey: Survey, key_ids: Collection[str]) -> Iterator[str]:
     """Yield a line for each stolen key that describes what the thief can do with it."""
     for key_id in sorted(key_ids):
         assessed = survey.keys.get(key_id)
@@ -62,7 +62,7 @@ def list_exposed(survey: Survey, key_ids: Collection[str]) -> Iterator[str]:
         )
 
 
-def list_copies(searches: Mapping[str, Search], key_ids: Collection[str], is_declared: bool) -> list[str]:
+def list_copies(searches: Mapping[str, SearchResult], key_ids: Collection[str], is_declared: bool) -> list[str]:
     """Return the host and path of each copy of these keys that the searches of the hosts found.
 
     Args:
@@ -76,7 +76,7 @@ def list_copies(searches: Mapping[str, Search], key_ids: Collection[str], is_dec
     return copies
 
 
-def list_unchecked(searches: Mapping[str, Search]) -> Iterator[str]:
+def list_unchecked(searches: Mapping[str, SearchResult]) -> Iterator[str]:
     """Yield a line for each host with key files that could not be identified, or paths that were not searched."""
     for host, search in searches.items():
         problems = [f"{key.path}: encrypted or unreadable" for key in search.keys if not key.key_id]
@@ -84,7 +84,7 @@ def list_unchecked(searches: Mapping[str, Search]) -> Iterator[str]:
         if not problems:
             continue
 
-        line = f"{host}: {'; '.join(problems[:_SHOWN])}"
-        if len(problems) > _SHOWN:
-            line += f"; and {len(problems) - _SHOWN} more"
+        line = f"{host}: {'; '.join(problems[:_MAX_PROBLEMS_PER_HOST])}"
+        if len(problems) > _MAX_PROBLEMS_PER_HOST:
+            line += f"; and {len(problems) - _MAX_PROBLEMS_PER_HOST} more"
         yield line

@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: The action under which a retirement is logged.
 ACTION = "retire_host"
-_PAGE = 200
+_PAGE_SIZE = 200
 
 
 @dataclass(frozen=True)
@@ -59,18 +59,18 @@ class EndingKeys:
     outliving: Mapping[str, str]
 
 
-def describe_state(host: str, state: str) -> str:
+def format_event_prefix(host: str, state: str) -> str:
     """Return the prefix of the event detail that logs a host's new state, such as ``retired``."""
     return f"host {host} is {state}: "
 
 
-def find(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
+def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
     """Divide a retiring host's present and past keys into those that are retired with it and those that stay in use."""
     certified = {certificate.key_id for certificate in key_notes.read_certificates(vault, (), host.name)}
     claimed = certified - set(host.proven)
 
     # The host that proved possession of a shared key may have been retired first.
-    provers = signing_register.hosts_of(vault, claimed)
+    provers = signing_register.read_hosts(vault, claimed)
     states = host_states.read_all(vault, provers.values())
     inherited = {key_id for key_id, prover in provers.items() if states[prover].state == host_states.RETIRED}
     key_ids = {*host.proven, *inherited}
@@ -81,7 +81,7 @@ def find(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
         if host_name == host.name:
             used_on_host.add(key_id)
 
-    exported, removed = _read_history(vault, host.name)
+    exported, removed = _find_exported_and_removed(vault, host.name)
     imported = _find_imported(vault, survey, host.name, key_ids - used_on_host - certified)
     shared = _find_shared(vault, host, key_ids, replaced)
 
@@ -100,17 +100,17 @@ def find(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
     return EndingKeys(frozenset(key_ids - reasons.keys()), reasons)
 
 
-def _read_history(vault: Vault, host: str) -> tuple[set[str], set[str]]:
+def _find_exported_and_removed(vault: Vault, host: str) -> tuple[set[str], set[str]]:
     """Return from the event log the keys that any host has exported, and those that this host removed in service."""
     exported: set[str] = set()
     removed: set[str] = set()
     is_retired = False
-    for event in _walk_events(vault):
+    for event in _walk_successful_events(vault):
         if event.action == "export":
             exported.update(key_id for key_id, _detail in event.keys)
-        elif event.action == ACTION and event.detail.startswith(describe_state(host, host_states.RETIRED)):
+        elif event.action == ACTION and event.detail.startswith(format_event_prefix(host, host_states.RETIRED)):
             is_retired = True
-        elif event.action == ACTION and event.detail.startswith(describe_state(host, host_states.REBUILT)):
+        elif event.action == ACTION and event.detail.startswith(format_event_prefix(host, host_states.REBUILT)):
             is_retired = False
         elif event.action == "provision" and event.host == host and not is_retired:
             removed.update(key_id for key_id, detail in event.keys if detail.startswith("removed: "))
@@ -119,9 +119,9 @@ def _read_history(vault: Vault, host: str) -> tuple[set[str], set[str]]:
     return exported, removed
 
 
-def _walk_events(vault: Vault) -> Iterable[Event]:
+def _walk_successful_events(vault: Vault) -> Iterable[Event]:
     """Iterate over the events in the vault's log that record a success."""
-    contents = (content for _path, content in paging.walk_objects(vault, paths.EVENTS, _PAGE))
+    contents = (content for _path, content in paging.walk_objects(vault, paths.EVENTS, _PAGE_SIZE))
     return (event for event in event_statement.parse_all(contents) if event.outcome == "success")
 
 
@@ -133,8 +133,8 @@ def _find_imported(vault: Vault, survey: Survey, host: str, key_ids: Collection[
             revisions = survey.keys[key_id].key.revisions
             locations = [record.place for record in revisions if record.host == host]
         else:
-            locations = [signing_register.find_place(vault, key_id)]
-        if locations and all(reference.is_stored(location) for location in locations):
+            locations = [signing_register.find_location(vault, key_id)]
+        if locations and all(reference.is_pkcs12(location) for location in locations):
             imported.add(key_id)
     return imported
 
@@ -150,7 +150,7 @@ def _find_shared(vault: Vault, host: RetiringHost, key_ids: set[str], replaced: 
     for certificate in key_notes.read_certificates(vault, key_ids):
         if certificate.host in in_service and (certificate.key_id, certificate.host) not in replaced:
             shared.add(certificate.key_id)
-    for host_name, expected_keys in places.find_everywhere(vault, in_service).items():
+    for host_name, expected_keys in location_notes.find_expected_by_host(vault, in_service).items():
         if host_name in in_service:
             shared.update(expected_keys.values())
     return shared & key_ids

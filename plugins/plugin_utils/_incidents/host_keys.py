@@ -13,11 +13,11 @@ from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, RecoveryError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import pag
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
-_PAGE = 1000
+_PAGE_SIZE = 1000
 
 
 def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
@@ -38,13 +38,13 @@ def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
         if any(record.host == host for record in assessed.key.revisions):
             proven.add(key_id)
 
-    registered = signing_register.hosts_of(vault, _list_names(vault, "signing/"))
+    registered = signing_register.read_hosts(vault, _list_names(vault, "signing/"))
     for key_id, registering_host in registered.items():
         if registering_host == host:
             proven.add(key_id)
 
-    request_paths = map(paths.request, _list_names(vault, "requests/"))
-    for path, content in paging.read_each(vault, request_paths, _PAGE):
+    request_paths = map(paths.recovery_request, _list_names(vault, "requests/"))
+    for path, content in paging.read_each(vault, request_paths, _PAGE_SIZE):
         with contextlib.suppress(FormatError, RecoveryError):  # the status report lists invalid recovery requests
             request_id = path.partition("/")[2]
             recovery_request = request_statement.verify(content, request_id)
@@ -58,32 +58,32 @@ def _list_names(vault: Vault, prefix: str) -> list[str]:
     return [path.removeprefix(prefix) for path in paging.walk_paths(vault, prefix) if path.count("/") == 1]
 
 
-def require_known(host: str, inventory: Collection[str], is_in_vault: bool, option: str) -> None:
+def require_known_host(host: str, inventory: Collection[str], is_in_vault: bool, option: str) -> None:
     """Raise OptionError if neither the inventory nor the vault has the host, whose name is then probably mistyped."""
     if host not in inventory and not is_in_vault:
         raise OptionError(f"{option}: neither the inventory nor the vault has {host!r}{suggest(host, inventory)}")
 
 
-def warn_of_unknown(vault: Vault, host: str, key_ids: Collection[str]) -> list[str]:
+def warn_if_no_keys_known(vault: Vault, host: str, key_ids: Collection[str]) -> list[str]:
     """Return a warning if the vault knows no key of the host, because it may then be the wrong vault."""
     if key_ids:
         return []
     return [
-        f"The vault ({vault.place}) knows no key of {show(host)}, so none is banned or revoked. If the host had keys, "
-        "correct keyops_vault, and run this again."
+        f"The vault ({vault.address}) knows no key of {escape_controls(host)}, so none is banned or revoked. If the "
+        "host had keys, correct keyops_vault, and run this again."
     ]
 
 
-def release_places(vault: Vault, host: str) -> None:
+def clear_expected_keys(vault: Vault, host: str) -> None:
     """Record in the vault that no archived key is expected on the host any more, so that none counts as lost."""
-    expected = places.find_expected(vault, host)
-    places.note(vault, host, dict.fromkeys(expected, ""), expected)
+    expected = location_notes.find_expected(vault, host)
+    location_notes.record_changes(vault, host, dict.fromkeys(expected, ""), expected)
 
 
 def list_in_service(vault: Vault, hosts: Iterable[str]) -> list[str]:
     """Return the given hosts that are neither compromised nor retired, sorted."""
     states = host_states.read_all(vault, hosts)
-    return sorted(host for host, state in states.items() if not state.is_out)
+    return sorted(host for host, state in states.items() if not state.is_out_of_service)
 
 
 class SearchRow(TypedDict, total=False):
@@ -122,7 +122,7 @@ class FoundKey:
 
 
 @dataclass(frozen=True)
-class Search:
+class SearchResult:
     """A host's report of its keys and certificates.
 
     Attributes:
@@ -143,29 +143,29 @@ class Search:
         return key_notes.decode_certificates(host, list(self.certificates), key_ids)
 
 
-def read_search(result: object) -> Search:
+def parse_search_result(result: object) -> SearchResult:
     """Parse a host's result of private_key_info, or a part of one.
 
     An invalid result is reported as ``problem`` and never raises, because one host must not stop the others.
     """
     if not isinstance(result, Mapping) or not result:
-        return Search(problem="it was not searched")
+        return SearchResult(problem="it was not searched")
     if not isinstance(result.get("searched"), Mapping):
         message = _collapse_whitespace(result.get("msg") or "it did not answer")
-        return Search(problem=show(message)[:300])
+        return SearchResult(problem=escape_controls(message)[:300])
 
     try:
         keys = tuple(_parse_key_row(row) for row in result["results"] if row["exists"])
         certificates = tuple(row["content"] for row in result["certificates"])
         omissions = tuple(map(str, result["not_looked_at"]))
     except (KeyError, TypeError, FormatError):
-        return Search(problem="its answer is malformed")
+        return SearchResult(problem="its answer is malformed")
 
     problem = None
     if not result["searched"].get("complete"):
         problem = "its search reached a limit; raise keyops_audit_search"
     failure = _collapse_whitespace(result.get("failure") or "")
-    return Search(keys, certificates, omissions, problem, failure[:500])
+    return SearchResult(keys, certificates, omissions, problem, failure[:500])
 
 
 def _parse_key_row(row: Any) -> FoundKey:

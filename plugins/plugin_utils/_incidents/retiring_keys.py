@@ -13,14 +13,14 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, NotArchivedRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import OldKeyRow, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import FoundKey, Search
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import FoundKey, SearchResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -40,13 +40,15 @@ class KeyToRemove:
     declared: FoundKey
     is_waived: bool
 
-    def make_row(self) -> Row:
+    def build_row(self) -> Row:
         """Return the key's item of the module's ``results``, which is the input of the filter retired_keys."""
         old = OldKeyRow(key=self.key.path, key_id=self.key.key_id, retire=True, expendable=self.is_waived)
         return {"key": self.declared.path, "old": [old]}
 
 
-def select(search: Search, host_key_ids: Collection[str], waived: Collection[str]) -> list[KeyToRemove]:
+def find_keys_to_remove(
+    search: SearchResult, host_key_ids: Collection[str], waived: Collection[str]
+) -> list[KeyToRemove]:
     """Return the keys to remove from a retiring host.
 
     These are the keys of keyops_keys, their predecessors and successors, and other files with the host's keys.
@@ -102,7 +104,7 @@ def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]
     # A rotation destroys a signing key. An archived key that the vault no longer expects on the host was removed.
     archived = {key_id for key_id, revisions in records.read_valid(vault, key_ids).items() if revisions}
     destroyed = signing_register.find_registered(vault, key_ids)
-    removed = archived - set(places.find_expected(vault, host).values())
+    removed = archived - set(location_notes.find_expected(vault, host).values())
     already_selected = {item.key.key_id or "" for item in selected}
     skipped = destroyed | removed | already_selected
 
@@ -113,7 +115,7 @@ def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]
             continue
         location = rotation["key"]
         current = token_keys[location]
-        old_label = rotation_files.old_of(reference.parse(location).uri.label, key_id)
+        old_label = rotation_files.build_predecessor_name(reference.parse(location).uri.label, key_id)
         old_key = FoundKey(uri.rename(location, old_label), key_id, is_declared=False, row={})
         old_keys.append(KeyToRemove(old_key, current.declared, current.is_waived))
     return old_keys
@@ -126,7 +128,9 @@ def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
         assessed = survey.keys[key_id]
         if assessed.needs_attention:
             cause = explanations.explain_obstacle(assessed, survey.roster)
-            lines.append(f"{explanations.name_key(assessed.key)} (key {key_id[:16]}): {cause.text}. {cause.remedy}")
+            lines.append(
+                f"{explanations.format_key_name(assessed.key)} (key {key_id[:16]}): {cause.text}. {cause.remedy}"
+            )
     return lines
 
 
@@ -144,20 +148,20 @@ def require_recoverable(
         unrecoverable: The result of ``list_unrecoverable`` for the host's keys that were not found on it. The host may
             have a copy that the search has missed.
     """
-    removals = [_make_removal(item) for item in keys if item.key.key_id and item.key.row]
+    removals = [_build_removal(item) for item in keys if item.key.key_id and item.key.row]
     refusals: list[KeyopsError] = list(removal_check.find_refusals(vault, recovery_groups, removals).values())
     for item in keys:
         if not item.key.key_id:
             remedy = "Give its passphrase in keyops_keys; or move the file away, and keep it: it may be the only copy"
-            refusals.append(NotArchivedRefused(f"{show(item.key.path)}: it cannot be read. {remedy}"))
+            refusals.append(NotArchivedRefused(f"{escape_controls(item.key.path)}: it cannot be read. {remedy}"))
     for line in unrecoverable:
-        refusals.append(NotArchivedRefused(show(line.removesuffix("."))))
+        refusals.append(NotArchivedRefused(escape_controls(line.removesuffix("."))))
 
     if refusals:
         raise NotArchivedRefused(f"Nothing was changed. {removal_check.join_refusals(refusals)}")
 
 
-def _make_removal(item: KeyToRemove) -> Removal:
+def _build_removal(item: KeyToRemove) -> Removal:
     """Describe a key for the check that its removal loses no encrypted data."""
     # A copy is described by the declared key, whose usage and certificate the search knows.
     described = item.declared if item.declared.key_id == item.key.key_id else item.key

@@ -24,27 +24,27 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass(frozen=True)
 class Certificate:
-    """An unexpired certificate; ``shown`` describes it as private_key_info does."""
+    """An unexpired certificate; ``description`` describes it as private_key_info does."""
 
     digest: str
     key_id: str
     der: bytes = field(repr=False)
-    shown: CertificateDescription = field(repr=False)
+    description: CertificateDescription = field(repr=False)
 
     @property
-    def text(self) -> str:
+    def summary(self) -> str:
         """A line with the serial number, issuer and subject, by which the CA can find the certificate."""
-        issued = f"serial {self.shown['serial']} of {self.shown['issuer']}"
-        return f"{issued}, for {self.shown['subject']} (SHA-256 {self.digest[:16]}...)"
+        issued = f"serial {self.description['serial']} of {self.description['issuer']}"
+        return f"{issued}, for {self.description['subject']} (SHA-256 {self.digest[:16]}...)"
 
 
 @dataclass
-class Revocations:
+class RevocationStatus:
     """Certificates, grouped by their revocation status.
 
     Attributes:
-        new: By digest, who revoked each certificate whose revocation the vault has not recorded yet: ``issuer`` or
-            ``operator``.
+        newly_revoked: By digest, who revoked each certificate whose revocation the vault has not recorded yet:
+            ``issuer`` or ``operator``.
         to_revoke: The PEM certificates to offer to the issuers for revocation.
         done: A line for each revoked certificate.
         by_hand: A line for each certificate in ``to_revoke``, in case the operator must have it revoked.
@@ -52,7 +52,7 @@ class Revocations:
         self_signed: A line for each certificate that no CA can revoke.
     """
 
-    new: dict[str, str] = field(default_factory=dict)
+    newly_revoked: dict[str, str] = field(default_factory=dict)
     to_revoke: list[str] = field(default_factory=list)
     done: list[str] = field(default_factory=list)
     by_hand: list[str] = field(default_factory=list)
@@ -68,7 +68,7 @@ class Revocations:
             ("Self-signed, so remove it wherever it is trusted", self.self_signed),
         ]
 
-    def list_left(self) -> list[str]:
+    def list_remaining_steps(self) -> list[str]:
         """Return the operator's instruction for manual revocations, if any are needed before the run can succeed."""
         if not self.by_hand:
             return []
@@ -88,7 +88,7 @@ def read_certificates(
                 candidates.update(record.certificates)
 
     certificates = []
-    now = times.write_time(times.now())
+    now = times.format_time(times.now())
     for der in sorted(candidates):
         try:
             facts = certificate_reading.read_tolerantly(der, "")
@@ -102,13 +102,13 @@ def read_certificates(
     return certificates
 
 
-def compare(
+def group_by_status(
     vault: Vault,
     certificates: Sequence[Certificate],
     outcomes: Sequence[Mapping[str, Any]],
     manual_serials: Iterable[str],
     keys_in_use: Collection[str] = (),
-) -> Revocations:
+) -> RevocationStatus:
     """Group certificates by their revocation status.
 
     Args:
@@ -119,8 +119,8 @@ def compare(
     Raises:
         OptionError: None of the certificates has one of the operator's serial numbers.
     """
-    serials = {_normalize(serial) for serial in manual_serials}
-    known_serials = {_normalize(certificate.shown["serial"]) for certificate in certificates}
+    serials = {_normalize_serial(serial) for serial in manual_serials}
+    known_serials = {_normalize_serial(certificate.description["serial"]) for certificate in certificates}
     unknown_serials = serials - known_serials
     if unknown_serials:
         serial = min(unknown_serials)
@@ -128,32 +128,32 @@ def compare(
 
     outcomes_by_digest = {outcome.get("digest"): outcome for outcome in outcomes}
     recorded = key_notes.find_revoked(vault, (certificate.digest for certificate in certificates))
-    result = Revocations()
+    result = RevocationStatus()
     for certificate in certificates:
         outcome = outcomes_by_digest.get(certificate.digest, {})
         if certificate.digest in recorded:
-            result.done.append(certificate.text)
+            result.done.append(certificate.summary)
         elif outcome.get("state") == "revoked":
-            result.new[certificate.digest] = "issuer"
-            result.done.append(certificate.text)
-        elif _normalize(certificate.shown["serial"]) in serials:
-            result.new[certificate.digest] = "operator"
-            result.done.append(certificate.text)
-        elif certificate.shown["self_signed"]:
-            result.self_signed.append(certificate.text)
+            result.newly_revoked[certificate.digest] = "issuer"
+            result.done.append(certificate.summary)
+        elif _normalize_serial(certificate.description["serial"]) in serials:
+            result.newly_revoked[certificate.digest] = "operator"
+            result.done.append(certificate.summary)
+        elif certificate.description["self_signed"]:
+            result.self_signed.append(certificate.summary)
         elif certificate.key_id in keys_in_use:
-            result.waiting.append(certificate.text)
+            result.waiting.append(certificate.summary)
         else:
             result.to_revoke.append(pem.write("CERTIFICATE", certificate.der).decode())
             if outcome.get("state") == "failed":
                 problem = outcome.get("problem")
             else:
                 problem = "no issuer of the inventory can revoke it"
-            result.by_hand.append(f"{certificate.text}: {problem}")
+            result.by_hand.append(f"{certificate.summary}: {problem}")
     return result
 
 
-def _normalize(serial: str) -> str:
+def _normalize_serial(serial: str) -> str:
     """Return a hexadecimal serial number in lower case, without separators, ``0x`` and leading zeros."""
     digits = serial.lower().replace(":", "").replace(" ", "")
     return digits.removeprefix("0x").lstrip("0")

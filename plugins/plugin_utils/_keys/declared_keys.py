@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
-from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import show_name
+from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema, typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
@@ -32,13 +32,13 @@ ModuleItem = dict[str, Any]
 _MODULES: dict[str, ArgumentSpec] = {
     "private_key": _options.NEW_KEYS,
     "key_archive": _options.ARCHIVED_KEYS,
-    "csr": _options.REQUESTED_KEYS,
+    "csr": _options.CSR_KEYS,
     "key_recovery": _options.RECOVERED_KEYS,
     "private_key_info": _options.INSPECTED_KEYS,
-    "recovery_request": _options.WANTED_KEYS,
+    "recovery_request": _options.RECOVERY_REQUEST_KEYS,
     "key_rotation": _options.ROTATED_KEYS,
     "key_services": _options.SERVED_KEYS,
-    "lost_key_info": _options.SOUGHT_KEYS,
+    "lost_key_info": _options.LOST_KEY_INFO_KEYS,
 }
 MODULES = (*_MODULES, "key_certificate")
 #: An item with one of these options has a service to reload or a file to maintain.
@@ -55,12 +55,12 @@ def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
             raise OptionError("issuer: it applies only to keys; set keys, or the issuer of each item of certify")
         return expanded
 
-    conflicting = [name for name in _options.KEYS_OF.values() if name in expanded]
+    conflicting = [name for name in _options.KEYS_OPTION_BY_MODULE.values() if name in expanded]
     if conflicting:
         raise OptionError(f"keys: it replaces {', '.join(conflicting)}; use one or the other")
 
     validated, _warnings = validation.read(_options.DECLARED_KEYS, {"notifies": expanded.get("notifies") or False})
-    for module, name in _options.KEYS_OF.items():
+    for module, name in _options.KEYS_OPTION_BY_MODULE.items():
         if module == "key_archive" and not expanded.get("recovery_groups"):
             continue
         expanded[name] = select(keys, module, issuer, validated["notifies"], warn)
@@ -81,7 +81,7 @@ def select(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool,
         typed.require_keys(keys)
         if module == "key_certificate":
             # The role rotate adds options for this module that users cannot declare.
-            return list(map(dict, issuers.list_certificates(map(typed.read_listed_key, keys), issuer)))
+            return list(map(dict, issuers.list_certificate_items(map(typed.normalize_declared_key, keys), issuer)))
         return _select_items(keys, module, issuer, notifies, warn)
     except OptionError as error:
         raise OptionError(f"keyops_keys: {error}") from None
@@ -111,7 +111,7 @@ def _check_option_names(item: DeclaredKey) -> None:
 
 
 def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str], prefix: str) -> None:
-    unknown = sorted(show_name(name) for name in names - known)
+    unknown = sorted(format_option_name(name) for name in names - known)
     if unknown:
         hint = suggest(unknown[0], known) or f"; supported options: {', '.join(sorted(known))}"
         raise OptionError(f"{item.get('key')}: {prefix}unsupported option {', '.join(unknown)}{hint}")
@@ -123,7 +123,7 @@ def _get_suboptions(module: str) -> ArgumentSpec:
 
 def _normalize_item(item: DeclaredKey) -> DeclaredKey:
     try:
-        return typed.read_listed_key(item)
+        return typed.normalize_declared_key(item)
     except OptionError as error:
         raise OptionError(f"{item.get('key')}: {error}") from error
 
@@ -158,10 +158,10 @@ def _require_usage(item: DeclaredKey, warn: Warn) -> None:
 
 def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], default_issuer: object) -> ModuleItem:
     """Return the options that a module consumes, in the form of its argument spec."""
-    issuer = issuers.issuer_of(item, default_issuer)
+    issuer = issuers.get_issuer(item, default_issuer)
     if issuer is not None:
         item = item.copy()
-        item["certificate"] = issuers.certificate_of(item)
+        item["certificate"] = issuers.get_certificate_path(item)
 
     options = {name: value for name, value in item.items() if name in consumed}
     # These three have another form in each module, or only select the item.
@@ -199,7 +199,7 @@ def _derive_generation_options(item: DeclaredKey) -> ModuleItem:
         if "archive" in item:
             options["archive"] = item["archive"]
         if "request" in item:
-            options["request"] = {name: value for name, value in request.items() if name in _options.REQUESTED}
+            options["request"] = {name: value for name, value in request.items() if name in _options.CSR_CONTENT}
     return options
 
 

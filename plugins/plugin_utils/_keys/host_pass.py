@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OF
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
     csr,
     key_archive,
@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 _INSPECTIONS = {
     "key_archive": (key_archive.FACTS.name, False),
     "csr": (csr.WRITE.name, True),
-    "key_certificate": (key_certificate.LOOK.name, False),
+    "key_certificate": (key_certificate.INSPECT.name, False),
     "key_services": (key_services.UPDATE.name, True),
 }
 #: By module and step, the modules whose inspections follow it. Other steps change nothing that an inspection reports.
@@ -51,7 +51,7 @@ _INSPECTIONS_AFTER: dict[tuple[str, str | None], Sequence[str]] = {
     ("private_key", private_key.CONFIRMED.name): tuple(_INSPECTIONS),
     ("key_archive", key_archive.FACTS.name): ("csr", "key_certificate", "key_services"),
     ("csr", csr.WRITE.name): ("key_certificate",),
-    ("csr", csr.ASK.name): ("key_certificate",),
+    ("csr", csr.WRITE_IF_CONFIRMED.name): ("key_certificate",),
     ("key_certificate", key_certificate.WRITE.name): ("key_archive",),
 }
 
@@ -135,7 +135,7 @@ class HostPass:
         """
         receipts = self._pending_receipts
         self._pending_receipts = []
-        options = {option: items.get(module, []) for module, option in KEYS_OF.items()}
+        options = {option: items.get(module, []) for module, option in KEYS_OPTION_BY_MODULE.items()}
         request = BatchRequest(steps=receipts + steps)
         batch: HostReply[BatchReply, None] = self._send(BATCH.name, request, False, **options)
 

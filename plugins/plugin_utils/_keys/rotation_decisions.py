@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
+    InspectionRow,
     KeyItem,
-    LookRow,
     PredecessorRow,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
@@ -38,18 +38,18 @@ class KeyHistory:
     """The vault's facts about a host's keys; empty without a vault.
 
     Attributes:
-        made: By key ID, the time since which the key has existed.
+        generation_times: By key ID, the time since which the key has existed.
         archived: The IDs of the keys with any archive record, valid or not. None of them is destroyed as a signing key.
         banned: The IDs of the keys that are banned as compromised.
     """
 
-    made: Mapping[str, datetime.datetime] = field(default_factory=dict)
+    generation_times: Mapping[str, datetime.datetime] = field(default_factory=dict)
     archived: frozenset[str] = frozenset()
     banned: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
-class Wish:
+class RotationCriteria:
     """The validated options that determine when keys are rotated and removed.
 
     Attributes:
@@ -67,13 +67,15 @@ class Wish:
     keep: str
     policy: Policy | None = field(default=None, repr=False)
 
-    def is_near(self, start: datetime.datetime, end: datetime.datetime) -> bool:
+    def is_near_end(self, start: datetime.datetime, end: datetime.datetime) -> bool:
         """Return whether a validity or usage period is close enough to its end to require a replacement."""
         lead_time = min(self.ahead, (end - start) / 3)
         return end - lead_time <= self.now
 
 
-def plan(row: AdvisedRow, item: KeyItem, criteria: Wish, history: KeyHistory, needs_revocation: bool = False) -> Row:
+def plan(
+    row: AdvisedRow, item: KeyItem, criteria: RotationCriteria, history: KeyHistory, needs_revocation: bool = False
+) -> Row:
     """Decide whether a key is due for rotation and which predecessors may be removed, and return its result row.
 
     Args:
@@ -84,10 +86,10 @@ def plan(row: AdvisedRow, item: KeyItem, criteria: Wish, history: KeyHistory, ne
     generation_time = _find_generation_time(row, history)
     key_reasons: list[str] = []
     if generation_time:
-        key_reasons.extend(_find_reasons(row, item, criteria, generation_time))
+        key_reasons.extend(_find_key_reasons(row, item, criteria, generation_time))
     if row["key_id"] in history.banned:
         key_reasons.append("it is banned as compromised")
-    reasons = [*key_reasons, *_find_reasons_of_certificate(row, item, criteria)]
+    reasons = [*key_reasons, *_find_certificate_reasons(row, item, criteria)]
 
     state = row["state"]
     if reasons and state == "current":
@@ -106,29 +108,31 @@ def plan(row: AdvisedRow, item: KeyItem, criteria: Wish, history: KeyHistory, ne
         "needs_revocation": needs_revocation,
         "state": state,
         "reasons": reasons,
-        "made": times.write_time(generation_time) if generation_time else None,
+        "made": times.format_time(generation_time) if generation_time else None,
         "renewal_id": row.get("renewal_id"),
         "old": [_plan_predecessor(old, row, criteria, history) for old in row["old"]],
     }
 
 
-def _find_generation_time(row: LookRow, history: KeyHistory) -> datetime.datetime | None:
+def _find_generation_time(row: InspectionRow, history: KeyHistory) -> datetime.datetime | None:
     """Return when the key was generated according to the vault, or else its modification time on the host."""
-    if row["key_id"] and row["key_id"] in history.made:
-        return history.made[row["key_id"]]
+    if row["key_id"] and row["key_id"] in history.generation_times:
+        return history.generation_times[row["key_id"]]
     if row["modified"]:
         return times.parse(row["modified"])
     return None
 
 
-def _plan_predecessor(old: PredecessorRow, row: LookRow, criteria: Wish, history: KeyHistory) -> OldKeyRow:
+def _plan_predecessor(
+    old: PredecessorRow, row: InspectionRow, criteria: RotationCriteria, history: KeyHistory
+) -> OldKeyRow:
     """Return an old key's result row, which states whether it is due for removal."""
     return {
         "key": old["key"],
         "key_id": old["key_id"],
         "replaced": old["replaced"],
         "signs": only_signs(old, history.archived),
-        "retire": _is_over(old, row, criteria, history),
+        "retire": _is_due_for_removal(old, row, criteria, history),
     }
 
 
@@ -137,47 +141,51 @@ def only_signs(old: PredecessorRow, archived: frozenset[str]) -> bool:
     return old["signs"] and old["key_id"] not in archived
 
 
-def list_remarks(row: LookRow, history: KeyHistory) -> Iterator[str]:
+def list_warnings(row: InspectionRow, history: KeyHistory) -> Iterator[str]:
     """Yield a warning for each old key that the operator must handle, because no rotation removes it."""
     for old in row["old"]:
         if row["key_id"] is None:
             yield f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
-        elif only_signs(old, history.archived) and _is_settled(old, row):
+        elif only_signs(old, history.archived) and _is_fully_replaced(old, row):
             yield f"{old['key']}: an old signing key, and its only copy; remove it with private_key if it is not needed"
 
 
-def _find_reasons(row: LookRow, item: KeyItem, criteria: Wish, generation_time: datetime.datetime) -> Iterator[str]:
+def _find_key_reasons(
+    row: InspectionRow, item: KeyItem, criteria: RotationCriteria, generation_time: datetime.datetime
+) -> Iterator[str]:
     """Yield the reasons why the key itself must be replaced."""
     if row["key_id"] in criteria.key_ids:
         yield "its key ID was named"
     if criteria.before and generation_time < criteria.before:
-        yield f"it was generated before {times.write_time(criteria.before)}"
+        yield f"it was generated before {times.format_time(criteria.before)}"
     if item["algorithm"] and item["algorithm"] != row["algorithm"]:
         yield f"its algorithm is {row['algorithm']}, and {item['algorithm']} is wanted"
 
     if not criteria.policy:
         return
-    rule = criteria.policy.rule_for(row["usage"]).get("originator_usage_period")
+    rule = criteria.policy.get_rules(row["usage"]).get("originator_usage_period")
     if not rule:
         return
-    period_end = times.find_period_end(generation_time, rule.value)
-    if criteria.is_near(generation_time, period_end):
-        yield f"its usage period ({rule.value}, {rule.source}) ends at {times.write_time(period_end)}"
+    period_end = times.add_period(generation_time, rule.value)
+    if criteria.is_near_end(generation_time, period_end):
+        yield f"its usage period ({rule.value}, {rule.source}) ends at {times.format_time(period_end)}"
 
 
-def _find_reasons_of_certificate(row: AdvisedRow, item: KeyItem, criteria: Wish) -> Iterator[str]:
+def _find_certificate_reasons(row: AdvisedRow, item: KeyItem, criteria: RotationCriteria) -> Iterator[str]:
     """Yield the reasons why the key's certificate must be renewed."""
     not_before = cast(str, row["not_before"])  # the host reports it together with not_after
-    if row["not_after"] and criteria.is_near(times.parse(not_before), times.parse(row["not_after"])):
+    if row["not_after"] and criteria.is_near_end(times.parse(not_before), times.parse(row["not_after"])):
         yield f"its certificate expires at {row['not_after']}"
     renew_after = row.get("renew_after")
     if renew_after and renew_after <= criteria.now:
-        yield f"its CA asks for renewal from {times.write_time(renew_after)}"
+        yield f"its CA asks for renewal from {times.format_time(renew_after)}"
     if row["issuer_id"] and item["issuer_id"] and row["issuer_id"] != item["issuer_id"]:
-        yield f"its certificate is from the issuer {show(row['issuer_id'])}, and {item['issuer_id']} is wanted"
+        yield (
+            f"its certificate is from the issuer {escape_controls(row['issuer_id'])}, and {item['issuer_id']} is wanted"
+        )
 
 
-def may_split(planned: Row, item: KeyItem) -> bool:
+def may_split_shared_key(planned: Row, item: KeyItem) -> bool:
     """Return whether a nonsigning key is due whose rotation needs the operator's consent if other hosts share it.
 
     After the rotation, those hosts could not decrypt the data that is encrypted to this host's new key.
@@ -185,7 +193,7 @@ def may_split(planned: Row, item: KeyItem) -> bool:
     return planned["state"] == "due" and planned["usage"] not in SIGNING and not item["split_shared"]
 
 
-def hold_shared(planned: Row, keys_by_host: Mapping[str, Mapping[str, str]]) -> Row:
+def block_if_shared(planned: Row, keys_by_host: Mapping[str, Mapping[str, str]]) -> Row:
     """Return the result row, with the state ``shared`` instead of ``due`` if another host uses the same key.
 
     Args:
@@ -211,35 +219,39 @@ def _is_in_use(key_id: str, key_ids_by_path: Mapping[str, str]) -> bool:
     return False
 
 
-def _is_over(old: PredecessorRow, row: LookRow, criteria: Wish, history: KeyHistory) -> bool:
+def _is_due_for_removal(
+    old: PredecessorRow, row: InspectionRow, criteria: RotationCriteria, history: KeyHistory
+) -> bool:
     """Return whether an old decryption key is due for removal. removal_check.py must also agree.
 
     Its retention period must have expired, another key must be in use, and no rotation may be in progress. An old
     signing key is never due: either the step ``announced`` destroys it, or the operator needs it for a rollback.
     """
-    if only_signs(old, history.archived) or not _is_settled(old, row):
+    if only_signs(old, history.archived) or not _is_fully_replaced(old, row):
         return False
-    return _is_time_over(old, row, criteria, history)
+    return _has_retention_expired(old, row, criteria, history)
 
 
-def _is_settled(old: PredecessorRow, row: LookRow) -> bool:
+def _is_fully_replaced(old: PredecessorRow, row: InspectionRow) -> bool:
     """Return whether a rotation on the host has replaced the old key, another key is in use, and nothing is pending."""
     is_idle = row["state"] == "current" and not row["begun"]
     has_other_key = row["key_id"] not in (None, old["key_id"])
     return is_idle and has_other_key and old["replaced"] is not None
 
 
-def _is_time_over(old: PredecessorRow, row: LookRow, criteria: Wish, history: KeyHistory) -> bool:
+def _has_retention_expired(
+    old: PredecessorRow, row: InspectionRow, criteria: RotationCriteria, history: KeyHistory
+) -> bool:
     """Return whether the option ``keep`` or the policy's recipient usage period has expired for an old key."""
     if criteria.keep and old["replaced"]:
-        keep_until = times.find_period_end(times.parse(old["replaced"]), criteria.keep)
+        keep_until = times.add_period(times.parse(old["replaced"]), criteria.keep)
         if keep_until <= criteria.now:
             return True
 
     if not criteria.policy:
         return False
-    rule = criteria.policy.rule_for(row["usage"]).get("recipient_usage_period")
-    generation_time = history.made.get(old["key_id"])
+    rule = criteria.policy.get_rules(row["usage"]).get("recipient_usage_period")
+    generation_time = history.generation_times.get(old["key_id"])
     if not rule or not generation_time:
         return False
-    return times.find_period_end(generation_time, rule.value) <= criteria.now
+    return times.add_period(generation_time, rule.value) <= criteria.now

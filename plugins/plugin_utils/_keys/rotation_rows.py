@@ -13,17 +13,28 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
+    InspectionReply,
+    InspectionRow,
     KeyItem,
-    LookReply,
-    LookRow,
     Row,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, checked_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    HostReply,
+    explain_malformed_reply,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import successor_certificates
 
 #: For each kind of row, the members that are never None with their types, and the members that are a string or None.
-_LOOKED = {"key": str, "next": str, "state": str, "begun": bool, "needs_archive": bool, "foreign": bool, "old": list}
-_LOOKED_TEXTS = (
+_INSPECTION_FIELDS = {
+    "key": str,
+    "next": str,
+    "state": str,
+    "begun": bool,
+    "needs_archive": bool,
+    "foreign": bool,
+    "old": list,
+}
+_INSPECTION_NULLABLE = (
     "key_id",
     "algorithm",
     "usage",
@@ -38,12 +49,12 @@ _LOOKED_TEXTS = (
     "issuer_id",
     "leaf",
 )
-_OLD = {"key": str, "key_id": str, "modified": str, "signs": bool}
-_OLD_TEXTS = ("archived", "replaced")
-_SWITCHED = {"key": str, "state": str, "changed": bool}
-_SWITCHED_TEXTS = ("key_id", "old_key_id", "old", "certificate", "problem")
+_PREDECESSOR_FIELDS = {"key": str, "key_id": str, "modified": str, "signs": bool}
+_PREDECESSOR_NULLABLE = ("archived", "replaced")
+_RESULT_FIELDS = {"key": str, "state": str, "changed": bool}
+_RESULT_NULLABLE = ("key_id", "old_key_id", "old", "certificate", "problem")
 #: By state, the members that must not be None.
-_HAS = {
+_REQUIRED_BY_STATE = {
     "missing": (),
     "current": ("key_id", "modified"),
     "waiting": ("next_key_id",),
@@ -53,16 +64,18 @@ _HAS = {
 _DIGESTS = ("key_id", "next_key_id", "old_key_id", "archived", "next_archived")
 _TIMES = ("modified", "not_before", "not_after", "replaced")
 
-_RowT = TypeVar("_RowT", LookRow, Row)
+_RowT = TypeVar("_RowT", InspectionRow, Row)
 
 
-class CheckedRow(LookRow, total=False):
+class CheckedRow(InspectionRow, total=False):
     """A validated inspection row; a successor with a certificate has a verdict."""
 
     verdict: successor_certificates.Verdict
 
 
-def check_looked(items: Sequence[KeyItem], policy: object, reply: HostReply[LookReply, LookRow]) -> list[CheckedRow]:
+def check_inspection_rows(
+    items: Sequence[KeyItem], policy: object, reply: HostReply[InspectionReply, InspectionRow]
+) -> list[CheckedRow]:
     """Validate and return the rows in which the host describes its keys, their successors and their predecessors.
 
     A successor with a certificate gets a ``verdict``, and the state ``waiting`` if the certificate is invalid.
@@ -70,11 +83,13 @@ def check_looked(items: Sequence[KeyItem], policy: object, reply: HostReply[Look
     Raises:
         FormatError: The rows are malformed.
     """
-    rows = _check_rows(items, reply, _check_looked)
+    rows = _check_rows(items, reply, _check_inspection_row)
     return [_add_verdict(policy, reply, item, row) for item, row in zip(items, rows)]
 
 
-def _add_verdict(policy: object, reply: HostReply[LookReply, LookRow], item: KeyItem, row: LookRow) -> CheckedRow:
+def _add_verdict(
+    policy: object, reply: HostReply[InspectionReply, InspectionRow], item: KeyItem, row: InspectionRow
+) -> CheckedRow:
     """Return a copy of the row, with the result of validating the successor key's certificate if there is one."""
     if row["state"] != "ready" or not item["certificate"]:
         return {**row}
@@ -83,22 +98,22 @@ def _add_verdict(policy: object, reply: HostReply[LookReply, LookRow], item: Key
     return {**row, "state": state, "problem": verdict.problem, "verdict": verdict}
 
 
-def check_switched(items: Sequence[KeyItem], reply: HostReply[None, Row]) -> list[Row]:
+def check_result_rows(items: Sequence[KeyItem], reply: HostReply[None, Row]) -> list[Row]:
     """Validate and return the host's result rows of the rotation steps ``switch`` and ``announced``.
 
     Raises:
         FormatError: The rows are malformed.
     """
-    return _check_rows(items, reply, _check_switched)
+    return _check_rows(items, reply, _check_result_row)
 
 
-def get_next_key_id(row: LookRow) -> str:
-    """Return the successor's key ID; ``check_looked`` has verified that a waiting or ready key has one."""
+def get_next_key_id(row: InspectionRow) -> str:
+    """Return the successor's key ID; ``check_inspection_rows`` has verified that a waiting or ready key has one."""
     return cast(str, row["next_key_id"])
 
 
 def get_key_ids(row: Row) -> tuple[str, str]:
-    """Return the new and the old key ID; ``check_switched`` has verified that a changed row has both."""
+    """Return the new and the old key ID; ``check_result_rows`` has verified that a changed row has both."""
     return cast(str, row["key_id"]), cast(str, row["old_key_id"])
 
 
@@ -106,7 +121,7 @@ def _check_rows(
     items: Sequence[KeyItem], reply: HostReply[Any, _RowT], check_row: Callable[[Any], None]
 ) -> list[_RowT]:
     """Return the reply's rows; raise FormatError unless each is valid and they match the task's keys in order."""
-    with checked_form("its keys"):
+    with explain_malformed_reply("its keys"):
         for row in reply.results:
             check_row(row)
         reported_keys = [row["key"] for row in reply.results]
@@ -116,26 +131,26 @@ def _check_rows(
     return list(reply.results)
 
 
-def _check_looked(row: Any) -> None:
+def _check_inspection_row(row: Any) -> None:
     """Raise FormatError unless the host's description of a key is well-formed and consistent with its state."""
-    _check(row, _LOOKED, _LOOKED_TEXTS)
-    required = _HAS.get(row["state"])
+    _check_members(row, _INSPECTION_FIELDS, _INSPECTION_NULLABLE)
+    required = _REQUIRED_BY_STATE.get(row["state"])
     lacks_time = row["key_id"] and not row["modified"]
     if required is None or lacks_time or any(row[name] is None for name in required):
         raise FormatError("a key's fields do not match its state")
     for old in row["old"]:
-        _check(old, _OLD, _OLD_TEXTS)
+        _check_members(old, _PREDECESSOR_FIELDS, _PREDECESSOR_NULLABLE)
 
 
-def _check_switched(row: Any) -> None:
+def _check_result_row(row: Any) -> None:
     """Raise FormatError unless a result row is well-formed, and has the new and the old key ID if it is changed."""
-    _check(row, _SWITCHED, _SWITCHED_TEXTS)
+    _check_members(row, _RESULT_FIELDS, _RESULT_NULLABLE)
     lacks_key_id = row["key_id"] is None or row["old_key_id"] is None
-    if row["state"] not in _HAS or (row["changed"] and lacks_key_id):
+    if row["state"] not in _REQUIRED_BY_STATE or (row["changed"] and lacks_key_id):
         raise FormatError("a key's fields do not match its state")
 
 
-def _check(row: Any, fields: Mapping[str, type], nullable_strings: Iterable[str]) -> None:
+def _check_members(row: Any, fields: Mapping[str, type], nullable_strings: Iterable[str]) -> None:
     """Raise FormatError unless the row has exactly these members and types, with valid digests and times."""
     types = dict(fields)
     without_none = dict(row) if isinstance(row, dict) else row

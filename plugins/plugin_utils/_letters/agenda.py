@@ -22,16 +22,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
     change_plan,
     retirement,
     revision_retiring,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import DesiredGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_rounds import Rounds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import Wanted, want
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import Retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_rounds import ChangeRounds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, add_due_letter
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import ShareRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent
@@ -40,12 +40,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revisi
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import DAMAGED, NO_QUORUM
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, find_obsolete, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The age at which an agent's proof is requested again: half of the time for which a proof counts.
-_PROOF_INTERVAL = agent_proofs.LASTING / 2
+_PROOF_INTERVAL = agent_proofs.VALIDITY / 2
 
 
 @dataclass
@@ -53,9 +53,9 @@ class Agenda:
     """The work that is currently due for the officer, the recovery agents and the controller.
 
     Attributes:
-        wanted: The letters that are due.
-        optional: The letters that need no reply.
-        incoming: The IDs of the agents who are to receive shares in a change of agents.
+        due_letters: The letters that are due.
+        optional_letters: The letters that need no reply.
+        incoming_agent_ids: The IDs of the agents who are to receive shares in a change of agents.
         revision_retirements: The progress of retiring archives whose group has lost its quorum.
         logged_alarms: By key ID, the alarms in the event log.
         plan: Sentences that describe all remaining work.
@@ -65,22 +65,22 @@ class Agenda:
         is_approved: Whether a quorum has approved the decision to destroy ``old_shares``.
         codes: By digest, the purpose of each code that the officer reads out to the agents.
         problems: The problems that no letter can solve, each with its remedy.
-        remarks: Notes for the officer that require no action.
+        notes: Notes for the officer that require no action.
     """
 
     survey: Survey
-    wanted: Wanted = field(default_factory=dict)
-    optional: set[tuple[Addressee, Step]] = field(default_factory=set)
-    incoming: set[str] = field(default_factory=set)
+    due_letters: DueLetters = field(default_factory=dict)
+    optional_letters: set[tuple[Addressee, Step]] = field(default_factory=set)
+    incoming_agent_ids: set[str] = field(default_factory=set)
     revision_retirements: list[RevisionRetirement] = field(default_factory=list)
     logged_alarms: dict[str, str] = field(default_factory=dict)
     plan: list[str] = field(default_factory=list)
     completions: list[CompletionOptions] = field(default_factory=list)
-    old_shares: Retirement | None = None
+    old_shares: ShareRetirement | None = None
     is_approved: bool = False
     codes: dict[str, str] = field(default_factory=dict)
     problems: list[str] = field(default_factory=list)
-    remarks: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
 
 
 def read_agenda(vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mapping[str, Step]) -> Agenda:
@@ -89,26 +89,26 @@ def read_agenda(vault: Vault, groups: Sequence[DesiredGroup], unfreezing: Mappin
     Args:
         unfreezing: By key ID, the steps with which the officer has requested to unfreeze a key.
     """
-    builder = _Reader(vault, groups)
+    builder = _AgendaBuilder(vault, groups)
     agenda = builder.agenda
     agenda.problems.extend(known_heads.list_warnings(vault))
-    agenda.problems.extend(builder.list_lost())
+    agenda.problems.extend(builder.describe_lost_agents())
 
-    is_changing = builder.add_changes()
+    is_changing = builder.add_agent_changes()
     builder.add_revision_retirements()
-    builder.add_requests()
+    builder.add_open_requests()
     builder.add_unfreezing(unfreezing.values())
 
     if is_changing:
         agenda.plan.append("Then the agents prove their keys, and decide to destroy the replaced shares.")
     else:
-        builder.add_proofs()
-        builder.add_retirement()
-        agenda.problems.extend(builder.list_unrecoverable())
+        builder.add_due_proofs()
+        builder.add_share_destruction()
+        agenda.problems.extend(builder.describe_unrecoverable_keys())
     return agenda
 
 
-class _Reader:
+class _AgendaBuilder:
     """Reads the vault and fills an agenda, one kind of work at a time."""
 
     def __init__(self, vault: Vault, groups: Sequence[DesiredGroup]) -> None:
@@ -118,20 +118,20 @@ class _Reader:
         self.agenda = Agenda(self._survey)
 
         for name, desired in self._groups.items():
-            change_plan.check_names(desired, self._collect_recorded_names(name))
+            change_plan.check_agent_names(desired, self._collect_recorded_names(name))
 
         #: The valid revisions of the keys that are neither destroyed nor approved for destruction.
-        self._valid: Sound = {}
+        self._valid: ValidRevisions = {}
         for status in self._survey.keys.values():
             key = status.key
-            if not key.is_destroyed and not key.condemned_by:
+            if not key.is_destroyed and not key.destruction_decision_id:
                 self._valid[key.key_id] = list(key.revisions)
 
         #: The valid revisions that no later revision supersedes.
-        self._present: Sound = {}
+        self._in_use: ValidRevisions = {}
         superseded = current_revisions.find_superseded(vault, self._valid)
         for key_id, revisions in self._valid.items():
-            self._present[key_id] = [revision for revision in revisions if revision.number not in superseded[key_id]]
+            self._in_use[key_id] = [revision for revision in revisions if revision.number not in superseded[key_id]]
 
         self._obsolete = find_obsolete(vault, self._survey)
         self._written_off = {key_id for key_id, status in self._survey.keys.items() if status.is_written_off}
@@ -146,14 +146,14 @@ class _Reader:
                         names.update(agent.name for agent in group.agents)
         return names
 
-    def list_lost(self) -> Iterator[str]:
+    def describe_lost_agents(self) -> Iterator[str]:
         """Yield a problem message for each agent who is reported as lost but is still in a recovery group."""
         for agent in self._survey.roster.agents:
             if agent.is_lost:
                 name = agent.name
                 yield f"{name} is lost. Replace them in agents, and add 'successors: {{{name}: NAME}}' to the group."
 
-    def list_unrecoverable(self) -> list[str]:
+    def describe_unrecoverable_keys(self) -> list[str]:
         """Return a problem message for each reason why archived keys are damaged or have no quorum."""
         causes: Counter[str] = Counter()
         for status in self._survey.keys.values():
@@ -163,33 +163,33 @@ class _Reader:
 
         problems = []
         for text, count in causes.items():
-            problems.append(f"{count_keys(count)} NOT recoverable: {text}. See the playbook status.")
+            problems.append(f"{format_key_count(count)} NOT recoverable: {text}. See the playbook status.")
         return problems
 
-    def add_changes(self) -> bool:
+    def add_agent_changes(self) -> bool:
         """Add the next step of each change of recovery agents to the agenda, and return whether there is any change."""
-        changeable = self._list_changeable()
-        differences = change_plan.find_differences(self._groups, changeable)
-        changes, blocked_problems = change_plan.plan(differences, self._survey.roster)
-        unlisted_problems, unlisted_notes = change_plan.explain_unlisted(self._groups, changeable)
+        changeable = self._select_changeable_revisions()
+        differences = change_plan.find_outdated_groups(self._groups, changeable)
+        changes, blocked_problems = change_plan.plan_changes(differences, self._survey.roster)
+        unlisted_problems, unlisted_notes = change_plan.explain_unlisted_groups(self._groups, changeable)
         self.agenda.problems += blocked_problems + unlisted_problems
-        self.agenda.remarks = unlisted_notes + self._describe_written_off()
+        self.agenda.notes = unlisted_notes + self._describe_written_off()
 
         for change in changes:
             self.agenda.plan.append(change.describe())
-            self.agenda.incoming |= change.list_incoming()
+            self.agenda.incoming_agent_ids |= change.collect_incoming_ids()
             if change.is_next:
                 self._add_next_round(change)
 
-        for _addressee, step in self.agenda.wanted:
+        for _addressee, step in self.agenda.due_letters:
             if step.group:  # only the steps of a resharing name a group
                 self.agenda.codes[step.subject_id] = f"the new group {step.group}"
         return bool(changes)
 
     def _add_next_round(self, change: change_plan.AgentChange) -> None:
         """Add the letters that a change of agents needs next, or its completion if it has all its signatures."""
-        rounds = Rounds(self._vault, change, self._valid, self.agenda.wanted)
-        needs_letters = rounds.ask_next()
+        rounds = ChangeRounds(self._vault, change, self._valid, self.agenda.due_letters)
+        needs_letters = rounds.add_next_letters()
         if needs_letters:
             return
 
@@ -210,14 +210,14 @@ class _Reader:
         names = ", ".join(sorted(former_names))
         return [f"Written-off keys keep their shares, so {names} still form a quorum for them."]
 
-    def _list_changeable(self) -> Sound:
+    def _select_changeable_revisions(self) -> ValidRevisions:
         """Return the revisions in use, except those of written-off keys and of obsolete archives.
 
         No quorum can hand over the shares of the excluded revisions, and they need no handover.
         """
         obsolete = {(archive.key_id, archive.sealed_key) for archive in self._obsolete}
-        changeable: Sound = {}
-        for key_id, revisions in self._present.items():
+        changeable: ValidRevisions = {}
+        for key_id, revisions in self._in_use.items():
             if key_id not in self._written_off:
                 changeable[key_id] = [item for item in revisions if (key_id, item.sealed_key) not in obsolete]
         return changeable
@@ -233,25 +233,25 @@ class _Reader:
         for pending in self.agenda.revision_retirements:
             text = revision_retiring.describe(pending, roster)
             if pending.is_waiting:
-                self.agenda.remarks.append(text)
+                self.agenda.notes.append(text)
             else:
                 self.agenda.plan.append(text)
             if pending.decision_id is None or pending.is_due:
                 continue
 
             step = Step("decide", pending.decision_id)
-            key_ids = self._list_targets(pending.decision_id)
+            key_ids = self._read_target_key_ids(pending.decision_id)
             for old_agent in pending.unanswered:
-                letter = want(self.agenda.wanted, old_agent, step, key_ids)
-                self.agenda.optional.add(letter)
+                letter = add_due_letter(self.agenda.due_letters, old_agent, step, key_ids)
+                self.agenda.optional_letters.add(letter)
             for verifier in pending.verifiers:
-                letter = want(self.agenda.wanted, verifier, step, key_ids)
-                self.agenda.optional.discard(letter)
+                letter = add_due_letter(self.agenda.due_letters, verifier, step, key_ids)
+                self.agenda.optional_letters.discard(letter)
 
             former_names = ", ".join(pending.list_former_names(roster))
             self.agenda.codes[pending.decision_id] = f"retiring {former_names}"
 
-    def add_requests(self) -> None:
+    def add_open_requests(self) -> None:
         """Add the letters for open recovery requests and decisions, and the alarms in the event log.
 
         The codes of these letters are not shown to the officer. Any holder of a vault credential can store a request,
@@ -279,7 +279,7 @@ class _Reader:
             self._add_vote(
                 decision,
                 "decide",
-                self._list_targets(decision["id"]),
+                self._read_target_key_ids(decision["id"]),
                 f"Decision {decision['id'][:8]}",
                 f"decide -e keyops_purpose={decision['purpose']} -e keyops_decision_id={decision['id']}",
             )
@@ -294,7 +294,7 @@ class _Reader:
 
         for recorded, current in self._list_voters(key_ids):
             if current.name in row["awaited"]:
-                want(self.agenda.wanted, recorded, Step(step_name, row["id"]), key_ids)
+                add_due_letter(self.agenda.due_letters, recorded, Step(step_name, row["id"]), key_ids)
 
     def add_unfreezing(self, steps: Iterable[Step]) -> None:
         """Add a letter to each agent who has yet to approve unfreezing a key. Skip steps that are out of date."""
@@ -307,86 +307,93 @@ class _Reader:
 
             voters = [recorded for recorded, _current in self._list_voters([step.key_id])]
             voter_ids = [agent.agent_id for agent in voters]
-            approvals = freezes.read_lifts(self._vault, {step.key_id: step.subject_id}, {step.key_id: voter_ids})
-            poll = lift_statement.make_poll(step.key_id, step.subject_id, approvals[step.key_id])
+            approvals = freezes.read_unfreeze_approvals(
+                self._vault, {step.key_id: step.subject_id}, {step.key_id: voter_ids}
+            )
+            poll = lift_statement.build_poll(step.key_id, step.subject_id, approvals[step.key_id])
             for agent in voters:
                 if not has_voted(agent, poll):
-                    want(self.agenda.wanted, agent, step, [step.key_id])
+                    add_due_letter(self.agenda.due_letters, agent, step, [step.key_id])
 
             self.agenda.plan.append(f"Unfreezing key {step.key_id[:16]} needs a quorum of its agents.")
             self.agenda.codes[step.subject_id] = f"unfreezing key {step.key_id[:16]}"
 
-    def add_proofs(self) -> None:
+    def add_due_proofs(self) -> None:
         """Add a letter to each agent who holds shares and has not recently proven that they can decrypt them."""
-        cutoff = times.write_time(times.now() - _PROOF_INTERVAL)
+        cutoff = times.format_time(times.now() - _PROOF_INTERVAL)
         roster = self._survey.roster
         due_agents = {agent for agent in roster.agents if _is_proof_due(agent, cutoff)}
         if not due_agents:
             return
 
         holders: dict[str, tuple[RecordedAgent, set[str]]] = {}
-        for key_id, revisions in self._list_changeable().items():
+        for key_id, revisions in self._select_changeable_revisions().items():
             for recorded in records.list_agents(revisions):
                 if roster.find(recorded) in due_agents:
                     _holder, key_ids = holders.setdefault(recorded.agent_id, (recorded, set()))
                     key_ids.add(key_id)
 
         for holder, key_ids in holders.values():
-            want(self.agenda.wanted, holder, Step("prove"), key_ids)
+            add_due_letter(self.agenda.due_letters, holder, Step("prove"), key_ids)
 
-    def add_retirement(self) -> None:
+    def add_share_destruction(self) -> None:
         """Add the destruction of shares that are no longer needed, and the letters for the decision about it."""
         old_shares = self._find_old_shares()
         if not old_shares:
             return
         reason = retirement.REASONS[old_shares.purpose]
-        self.agenda.plan.append(f"{count_keys(len(old_shares.targets))}: the agents decide to {reason}.")
+        self.agenda.plan.append(f"{format_key_count(len(old_shares.targets))}: the agents decide to {reason}.")
 
         unproven_ids = {agent.agent_id for agent in self._survey.roster.agents if not agent.is_proven}
-        if old_shares.heirs & unproven_ids or self.agenda.problems:
+        if old_shares.successor_ids & unproven_ids or self.agenda.problems:
             return
 
         self.agenda.old_shares = old_shares
         if old_shares.decision_id:
             self._add_destruction_votes(old_shares, old_shares.decision_id)
 
-    def _find_old_shares(self) -> Retirement | None:
+    def _find_old_shares(self) -> ShareRetirement | None:
         """Return the next set of unneeded shares whose destruction a quorum can approve, or None."""
         # No quorum can decide about these keys yet, or ever. They must not hold up the others.
         undecidable = self._written_off.union(archive.key_id for archive in self._obsolete)
-        valid: Sound = {}
-        in_use: Sound = {}
+        valid: ValidRevisions = {}
+        in_use: ValidRevisions = {}
         for key_id, revisions in self._valid.items():
             if key_id not in undecidable:
                 valid[key_id] = revisions
-                in_use[key_id] = self._present[key_id]
-        return retirement.find(self._vault, valid, in_use)
+                in_use[key_id] = self._in_use[key_id]
+        return retirement.find_shares_to_destroy(self._vault, valid, in_use)
 
-    def _add_destruction_votes(self, old_shares: Retirement, decision_id: str) -> None:
+    def _add_destruction_votes(self, old_shares: ShareRetirement, decision_id: str) -> None:
         """Record whether the decision to destroy old shares is approved, and add letters for the missing approvals.
 
         Every agent who holds a replacement share is asked. The other members of these agents' groups are asked only
         until the decision has a quorum.
         """
         key_ids = [target.key_id for target in old_shares.targets]
-        in_use = {key_id: self._present[key_id] for key_id in key_ids}
+        in_use = {key_id: self._in_use[key_id] for key_id in key_ids}
         decision = decisions.read(self._vault, decision_id)
         poll = decisions.read_poll(self._vault, decision_id, decision, in_use)
         self.agenda.is_approved = all(decisions.is_decided(poll, revisions) for revisions in in_use.values())
 
         successor_groups: set[str] = set()
         for agent in self._survey.roster.agents:
-            if agent.agent_id in old_shares.heirs:
+            if agent.agent_id in old_shares.successor_ids:
                 successor_groups.update(agent.groups)
 
         for recorded, current in self._list_voters(key_ids):
-            is_successor = recorded.agent_id in old_shares.heirs
+            is_successor = recorded.agent_id in old_shares.successor_ids
             is_needed_for_quorum = not self.agenda.is_approved and not successor_groups.isdisjoint(current.groups)
             if (is_successor or is_needed_for_quorum) and not has_voted(recorded, poll):
-                want(self.agenda.wanted, recorded, Step("decide", decision_id), self._list_targets(decision_id))
+                add_due_letter(
+                    self.agenda.due_letters,
+                    recorded,
+                    Step("decide", decision_id),
+                    self._read_target_key_ids(decision_id),
+                )
                 self.agenda.codes[decision_id] = "destroying old shares"
 
-    def _list_targets(self, decision_id: str) -> list[str]:
+    def _read_target_key_ids(self, decision_id: str) -> list[str]:
         """Return the IDs of the keys that a decision is about."""
         decision = decisions.read(self._vault, decision_id)
         key_ids: list[str] = []
@@ -398,7 +405,7 @@ class _Reader:
         """Return the current agents of these keys who can approve, each as a record and as the inventory lists them."""
         distinct: dict[tuple[str, str], RecordedAgent] = {}
         for key_id in key_ids:
-            for recorded in records.list_agents(self._present.get(key_id, ())):
+            for recorded in records.list_agents(self._in_use.get(key_id, ())):
                 distinct[recorded.agent_id, recorded.name] = recorded
 
         voters = []

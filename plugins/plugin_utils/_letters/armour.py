@@ -36,12 +36,12 @@ FILE_LIMIT = 4 * PART_LIMIT
 #: The maximum size in bytes of a whole message after decompression.
 _MESSAGE_LIMIT = 2 * 1024**3
 _BASE64_ALPHABET = f"{string.ascii_letters}{string.digits}+/".encode()
-_OUTSIDE = bytes(sorted(set(range(256)) - set(_BASE64_ALPHABET)))
-_MARKUP = re.compile(rb"&(?:gt|nbsp);|</?(?:br|div|p|pre)\b[^<>]{0,200}>")
+_NOT_BASE64 = bytes(sorted(set(range(256)) - set(_BASE64_ALPHABET)))
+_HTML_MARKUP = re.compile(rb"&(?:gt|nbsp);|</?(?:br|div|p|pre)\b[^<>]{0,200}>")
 #: The start of each block: the SHA-256 digest of the whole compressed message, the part's number, the number of parts.
-_PREFIX = struct.Struct(">32sHH")
+_BLOCK_HEADER = struct.Struct(">32sHH")
 #: The length in bytes of the checksum at the end of each block.
-_CHECKSUM = 8
+_CHECKSUM_SIZE = 8
 _BYTES_PER_LINE = 48
 
 
@@ -80,8 +80,8 @@ def write(kind: str, message: Message, path: str, greeting: str) -> list[str]:
 
     file_paths = []
     for number, offset in enumerate(offsets, start=1):
-        block = _PREFIX.pack(message_id, number, total) + packed[offset : offset + PART_LIMIT]
-        block += hashlib.sha256(block).digest()[:_CHECKSUM]
+        block = _BLOCK_HEADER.pack(message_id, number, total) + packed[offset : offset + PART_LIMIT]
+        block += hashlib.sha256(block).digest()[:_CHECKSUM_SIZE]
 
         file_path = f"{path}.{number}of{total}.txt" if total > 1 else f"{path}.txt"
         safe_files.replace(safe_files.NewFile(file_path, _encode_block(kind, block, greeting)))
@@ -150,13 +150,13 @@ def _find_parts(kind: str, content: bytes) -> list[Part]:
     parts = []
     for block in blocks:
         encoded, _marker, _rest = block.partition(end_marker)
-        parts.append(_decode(encoded))
+        parts.append(_decode_block(encoded))
     return parts
 
 
 def _keep_base64_characters(content: bytes) -> bytes:
     """Remove the HTML that mail programs add, and then every character outside the base64 alphabet."""
-    return _MARKUP.sub(b"", content).translate(None, _OUTSIDE)
+    return _HTML_MARKUP.sub(b"", content).translate(None, _NOT_BASE64)
 
 
 def _explain_wrong_kind(expected_kind: str, text: bytes) -> str:
@@ -169,20 +169,20 @@ def _explain_wrong_kind(expected_kind: str, text: bytes) -> str:
     return f"it is not a {expected_kind.lower()}{hint}"
 
 
-def _decode(text: bytes) -> Part:
+def _decode_block(text: bytes) -> Part:
     """Decode the unpadded base64 text of one block. Raise FormatError unless its checksum matches."""
     has_valid_length = len(text) % 4 != 1
     block = memoryview(base64.b64decode(text + b"==") if has_valid_length else b"")
-    body = block[:-_CHECKSUM]
-    checksum = block[-_CHECKSUM:]
-    if len(body) < _PREFIX.size or hashlib.sha256(body).digest()[:_CHECKSUM] != checksum:
+    body = block[:-_CHECKSUM_SIZE]
+    checksum = block[-_CHECKSUM_SIZE:]
+    if len(body) < _BLOCK_HEADER.size or hashlib.sha256(body).digest()[:_CHECKSUM_SIZE] != checksum:
         raise FormatError("it is damaged: text is missing or was changed. Have it sent again, as an attachment")
 
-    message_id, number, total = _PREFIX.unpack_from(body)
-    return Part(message_id, number, total, bytes(body[_PREFIX.size :]))
+    message_id, number, total = _BLOCK_HEADER.unpack_from(body)
+    return Part(message_id, number, total, bytes(body[_BLOCK_HEADER.size :]))
 
 
-def join(parts: Sequence[Part]) -> Message:
+def join_parts(parts: Sequence[Part]) -> Message:
     """Reassemble a letter or reply from its parts, which may be in any order.
 
     Raises:

@@ -21,18 +21,18 @@ from itertools import product
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Enrolment
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import could_agree
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import would_reach_quorum
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
-_read_signer = functools.lru_cache(maxsize=1024)(key_id_of_certificate)
+_get_signer_id = functools.lru_cache(maxsize=1024)(key_id_of_certificate)
 
 #: The properties that make recorded groups equal: the name, the threshold, and the sorted IDs and names of the agents.
 _GroupShape = tuple[str, int, tuple[tuple[str, str], ...]]
@@ -54,20 +54,20 @@ class DesiredGroup:
             successors[str(departing)] = str(successor) if successor else successor
         return successors
 
-    def has(self, agent: RecordedAgent) -> bool:
+    def has_member(self, agent: RecordedAgent) -> bool:
         """Return whether a member of this group has both the encryption and the signing key of a recorded agent."""
-        key_ids = (agent.agent_id, _read_signer(agent.signing_certificate))
+        key_ids = (agent.agent_id, _get_signer_id(agent.signing_certificate))
         return any((member.agent_id, member.signer_id) == key_ids for member in self.group.agents)
 
     def matches(self, group: RecordedGroup) -> bool:
         """Return whether a recorded group has the same threshold and members as this group, whatever its name."""
-        return self.has_size_of(group) and all(self.has(agent) for agent in group.agents)
+        return self.has_size_of(group) and all(self.has_member(agent) for agent in group.agents)
 
     def has_size_of(self, group: RecordedGroup) -> bool:
         """Return whether a recorded group has the same threshold and number of agents as this group."""
         return group.threshold == self.group.threshold and len(group.agents) == len(self.group.agents)
 
-    def enrolments_of(self, *agents: RecoveryAgent) -> tuple[Enrolment, ...]:
+    def build_enrolments(self, *agents: RecoveryAgent) -> tuple[Enrolment, ...]:
         """Return the names and PEM certificates of these members for a letter, sorted by name."""
         options_by_name = {option["name"]: option for option in self.option["agents"]}
         enrolments = []
@@ -78,18 +78,18 @@ class DesiredGroup:
 
 
 @dataclass
-class Difference:
+class OutdatedGroup:
     """An outdated recovery group, and the revisions in use that have it.
 
     Attributes:
         group: The group as one of these revisions records it. Its share digests do not apply to the other revisions.
-        places: The key ID, revision number and group name of each occurrence of the group.
+        group_refs: The key ID, revision number and group name of each occurrence of the group.
         is_archived_again: Whether each of these keys also has a revision with the desired group.
     """
 
     desired: DesiredGroup
     group: RecordedGroup
-    places: set[Place] = field(default_factory=set)
+    group_refs: set[GroupRef] = field(default_factory=set)
     is_archived_again: bool = True
 
 
@@ -106,13 +106,13 @@ class AgentChange:
         is_next: Whether no other change of these revisions must come first.
     """
 
-    difference: Difference
+    difference: OutdatedGroup
     receiver: RecoveryAgent
     leaving: RecordedAgent | None = None
     helpers: tuple[RecordedAgent, ...] = ()
     is_next: bool = True
 
-    def list_incoming(self) -> set[str]:
+    def collect_incoming_ids(self) -> set[str]:
         """Return the IDs of the agents who receive shares in this change and have none in the old group."""
         new_agents = [self.receiver] if self.leaving else self.difference.desired.group.agents
         new_ids = {agent.agent_id for agent in new_agents}
@@ -123,8 +123,8 @@ class AgentChange:
         """Describe all rounds of this change of agents, and its risk, for the officer."""
         new_group = self.difference.desired.group
         receiver = self.receiver.name
-        key_ids = {key_id for key_id, _number, _group_name in self.difference.places}
-        subject = f"{new_group.name}, {count_keys(len(key_ids))}"
+        key_ids = {key_id for key_id, _number, _group_name in self.difference.group_refs}
+        subject = f"{new_group.name}, {format_key_count(len(key_ids))}"
         if self.leaving and not self.helpers:
             return f"{subject}: {self.leaving.name} hands over, then {receiver} takes over."
 
@@ -152,12 +152,12 @@ class AgentChange:
         return f"First, {how_many}{', '.join(names)} must contribute shares. "
 
 
-def find_differences(desired: Mapping[str, DesiredGroup], in_use: Sound) -> list[Difference]:
+def find_outdated_groups(desired: Mapping[str, DesiredGroup], in_use: ValidRevisions) -> list[OutdatedGroup]:
     """Return the recovery groups in these revisions that differ from the inventory's group of the same name.
 
-    ``explain_unlisted`` handles the groups whose names the inventory lacks.
+    ``explain_unlisted_groups`` handles the groups whose names the inventory lacks.
     """
-    differences: dict[_GroupShape, Difference] = {}
+    differences: dict[_GroupShape, OutdatedGroup] = {}
     for key_id, revisions in in_use.items():
         listed = []
         up_to_date = set()
@@ -173,14 +173,14 @@ def find_differences(desired: Mapping[str, DesiredGroup], in_use: Sound) -> list
                 continue
             members = sorted((agent.agent_id, agent.name) for agent in group.agents)
             shape = (group.name, group.threshold, tuple(members))
-            difference = differences.setdefault(shape, Difference(desired[group.name], group))
-            difference.places.add(group_ref)
+            difference = differences.setdefault(shape, OutdatedGroup(desired[group.name], group))
+            difference.group_refs.add(group_ref)
             if group.name not in up_to_date_names:
                 difference.is_archived_again = False
     return [differences[shape] for shape in sorted(differences)]
 
 
-def explain_unlisted(desired: Mapping[str, DesiredGroup], in_use: Sound) -> tuple[list[str], list[str]]:
+def explain_unlisted_groups(desired: Mapping[str, DesiredGroup], in_use: ValidRevisions) -> tuple[list[str], list[str]]:
     """Return problems and notes about the recovery groups in use whose names the inventory lacks.
 
     A group that was dropped from keys that have other groups gets a note. A group that was renamed is a problem,
@@ -195,7 +195,7 @@ def explain_unlisted(desired: Mapping[str, DesiredGroup], in_use: Sound) -> tupl
     problems = []
     notes = []
     for (description, is_renamed), key_ids in sorted(affected_keys.items()):
-        keys = count_keys(len(key_ids))
+        keys = format_key_count(len(key_ids))
         fact = f"The group {description} can decrypt {keys}, and the inventory has no group of that name."
         if is_renamed:
             problems.append(f"{fact} Undo the renaming, or list it again with today's agents, who then take it over.")
@@ -223,17 +223,17 @@ def _find_unlisted_groups(
 
 def _has_common_agent(group: RecordedGroup, candidates: Iterable[DesiredGroup]) -> bool:
     """Return whether any agent of a recorded group is a member of any of these groups of the inventory."""
-    return any(candidate.has(agent) for candidate, agent in product(candidates, group.agents))
+    return any(candidate.has_member(agent) for candidate, agent in product(candidates, group.agents))
 
 
-def plan(differences: Sequence[Difference], roster: Roster) -> tuple[list[AgentChange], list[str]]:
+def plan_changes(differences: Sequence[OutdatedGroup], roster: Roster) -> tuple[list[AgentChange], list[str]]:
     """Choose a handover, repair or resharing for each outdated recovery group.
 
     Returns:
         The changes, and a problem message for each difference that no procedure can resolve.
     """
     lost_ids = _collect_lost_ids(differences, roster)
-    pairings = [_pair(difference) for difference in differences]
+    pairings = [_pair_successors(difference) for difference in differences]
 
     # A handover moves all of an agent's shares, so the agent must leave every group, with the same successor in each.
     # None represents a group in which the agent stays or has no successor.
@@ -250,7 +250,7 @@ def plan(differences: Sequence[Difference], roster: Roster) -> tuple[list[AgentC
             planned = _plan_successions(difference, pairing, lost_ids)
         else:
             planned = _plan_resharing(difference, lost_ids)
-        _require_recipient(planned)
+        _require_configured_recipient(planned)
 
         changes += planned
         if not planned and not difference.is_archived_again:
@@ -258,20 +258,20 @@ def plan(differences: Sequence[Difference], roster: Roster) -> tuple[list[AgentC
     return changes, problems
 
 
-def _collect_lost_ids(differences: Sequence[Difference], roster: Roster) -> set[str]:
+def _collect_lost_ids(differences: Sequence[OutdatedGroup], roster: Roster) -> set[str]:
     """Return the IDs of the current agents who cannot approve, and of the former agents who are reported as lost."""
     lost_ids = {agent.agent_id for agent in roster.agents if not agent.can_approve}
     for difference in differences:
         lost_names = difference.desired.option["lost"] or ()
         for agent in difference.group.agents:
-            if agent.name in lost_names and not difference.desired.has(agent):
+            if agent.name in lost_names and not difference.desired.has_member(agent):
                 lost_ids.add(agent.agent_id)
     return lost_ids
 
 
-def _explain_blocked(difference: Difference, lost_ids: Set[str]) -> str:
+def _explain_blocked(difference: OutdatedGroup, lost_ids: Set[str]) -> str:
     """Return a message that explains why lost agents prevent the change of a recovery group, with the remedy."""
-    fact = f"{difference.group.name}: {len(difference.places)} record(s) cannot be changed"
+    fact = f"{difference.group.name}: {len(difference.group_refs)} record(s) cannot be changed"
     lost_members = [agent.name for agent in difference.desired.group.agents if agent.agent_id in lost_ids]
     if lost_members and _choose_helpers(difference, lost_ids):
         return f"{fact} while the group lists {', '.join(lost_members)}: lost, or with a failed proof. Replace them."
@@ -282,7 +282,7 @@ def _explain_blocked(difference: Difference, lost_ids: Set[str]) -> str:
     )
 
 
-def _require_recipient(changes: Sequence[AgentChange]) -> None:
+def _require_configured_recipient(changes: Sequence[AgentChange]) -> None:
     """Raise RecoveryGroupError if a change would send shares to another agent than the inventory's ``recipient``.
 
     The recipient's machine could decrypt every key, so no other agent is substituted.
@@ -299,7 +299,7 @@ def _require_recipient(changes: Sequence[AgentChange]) -> None:
             )
 
 
-def _pair(difference: Difference) -> dict[RecordedAgent, RecoveryAgent]:
+def _pair_successors(difference: OutdatedGroup) -> dict[RecordedAgent, RecoveryAgent]:
     """Return the successor of each departing agent, or an empty mapping if agents are not replaced one for one.
 
     The successor is the declared one, otherwise a new agent of the same name, and otherwise the next in name order.
@@ -310,7 +310,7 @@ def _pair(difference: Difference) -> dict[RecordedAgent, RecoveryAgent]:
     desired = difference.desired
     old_agents = difference.group.agents
     old_ids = {agent.agent_id for agent in old_agents}
-    leaving = [agent for agent in old_agents if not desired.has(agent)]
+    leaving = [agent for agent in old_agents if not desired.has_member(agent)]
     leaving.sort(key=lambda agent: agent.name)
     joining = {agent.name: agent for agent in desired.group.agents if agent.agent_id not in old_ids}
     if not desired.has_size_of(difference.group) or len(leaving) != len(joining):
@@ -321,7 +321,7 @@ def _pair(difference: Difference) -> dict[RecordedAgent, RecoveryAgent]:
     if None in declared_names:
         return {}
 
-    staying_names = {agent.name for agent in old_agents if desired.has(agent)}
+    staying_names = {agent.name for agent in old_agents if desired.has_member(agent)}
     for declared in declared_names:
         if declared in staying_names or declared_names.count(declared) > 1:
             raise RecoveryGroupError(
@@ -342,7 +342,7 @@ def _pair(difference: Difference) -> dict[RecordedAgent, RecoveryAgent]:
 
 
 def _plan_successions(
-    difference: Difference, pairing: Mapping[RecordedAgent, RecoveryAgent], lost_ids: Set[str]
+    difference: OutdatedGroup, pairing: Mapping[RecordedAgent, RecoveryAgent], lost_ids: Set[str]
 ) -> list[AgentChange]:
     """Plan a handover for each departing agent, and a repair for each lost one.
 
@@ -361,7 +361,7 @@ def _plan_successions(
     return changes
 
 
-def _plan_resharing(difference: Difference, lost_ids: Set[str]) -> list[AgentChange]:
+def _plan_resharing(difference: OutdatedGroup, lost_ids: Set[str]) -> list[AgentChange]:
     """Plan a resharing in which different agents create and verify the shares. Return no change if it is impossible."""
     desired = difference.desired
     helpers = _choose_helpers(difference, lost_ids)
@@ -377,7 +377,7 @@ def _plan_resharing(difference: Difference, lost_ids: Set[str]) -> list[AgentCha
     return []
 
 
-def _choose_helpers(difference: Difference, lost_ids: Set[str]) -> tuple[RecordedAgent, ...]:
+def _choose_helpers(difference: OutdatedGroup, lost_ids: Set[str]) -> tuple[RecordedAgent, ...]:
     """Return the old agents who are to contribute shares, the preferred recipient first; or none without a quorum.
 
     Departing agents are included only if the remaining agents are too few.
@@ -385,17 +385,17 @@ def _choose_helpers(difference: Difference, lost_ids: Set[str]) -> tuple[Recorde
     desired = difference.desired
     recipient_name = desired.option["recipient"]
     available = [agent for agent in difference.group.agents if agent.agent_id not in lost_ids]
-    available.sort(key=lambda agent: (agent.name != recipient_name, not desired.has(agent), agent.name))
+    available.sort(key=lambda agent: (agent.name != recipient_name, not desired.has_member(agent), agent.name))
 
-    staying = [agent for agent in available if desired.has(agent) or agent.name == recipient_name]
-    if len(desired.group.agents) > 1 and could_agree(difference.group, staying):
+    staying = [agent for agent in available if desired.has_member(agent) or agent.name == recipient_name]
+    if len(desired.group.agents) > 1 and would_reach_quorum(difference.group, staying):
         return tuple(staying)
-    if could_agree(difference.group, available):
+    if would_reach_quorum(difference.group, available):
         return tuple(available)
     return ()
 
 
-def check_names(desired: DesiredGroup, recorded_names: Set[str]) -> None:
+def check_agent_names(desired: DesiredGroup, recorded_names: Set[str]) -> None:
     """Raise RecoveryGroupError if a group's ``successors``, ``recipient`` or ``prover`` names the wrong agent.
 
     Args:

@@ -16,22 +16,22 @@ from dataclasses import dataclass, field, replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place, make_new_group
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef, build_new_group
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import AgentChange
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import Wanted, want
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, add_due_letter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import thinned_series
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 @dataclass
-class _Sent:
+class _SentShares:
     """The shares that some agents have sent to one agent.
 
     Attributes:
@@ -39,76 +39,80 @@ class _Sent:
         shares: By recorded group, the digests of the shares.
     """
 
-    statements: dict[str, set[Place]] = field(default_factory=dict)
-    shares: dict[Place, set[str]] = field(default_factory=dict)
+    statements: dict[str, set[GroupRef]] = field(default_factory=dict)
+    shares: dict[GroupRef, set[str]] = field(default_factory=dict)
 
-    def select(self, group_refs: Set[Place]) -> dict[str, set[Place]]:
+    def select_statements(self, group_refs: Set[GroupRef]) -> dict[str, set[GroupRef]]:
         """Return the statements that have a share for any of these recorded groups, by vault path."""
         return {path: covered for path, covered in self.statements.items() if covered & group_refs}
 
 
-class Rounds:
+class ChangeRounds:
     """The rounds of letters in one handover, repair or resharing."""
 
-    def __init__(self, vault: Vault, change: AgentChange, valid: Sound, due_letters: Wanted) -> None:
+    def __init__(self, vault: Vault, change: AgentChange, valid: ValidRevisions, due_letters: DueLetters) -> None:
         self._vault = vault
         self._change = change
         self._valid = valid
-        self._wanted = due_letters
-        self._places = change.difference.places
+        self._due_letters = due_letters
+        self._group_refs = change.difference.group_refs
 
         desired = change.difference.desired
         receiver = change.receiver
         recipient_id = change.helpers[0].agent_id if change.helpers else ""
-        self._new: Successor | NewGroup
+        self._replacement: Successor | NewGroup
         if change.leaving:
-            self._old_id = change.leaving.agent_id
-            self._new = Successor(
+            self._subject_id = change.leaving.agent_id
+            self._replacement = Successor(
                 receiver.name,
                 receiver.encryption_certificate,
                 receiver.signing_certificate,
                 receiver.wrapping_certificate,
             )
             step_name = "repair" if change.helpers else "hand_over"
-            self._step = Step(step_name, self._old_id, desired.enrolments_of(receiver), recipient_id)
+            self._step = Step(step_name, self._subject_id, desired.build_enrolments(receiver), recipient_id)
         else:
             group = desired.group
-            prover_pem = desired.enrolments_of(receiver)[0].post_quantum_certificate
+            prover_pem = desired.build_enrolments(receiver)[0].post_quantum_certificate
             prover_certificate = b""
             if prover_pem:
                 prover_certificate = post_quantum_layer.read_certificate(prover_pem, "post_quantum_certificate", None)
-            self._new = make_new_group(group, receiver.agent_id, prover_certificate)
-            self._old_id = self._new.agent_id  # a resharing's statements name the new group instead of a predecessor
-            agents = desired.enrolments_of(*group.agents)
-            self._step = Step("reshare", self._old_id, agents, recipient_id, group.name, group.threshold, receiver.name)
+            self._replacement = build_new_group(group, receiver.agent_id, prover_certificate)
+            self._subject_id = (
+                self._replacement.agent_id
+            )  # a resharing's statements name the new group instead of a predecessor
+            agents = desired.build_enrolments(*group.agents)
+            self._step = Step(
+                "reshare", self._subject_id, agents, recipient_id, group.name, group.threshold, receiver.name
+            )
 
-    def ask_next(self) -> bool:
+    def add_next_letters(self) -> bool:
         """Add the letters of the next round of this change of agents. Return False if only its completion is left."""
         change = self._change
         is_handover = not change.helpers
         sender = change.leaving if change.leaving and is_handover else change.helpers[0]
         receivers = [change.receiver] if change.leaving else change.difference.desired.group.agents
-        sent_to = {agent: self._read(paths.handover, agent.agent_id, [sender]) for agent in receivers}
-        equivalents = {group_ref: self._list_sources(group_ref) for group_ref in self._places}
+        sent_to = {agent: self._read_sent_shares(paths.handover, agent.agent_id, [sender]) for agent in receivers}
+        equivalents = {group_ref: self._find_groups_with_same_share(group_ref) for group_ref in self._group_refs}
 
         unsent = set()
         for group_ref, same_share in equivalents.items():
             if any(sent.shares.keys().isdisjoint(same_share) for sent in sent_to.values()):
                 unsent.add(group_ref)
         if unsent:
-            self._ask_makers(sender, unsent)
+            self._add_sender_letters(sender, unsent)
             return True
 
         # In a resharing, the prover acts after all other new agents.
         is_waiting = False
         for agent in receivers:
             if agent != change.receiver:
-                is_waiting |= self._ask_receiver(agent, sent_to[agent], equivalents)
+                is_waiting |= self._add_receiver_letter(agent, sent_to[agent], equivalents)
         if is_waiting:
             return True
-        return self._ask_receiver(change.receiver, sent_to[change.receiver], equivalents)
+        return self._add_receiver_letter(change.receiver, sent_to[change.receiver], equivalents)
 
-    def _list_sources(self, group_ref: Place) -> set[Place]:
+    def _find_groups_with_same_share(self, group_ref: GroupRef) -> set[GroupRef]:
         """Return this recorded group and all others of the same key in which the departing agent has the same share.
 
         Another agent's handover may have added a revision since this change began.
@@ -117,7 +121,7 @@ class Rounds:
         shares = {}
         for other_ref, group in handovers.list_groups({key_id: self._valid[key_id]}):
             for agent in group.agents:
-                if agent.agent_id == self._old_id:
+                if agent.agent_id == self._subject_id:
                     shares[other_ref] = agent.share
 
         same_share = {group_ref}
@@ -126,18 +130,20 @@ class Rounds:
                 same_share.add(other_ref)
         return same_share
 
-    def _ask_makers(self, sender: RecordedAgent, group_refs: set[Place]) -> None:
+    def _add_sender_letters(self, sender: RecordedAgent, group_refs: set[GroupRef]) -> None:
         """Add a letter to the agent who sends the new shares, or first to the agents who must contribute theirs."""
         old_group = self._change.difference.group
         old_group_id = ""
         needed = 0
         if self._change.helpers:
-            old_group_id = successions.identify_group(old_group)
+            old_group_id = successions.get_group_id(old_group)
             needed = old_group.threshold - 1
         step = replace(self._step, old_group_id=old_group_id)
 
         contributors = self._change.helpers[1:]
-        contributions = {agent: self._read(paths.replacement, sender.agent_id, [agent]) for agent in contributors}
+        contributions = {
+            agent: self._read_sent_shares(paths.replacement, sender.agent_id, [agent]) for agent in contributors
+        }
         without_quorum = set()
         for group_ref in group_refs:
             count = sum(group_ref in sent.shares for sent in contributions.values())
@@ -148,15 +154,17 @@ class Rounds:
             for agent, sent in contributions.items():
                 missing = without_quorum - sent.shares.keys()
                 if missing:
-                    want(self._wanted, agent, step, _collect_key_ids(missing))
+                    add_due_letter(self._due_letters, agent, step, _collect_key_ids(missing))
             return
 
         statement_paths: list[str] = []
         for sent in contributions.values():
-            statement_paths.extend(sent.select(group_refs))
-        want(self._wanted, sender, step, _collect_key_ids(group_refs), statement_paths)
+            statement_paths.extend(sent.select_statements(group_refs))
+        add_due_letter(self._due_letters, sender, step, _collect_key_ids(group_refs), statement_paths)
 
-    def _ask_receiver(self, agent: RecoveryAgent, sent: _Sent, equivalents: Mapping[Place, set[Place]]) -> bool:
+    def _add_receiver_letter(
+        self, agent: RecoveryAgent, sent: _SentShares, equivalents: Mapping[GroupRef, set[GroupRef]]
+    ) -> bool:
         """Add a letter if a new agent has yet to accept shares that were sent to them, and return whether one is due.
 
         Args:
@@ -165,53 +173,55 @@ class Rounds:
         is_prover = not self._change.leaving and agent == self._change.receiver
         path_of = paths.succession if is_prover else paths.takeover
         accepted = set()
-        for taken in handovers.walk_signed_for(self._vault, self._old_id, agent, path_of):
-            if taken.share in sent.shares.get(taken.place, ()):
-                accepted.add(taken.place)
+        for taken in handovers.walk_accepted_shares(self._vault, self._subject_id, agent, path_of):
+            if taken.share in sent.shares.get(taken.group_ref, ()):
+                accepted.add(taken.group_ref)
 
-        waiting: set[Place] = set()
+        waiting: set[GroupRef] = set()
         for same_share in equivalents.values():
             if same_share.isdisjoint(accepted):
                 waiting |= same_share
         if not waiting:
             return False
 
-        statements = sent.select(waiting)
-        group_refs: set[Place] = set()
+        statements = sent.select_statements(waiting)
+        group_refs: set[GroupRef] = set()
         for covered in statements.values():
             group_refs |= covered
 
         statement_paths = list(statements)
         if not self._change.leaving:
-            statement_paths.extend(self._vault.list(f"approvals/succession/{self._old_id}/"))
+            statement_paths.extend(self._vault.list(f"approvals/succession/{self._subject_id}/"))
         if is_prover:
             senders: list[RecordedAgent | RecoveryAgent] = [self._change.helpers[0]]
             senders += self._change.difference.desired.group.agents
-            sent_to_prover = self._read(paths.replacement, agent.agent_id, senders)
-            statement_paths.extend(sent_to_prover.select(group_refs))
+            sent_to_prover = self._read_sent_shares(paths.replacement, agent.agent_id, senders)
+            statement_paths.extend(sent_to_prover.select_statements(group_refs))
 
         step_name = "take_over" if self._change.leaving else "take_new_shares"
         step = replace(self._step, name=step_name)
-        want(self._wanted, agent, step, _collect_key_ids(group_refs), statement_paths)
+        add_due_letter(self._due_letters, agent, step, _collect_key_ids(group_refs), statement_paths)
         return True
 
-    def _read(
-        self, path_of: handovers.PathOf, receiver_id: str, senders: Iterable[RecordedAgent | RecoveryAgent]
-    ) -> _Sent:
+    def _read_sent_shares(
+        self, path_of: handovers.PathBuilder, receiver_id: str, senders: Iterable[RecordedAgent | RecoveryAgent]
+    ) -> _SentShares:
         """Read the shares that these agents have sent to one agent for this change, in validly signed statements."""
-        sent = _Sent()
+        sent = _SentShares()
         signers = {(agent.agent_id, agent.signing_certificate) for agent in senders}
         for sender_id, certificate in signers:
             prefix = path_of(receiver_id, sender_id, 1)[:-1]  # without the sequence number
             for path, envelope in thinned_series.walk(self._vault, prefix):
-                verified = Handover.list_verified([envelope], certificate, agent_id=self._old_id, successor=self._new)
+                verified = Handover.iter_verified(
+                    [envelope], certificate, agent_id=self._subject_id, successor=self._replacement
+                )
                 for handover in verified:
-                    sent.statements[path] = {share.place for share in handover.shares}
+                    sent.statements[path] = {share.group_ref for share in handover.shares}
                     for share in handover.shares:
-                        sent.shares.setdefault(share.place, set()).add(share.digest)
+                        sent.shares.setdefault(share.group_ref, set()).add(share.digest)
         return sent
 
 
-def _collect_key_ids(group_refs: Iterable[Place]) -> set[str]:
+def _collect_key_ids(group_refs: Iterable[GroupRef]) -> set[str]:
     """Return the IDs of the keys to which these recorded groups belong."""
     return {key_id for key_id, _number, _group_name in group_refs}

@@ -28,17 +28,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import RememberingVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CachingVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The number of keys whose records are parsed at once.
-_KEYS = 256
+_KEYS_PER_BATCH = 256
 #: The steps in which agents decrypt their own shares.
-_WITH_SHARES = ("approve", "prove", "hand_over", "repair", "reshare")
+_STEPS_WITH_SHARES = ("approve", "prove", "hand_over", "repair", "reshare")
 
 
 @dataclass
-class Scope:
+class LetterScope:
     """The keys that a letter is about, and the vault paths of the statements that its step needs."""
 
     key_ids: set[str] = field(default_factory=set)
@@ -46,11 +46,11 @@ class Scope:
 
 
 #: The letters that are due, by addressee and step.
-Wanted = dict[tuple[Addressee, Step], Scope]
+DueLetters = dict[tuple[Addressee, Step], LetterScope]
 
 
-def want(
-    due_letters: Wanted, agent: Any, step: Step, key_ids: Iterable[str], statements: Iterable[str] = ()
+def add_due_letter(
+    due_letters: DueLetters, agent: Any, step: Step, key_ids: Iterable[str], statements: Iterable[str] = ()
 ) -> tuple[Addressee, Step]:
     """Add a letter to those that are due, and return its addressee and step.
 
@@ -61,41 +61,41 @@ def want(
     """
     signer_id = key_id_of_certificate(agent.signing_certificate)
     addressee = Addressee(agent.name, agent.agent_id, signer_id)
-    scope = due_letters.setdefault((addressee, step), Scope())
+    scope = due_letters.setdefault((addressee, step), LetterScope())
     scope.key_ids.update(key_ids)
     scope.statements.update(statements)
     return addressee, step
 
 
-def read(source: Vault, addressee: Addressee, step: Step, scope: Scope) -> dict[str, bytes]:
+def read_letter_objects(source: Vault, addressee: Addressee, step: Step, scope: LetterScope) -> dict[str, bytes]:
     """Return the vault objects that an agent needs to answer a letter offline, sorted by path.
 
     This runs the same readers as the agent's machine will, and records every object that they read.
     """
-    vault = RememberingVault(source)
+    vault = CachingVault(source)
     vault.read(scope.statements)
     if step.name in ("approve", "unfreeze"):  # these statements name the head of the event log
         event_log.read_head(vault)
     if step.name == "approve":
-        vault.read([paths.request(step.subject_id)])
+        vault.read([paths.recovery_request(step.subject_id)])
 
     named_digests: set[str] = set()
     if step.name == "decide":
-        named_digests = _read_decision(vault, step.subject_id)
+        named_digests = _read_named_digests(vault, step.subject_id)
     decrypts_named = False
     if named_digests:
         decrypts_named = decisions.read(vault, step.subject_id).purpose == RETIRE_REVISION
 
     agent_id = addressee.agent_id
     key_ids = sorted(scope.key_ids)
-    for start in range(0, len(key_ids), _KEYS):
-        valid, in_use = current_revisions.read_revisions(vault, key_ids[start : start + _KEYS])
+    for start in range(0, len(key_ids), _KEYS_PER_BATCH):
+        valid, in_use = current_revisions.read_valid_and_current(vault, key_ids[start : start + _KEYS_PER_BATCH])
         relevant = valid if step.name == "approve" else in_use
         agents = records.list_agents(chain.from_iterable(relevant.values()))
         own_digests = {agent.share for agent in agents if agent.agent_id == agent_id}
         own_named_digests = own_digests & named_digests
 
-        if step.name in _WITH_SHARES:
+        if step.name in _STEPS_WITH_SHARES:
             stored_shares.read(vault, [paths.share(agent_id, digest) for digest in own_digests])
         if step.name in ("approve", "unfreeze"):
             freezes.find_frozen(vault, valid)
@@ -111,7 +111,7 @@ def read(source: Vault, addressee: Addressee, step: Step, scope: Scope) -> dict[
     return dict(sorted(vault.objects.items()))
 
 
-def _read_decision(vault: Vault, decision_id: str) -> set[str]:
+def _read_named_digests(vault: Vault, decision_id: str) -> set[str]:
     """Return the digests of the sealed keys and shares that a decision names."""
     decision = decisions.read(vault, decision_id)
     digests: set[str] = set()

@@ -27,11 +27,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, excerpts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import Scope, Wanted
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, LetterScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The name of a letter's file. The groups are the first 12 digits of the letter's ID, and the number of its parts.
-_OWN_FILE = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")
+_LETTER_FILE_NAME = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")
 
 
 @dataclass(frozen=True)
@@ -42,7 +42,7 @@ class Outbox:
     directory: str | None
     check_mode: bool
 
-    def write(self, due_letters: Wanted, optional: Collection[tuple[Addressee, Step]]) -> tuple[list[Row], bool]:
+    def write(self, due_letters: DueLetters, optional: Collection[tuple[Addressee, Step]]) -> tuple[list[Row], bool]:
         """Write the letters that are due, and withdraw all others.
 
         An unanswered letter stays as it is: new keys join the next round.
@@ -51,7 +51,7 @@ class Outbox:
             A row for each open letter, and whether any letter is new or was withdrawn.
         """
         existing_files = self._list_files()
-        open_letters = {(sent.letter.to, sent.letter.step): sent for sent in mailbox.read_open(self.vault)}
+        open_letters = {(sent.letter.to, sent.letter.step): sent for sent in mailbox.read_outstanding(self.vault)}
 
         rows: dict[str, Row] = {}
         for addressee, step in sorted(due_letters, key=lambda letter: letter[0].name):
@@ -80,10 +80,10 @@ class Outbox:
         """Return whether an open letter must be written again, because a file is missing or the agent's step failed."""
         if not self.directory:
             return False
-        return not _is_whole(files) or sent.state == FAILED
+        return not _has_all_parts(files) or sent.state == FAILED
 
     def _write_letter(
-        self, addressee: Addressee, step: Step, scope: Scope, sent: SentLetter | None
+        self, addressee: Addressee, step: Step, scope: LetterScope, sent: SentLetter | None
     ) -> tuple[SentLetter, list[str]]:
         """Store a letter in the vault and write its files. Return the letter and the paths of the files.
 
@@ -92,19 +92,19 @@ class Outbox:
         objects: dict[str, bytes] = {}
         contents_digest = ""
         if self.directory:
-            objects = excerpts.read(self.vault, addressee, step, scope)
+            objects = excerpts.read_letter_objects(self.vault, addressee, step, scope)
             contents_digest = hash_contents(objects)
 
         if sent is None or sent.letter.contents != contents_digest:
-            created = times.write_time(times.now())
+            created = times.format_time(times.now())
             nonce = os.urandom(16).hex()
             letter = Letter(addressee, step, created, nonce, contents_digest)
-            sent = SentLetter(letter.make_id(), letter)
+            sent = SentLetter(letter.compute_id(), letter)
             self.vault.create({paths.letter(sent.letter_id): letter.dump()})
         if not self.directory or self.check_mode:
             return sent, []
 
-        name = sent.letter.make_file_name()
+        name = sent.letter.build_file_name()
         greeting = f"For {addressee.name}. Save this text in a file, and run: keyops-agent answer FILE"
         message = Message(sent.letter.dump(), objects)
         files = armour.write(armour.LETTER, message, f"{self.directory}/outbox/{name}.letter", greeting)
@@ -117,7 +117,7 @@ class Outbox:
 
         files: dict[str, list[str]] = {}
         for path in sorted(Path(self.directory, "outbox").glob("*.txt")):
-            match = _OWN_FILE.fullmatch(path.name)
+            match = _LETTER_FILE_NAME.fullmatch(path.name)
             if match:
                 files.setdefault(match[1], []).append(str(path))
         return files
@@ -126,7 +126,7 @@ class Outbox:
         """Return the officer's instructions: which letters to send, and which codes to give by telephone."""
         lines = []
         for row in letters:
-            lines.append(mailbox.write_line(row))
+            lines.append(mailbox.format_status_line(row))
             label = "send" if row["new"] else "sent"
             for path in row["files"]:
                 lines.append(f"  {label}: {path}")
@@ -153,11 +153,11 @@ class Outbox:
         return lines
 
 
-def _is_whole(files: Sequence[str]) -> bool:
+def _has_all_parts(files: Sequence[str]) -> bool:
     """Return whether a letter has as many files as the name of its first file announces."""
     if not files:
         return False
-    match = _OWN_FILE.fullmatch(files[0])
+    match = _LETTER_FILE_NAME.fullmatch(files[0])
     if not match:
         return False
     part_count = int(match[2] or 1)

@@ -65,7 +65,7 @@ def walk_inbox(vault: Vault, inbox: str, rejected: dict[str, str]) -> Iterator[R
     # The files are read again, so that only one reply at a time is in memory.
     for message_id, files in files_by_message.items():
         try:
-            yield _verify(vault, tuple(files), _read_message(files, message_id))
+            yield _verify_reply(vault, tuple(files), _read_message(files, message_id))
         except (FormatError, RecoveryError) as error:
             for path in files:
                 rejected[path] = str(error)
@@ -89,10 +89,10 @@ def _read_message(files: list[str], message_id: bytes) -> Message:
     parts: list[armour.Part] = []
     for path in files:
         parts.extend(part for part in armour.read_parts(armour.REPLY, path) if part.message_id == message_id)
-    return armour.join(parts)
+    return armour.join_parts(parts)
 
 
-def _verify(vault: Vault, files: tuple[str, ...], message: Message) -> Reply:
+def _verify_reply(vault: Vault, files: tuple[str, ...], message: Message) -> Reply:
     """Verify that a reply answers a letter of this vault, and is signed by that letter's addressee.
 
     Raises:

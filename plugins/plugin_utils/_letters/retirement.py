@@ -15,15 +15,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     ObjectNotFound,
     RecoveryError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import NamedShares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import DecisionShares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -32,7 +32,7 @@ try:
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import ec
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: By purpose, the reason that the decision states. The purposes are handled in this order.
 REASONS = {
@@ -43,38 +43,40 @@ _VALIDITY = datetime.timedelta(days=30)
 
 
 @dataclass(frozen=True)
-class Retirement:
+class ShareRetirement:
     """The shares that one decision is to destroy.
 
     Attributes:
-        heirs: The IDs of the agents whose shares replace the ones to be destroyed.
+        successor_ids: The IDs of the agents whose shares replace the ones to be destroyed.
         decision_id: The ID of the open decision that names these shares, if there is one.
     """
 
     purpose: str
     targets: Sequence[Target] = field(repr=False)
-    heirs: frozenset[str]
+    successor_ids: frozenset[str]
     decision_id: str | None
 
 
-def find(vault: Vault, valid: Sound, in_use: Sound) -> Retirement | None:
+def find_shares_to_destroy(vault: Vault, valid: ValidRevisions, in_use: ValidRevisions) -> ShareRetirement | None:
     """Return the next set of shares to destroy, or None if there is none.
 
     Shares that a change of agents has replaced come first, and then the copies without the post-quantum layer.
     """
     for purpose in REASONS:
-        shares = NamedShares(vault, purpose)
+        shares = DecisionShares(vault, purpose)
         named_digests = {}
         for key_id, digests in shares.find(valid, in_use).items():
             if digests:
                 named_digests[key_id] = set(digests)
 
-        if shares.has_work():
+        if shares.would_destroy_anything():
             return _build_retirement(vault, purpose, named_digests, in_use)
     return None
 
 
-def _build_retirement(vault: Vault, purpose: str, named_digests: Mapping[str, set[str]], in_use: Sound) -> Retirement:
+def _build_retirement(
+    vault: Vault, purpose: str, named_digests: Mapping[str, set[str]], in_use: ValidRevisions
+) -> ShareRetirement:
     """Describe the decision that names these share digests: its targets, the successors, and its ID if it exists."""
     successor_ids = set()
     for key_id, digests in named_digests.items():
@@ -89,7 +91,7 @@ def _build_retirement(vault: Vault, purpose: str, named_digests: Mapping[str, se
         targets.append(Target(key_id, key_owner, tuple(sorted(digests)), len(holds[key_id])))
 
     decision_id = _find_decision(vault, purpose, named_digests)
-    return Retirement(purpose, targets, frozenset(successor_ids), decision_id)
+    return ShareRetirement(purpose, targets, frozenset(successor_ids), decision_id)
 
 
 def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[str]]) -> str | None:
@@ -99,7 +101,7 @@ def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[s
         # Skip pages of targets, which have the same prefix, and expired decisions.
         with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):
             decision = decision_statement.verify(content, path.partition("/")[2])
-            decision_statement.require_open(decision)
+            decision_statement.require_unexpired(decision)
 
             covered: dict[str, Sequence[str]] = {}
             if decision.purpose == purpose:
@@ -108,7 +110,7 @@ def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[s
                         covered[target.key_id] = target.sealed_keys
 
             if all(digests.issubset(covered.get(key_id, ())) for key_id, digests in named_digests.items()):
-                candidates.append((decision.created, decision.make_id()))
+                candidates.append((decision.created, decision.compute_id()))
 
     if not candidates:
         return None
@@ -116,7 +118,7 @@ def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[s
     return decision_id
 
 
-def sign(
+def sign_decision(
     purpose: str, targets: Sequence[Target], reason: str, validity: datetime.timedelta = _VALIDITY
 ) -> tuple[str, bytes]:
     """Build and sign a new decision for the agents to approve, and return its ID and envelope.
@@ -130,6 +132,6 @@ def sign(
     certificate = builder.not_valid_before(now).not_valid_after(now + validity).sign(key, hashes.SHA256())
     certificate_der = certificate.public_bytes(serialization.Encoding.DER)
 
-    expires = times.write_time(now + validity)
-    decision = decision_statement.make(purpose, targets, reason, expires, certificate_der)
-    return decision.make_id(), decision.sign(key)
+    expires = times.format_time(now + validity)
+    decision = decision_statement.build(purpose, targets, reason, expires, certificate_der)
+    return decision.compute_id(), decision.sign(key)

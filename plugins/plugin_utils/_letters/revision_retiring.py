@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revisi
     REASON,
     RevisionRetirement,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The validity of the decision, which is long enough for the replies and an extended waiting period.
@@ -36,12 +36,12 @@ _VALIDITY = datetime.timedelta(days=90)
 def describe(pending: RevisionRetirement, roster: Roster) -> str:
     """Describe how far the retirement of old revisions has got, and which former agents still have shares."""
     names = ", ".join(pending.list_former_names(roster))
-    keys = count_keys(len(pending.key_ids))
+    keys = format_key_count(len(pending.key_ids))
     fact = f"The former agents {names} still have shares of {keys}, and may form a quorum."
     if not pending.is_waiting or pending.wait.end is None:
         return f"{fact} The new agents verify their shares, and decide to destroy the old ones."
 
-    end = times.write_time(pending.wait.end)
+    end = times.format_time(pending.wait.end)
     text = f"{fact} A run after {end} destroys these shares; keep the names in lost until then."
     if pending.wait.objection:
         remedy = "If they are not lost, put them back into the inventory, and run this again."
@@ -56,20 +56,20 @@ def _write_event(log: TaskLog, pending: RevisionRetirement, outcome: str, step: 
         log.write(RETIRE_REVISION, outcome, keys, detail)
 
 
-def ask(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
+def request_decision(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
     """Store a decision to retire the old revisions, for the agents to approve, and return a message."""
-    targets = pending.make_targets()
-    decision_id, envelope = retirement.sign(RETIRE_REVISION, targets, REASON, _VALIDITY)
+    targets = pending.build_targets()
+    decision_id, envelope = retirement.sign_decision(RETIRE_REVISION, targets, REASON, _VALIDITY)
     _write_event(log, pending, "success", "asked for", f"decision {decision_id}: {REASON}")
     decisions.create(vault, decision_id, envelope, targets)
-    return f"Requested a decision to retire the old revisions of {count_keys(len(targets))}."
+    return f"Requested a decision to retire the old revisions of {format_key_count(len(targets))}."
 
 
-def start_wait(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
+def start_waiting_period(vault: Vault, log: TaskLog, pending: RevisionRetirement) -> str:
     """Start the waiting period in which old agents can object to the retirement, and return a message."""
     _write_event(log, pending, "success", "waiting", f"decision {pending.decision_id}: the new agents have approved")
     retirement_waits.start(vault, str(pending.decision_id))
-    keys = count_keys(len(pending.key_ids))
+    keys = format_key_count(len(pending.key_ids))
     return f"The new agents have verified their shares of {keys}. The waiting period begins."
 
 
@@ -104,7 +104,7 @@ def destroy(
     Returns:
         A message, or None if an earlier run has done all that can be done.
     """
-    objects = revision_retirement.find_objects(vault, pending, all_revisions)
+    objects = revision_retirement.find_objects_to_destroy(vault, pending, all_revisions)
     revisions = revision_retirement.list_revisions(pending)
     numbers = {(revision.key_id, revision.number) for revision in revisions}
     if not objects and retired_revisions.find_marked(vault, numbers) == numbers:
@@ -116,4 +116,4 @@ def destroy(
             # The revisions are marked last, so that the next run still finds the shares that a killed run has left.
             destroyer.destroy(objects)
             retired_revisions.mark(destroyer, revisions, str(pending.decision_id))
-    return f"Destroyed the shares of the old revisions of {count_keys(len(pending.key_ids))}."
+    return f"Destroyed the shares of the old revisions of {format_key_count(len(pending.key_ids))}."

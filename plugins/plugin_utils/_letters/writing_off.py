@@ -37,7 +37,7 @@ def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[st
 
     new_keys = {}
     for selector in selectors:
-        for status in _select(survey, selector):
+        for status in _find_unrecoverable_keys(survey, selector):
             if not status.is_written_off:
                 new_keys[status.key.key_id] = status.key
 
@@ -48,7 +48,7 @@ def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[st
 
     messages = []
     for key_id, key in new_keys.items():
-        messages.append(f"Wrote off {explanations.name_key(key)} (key {key_id[:16]}).")
+        messages.append(f"Wrote off {explanations.format_key_name(key)} (key {key_id[:16]}).")
     return messages
 
 
@@ -70,11 +70,11 @@ def end_outdated(vault: Vault, log: TaskLog, survey: Survey) -> list[str]:
 
     messages = []
     for key_id, key in recoverable.items():
-        messages.append(f"Ended the write-off of {explanations.name_key(key)} (key {key_id[:16]}).")
+        messages.append(f"Ended the write-off of {explanations.format_key_name(key)} (key {key_id[:16]}).")
     return messages
 
 
-def _select(survey: Survey, selector: str) -> list[Recoverability]:
+def _find_unrecoverable_keys(survey: Survey, selector: str) -> list[Recoverability]:
     """Return the archived keys that match a selector and cannot be recovered. Raise an error if there is none."""
     try:
         matches = key_lookup.find_keys(survey, selector)

@@ -16,12 +16,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 ROLLBACK = "accept_rollback"
 NEW_VAULT = "accept_new_vault"
 #: JSON members are sorted, so an unsigned event begins with its action. A signed event must be parsed.
-_BEGINNINGS = (b'{"action":"accept_', b'{"payload":')
-_PAGE = 200
+_CANDIDATE_PREFIXES = (b'{"action":"accept_', b'{"payload":')
+_PAGE_SIZE = 200
 
 
 def is_recorded(vault: Vault, actions: Collection[str] = (ROLLBACK, NEW_VAULT)) -> bool:
     """Return whether the event log has an event with one of these actions. This may read the whole log."""
-    objects = paging.walk_objects(vault, paths.EVENTS, _PAGE)
-    candidates = (content for _path, content in objects if content.startswith(_BEGINNINGS))
+    objects = paging.walk_objects(vault, paths.EVENTS, _PAGE_SIZE)
+    candidates = (content for _path, content in objects if content.startswith(_CANDIDATE_PREFIXES))
     return any(event.action in actions for event in event_statement.parse_all(candidates))

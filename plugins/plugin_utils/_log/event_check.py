@@ -63,7 +63,7 @@ class LogReport:
     problems: tuple[Problem, ...]
 
 
-class Check:
+class LogVerifier:
     """The state of one verification pass over the event log, whose objects must be added in the order of names."""
 
     def __init__(self, signing_certificates: Sequence[bytes], since: int, expected_numbers: set[int]) -> None:
@@ -78,27 +78,27 @@ class Check:
         self.problems: list[Problem] = []
         self.head = Head(0, ZEROS)
         self._last = Head(0, ZEROS)
-        self._linked = True  # whether the bytes of the next event's predecessor are known
-        self._seen = {0: ZEROS}
+        self._has_predecessor = True  # whether the bytes of the next event's predecessor are known
+        self._digests_by_number = {0: ZEROS}
         self._signing_certificates = signing_certificates
         self._since = since
-        self._wanted = expected_numbers
-        self._about = ""  # identifies the object that is being checked
+        self._expected_numbers = expected_numbers
+        self._current_object = ""  # identifies the object that is being checked
 
-    def take(self, path: str, content: bytes) -> None:
+    def check_object(self, path: str, content: bytes) -> None:
         """Check the name, format, signature and hash chain link of the next object in the event log."""
         digest = canonical.hash_bytes(content)
-        self._about = f"{path} {digest}"
+        self._current_object = f"{path} {digest}"
         name = path[len(paths.EVENTS) :]
         if not re.fullmatch("[0-9]{12}", name) or int(name) == 0:
-            self._report("misplaced", 0, f"{path} is not a valid event name; this collection did not write it")
+            self._add_problem("misplaced", 0, f"{path} is not a valid event name; this collection did not write it")
             return
 
         number = int(name)
         event = self._parse(number, content)
         self._check_gap(number, event)
-        if event and self._linked and event.previous != self._last.digest:
-            self._report(
+        if event and self._has_predecessor and event.previous != self._last.digest:
+            self._add_problem(
                 "broken_chain",
                 number,
                 f"event {number} does not chain to event {number - 1}: one of the two was altered or replaced",
@@ -110,28 +110,28 @@ class Check:
         if self.head == self._last and number == self._last.number + 1:
             self.head = Head(number, digest)
         self._last = Head(number, digest)
-        self._linked = True
-        if number in self._wanted:
-            self._seen[number] = digest
+        self._has_predecessor = True
+        if number in self._expected_numbers:
+            self._digests_by_number[number] = digest
 
-    def stranger(self, path: str) -> None:
+    def report_invalid_name(self, path: str) -> None:
         """Report an entry among the events whose name is not valid for any vault object."""
-        self._about = path
-        self._report(
+        self._current_object = path
+        self._add_problem(
             "stranger", 0, f"{path[:100]!r} is not a valid vault object name; this collection did not write it"
         )
 
-    def cut_off(self, expected: Iterable[Head]) -> Iterator[Problem]:
+    def find_truncations(self, expected: Iterable[Head]) -> Iterator[Problem]:
         """Yield a problem for each event that was once the last in the log, and is now missing or different."""
         for head in expected:
-            if head.number not in self._seen:
+            if head.number not in self._digests_by_number:
                 yield Problem(
                     "cut_off",
                     head.number,
                     f"event {head.number}, an earlier head, is missing: the log was truncated and ends with "
                     f"{self._last.number}, or the event was removed (digest {head.digest})",
                 )
-            elif self._seen[head.number] != head.digest:
+            elif self._digests_by_number[head.number] != head.digest:
                 yield Problem(
                     "cut_off",
                     head.number,
@@ -144,14 +144,14 @@ class Check:
         try:
             event = event_statement.parse(content, self._signing_certificates)
         except SignatureInvalid as error:
-            self._report("signature", number, f"event {number}: {error}")
+            self._add_problem("signature", number, f"event {number}: {error}")
             return None
         except FormatError as error:
-            self._report("unparsable", number, f"event {number} was edited or is not an event: {error}")
+            self._add_problem("unparsable", number, f"event {number} was edited or is not an event: {error}")
             return None
 
         if event.number != number:
-            self._report(
+            self._add_problem(
                 "misplaced", number, f"event {number} contains the number {event.number}: events were reordered"
             )
             return None
@@ -169,7 +169,7 @@ class Check:
             missing = f"events {first} to {number - 1} are"
 
         if event:
-            self._report(
+            self._add_problem(
                 "removed",
                 first,
                 f"{missing} missing although {number} exists: removed, or {number} was written out of sequence by "
@@ -177,12 +177,12 @@ class Check:
                 str(first),
             )
         else:
-            self._report(
+            self._add_problem(
                 "claimed_ahead", number, f"event {number} was written out of sequence: {missing} missing before it"
             )
-        self._linked = False
+        self._has_predecessor = False
 
-    def _report(self, kind: str, number: int, text: str, context: str = "") -> None:
+    def _add_problem(self, kind: str, number: int, text: str, context: str = "") -> None:
         """Record a problem, identified by a digest of its kind, the current object and ``context``."""
-        mark = canonical.hash_bytes(f"{kind} {self._about} {context}".encode())
+        mark = canonical.hash_bytes(f"{kind} {self._current_object} {context}".encode())
         self.problems.append(Problem(kind, number, text, mark))

@@ -19,10 +19,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How many numbers just before the end must exist.
-_COMPLETE = 16
+_REQUIRED_PREDECESSORS = 16
 
 #: Event numbers have 12 digits (docs/formats.md), so higher numbers are never probed.
-_LIMIT = 10**12
+_NUMBER_LIMIT = 10**12
 
 
 def find_end(vault: Vault, start: int) -> int:
@@ -30,11 +30,11 @@ def find_end(vault: Vault, start: int) -> int:
 
     An exponential search finds an upper bound, and the interval is then narrowed. Each query probes 8 to 16 names.
     """
-    low, high = _gallop(vault, start)
+    low, high = _find_bounds(vault, start)
     while True:
-        low, high = _search(vault, low, high)
-        window = range(max(start + 1, low - _COMPLETE), low)
-        present = _present(vault, window)
+        low, high = _narrow_bounds(vault, low, high)
+        window = range(max(start + 1, low - _REQUIRED_PREDECESSORS), low)
+        present = _find_existing(vault, window)
         gap = [number for number in window if number not in present]
         if not gap:
             return low
@@ -44,35 +44,35 @@ def find_end(vault: Vault, start: int) -> int:
         high = gap[0]
 
 
-def _gallop(vault: Vault, start: int) -> tuple[int, int]:
+def _find_bounds(vault: Vault, start: int) -> tuple[int, int]:
     """Return an event number that exists (or ``start``) and a higher one that does not, by exponential search."""
     low = start
     for power in itertools.count(step=8):
         probes = [start + 2**exponent for exponent in range(power, power + 8)]
-        low, high = _narrow(vault, low, probes)
+        low, high = _find_first_missing(vault, low, probes)
         if high is not None:
             return low, high
     raise AssertionError("unreachable")
 
 
-def _search(vault: Vault, low: int, high: int) -> tuple[int, int]:
+def _narrow_bounds(vault: Vault, low: int, high: int) -> tuple[int, int]:
     """Narrow the interval between an existing and a missing event number until the two are adjacent."""
     while high - low > 1:
         step = max(1, (high - low) // 16)
         probes = list(range(low + step, high, step))
-        low, missing = _narrow(vault, low, probes)
+        low, missing = _find_first_missing(vault, low, probes)
         if missing is not None:
             high = missing
     return low, high
 
 
-def _narrow(vault: Vault, low: int, probes: list[int]) -> tuple[int, int | None]:
+def _find_first_missing(vault: Vault, low: int, probes: list[int]) -> tuple[int, int | None]:
     """Probe ascending event numbers above ``low``, and find the first that does not exist.
 
     Returns:
         The preceding probe (or ``low``), and the missing number. If all exist, the last probe and None.
     """
-    present = _present(vault, probes)
+    present = _find_existing(vault, probes)
     for number in probes:
         if number not in present:
             return low, number
@@ -80,7 +80,7 @@ def _narrow(vault: Vault, low: int, probes: list[int]) -> tuple[int, int | None]
     return low, None
 
 
-def _present(vault: Vault, numbers: Iterable[int]) -> frozenset[int]:
+def _find_existing(vault: Vault, numbers: Iterable[int]) -> frozenset[int]:
     """Return the given event numbers that exist in the vault, using one query."""
-    numbers_by_path = {paths.event(number): number for number in numbers if number < _LIMIT}
+    numbers_by_path = {paths.event(number): number for number in numbers if number < _NUMBER_LIMIT}
     return frozenset(numbers_by_path[path] for path in vault.exists(numbers_by_path))

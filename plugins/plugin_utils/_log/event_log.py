@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import pag
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How many seconds a writer tries to claim an event number.
-PATIENCE = 120.0
+CLAIM_TIMEOUT = 120.0
 
 #: The pauses, in seconds, between attempts to read an event that exists but cannot be read. Such an event was
 #: destroyed, unless the server has just lost its leadership and returns stale data, which would break the chain.
@@ -47,7 +47,7 @@ TEXT_LIMIT = 2000
 
 
 @dataclass(frozen=True)
-class _End:
+class _LastEvent:
     """The last event of a log. ``content`` is None if the log is empty or the vault no longer has the event's bytes."""
 
     head: Head
@@ -55,26 +55,26 @@ class _End:
 
 
 #: By vault, the last event that this process has observed. A writer tries the next number without searching.
-_seen: WeakKeyDictionary[Vault, _End] = WeakKeyDictionary()
+_last_events: WeakKeyDictionary[Vault, _LastEvent] = WeakKeyDictionary()
 
 
-def find_move(vault: Vault) -> moved_vault.Move | None:
+def find_migration(vault: Vault) -> moved_vault.Migration | None:
     """Return where the vault was migrated to according to its event log, or None if it was not migrated."""
-    end = _find_end(vault, Head(0, ZEROS))
-    return moved_vault.move_of(vault, end.content)
+    end = _find_last_event(vault, Head(0, ZEROS))
+    return moved_vault.detect_migration(vault, end.content)
 
 
-def require_open(vault: Vault) -> None:
+def require_not_migrated(vault: Vault) -> None:
     """Raise VaultMoved if the vault was migrated and therefore accepts no new keys.
 
     Call this before storing a key. It caches the end of the log, which the key's event will need.
     """
-    end = _catch_up(vault, _seen.get(vault))
-    _require_here(moved_vault.move_of(vault, end.content))
-    _keep(vault, end)
+    end = _refresh_last_event(vault, _last_events.get(vault))
+    _raise_if_migrated(moved_vault.detect_migration(vault, end.content))
+    _cache_last_event(vault, end)
 
 
-def _require_here(migration: moved_vault.Move | None) -> None:
+def _raise_if_migrated(migration: moved_vault.Migration | None) -> None:
     """Raise VaultMoved, naming the new vault, unless ``migration`` is None."""
     if migration:
         raise VaultMoved(
@@ -114,20 +114,20 @@ def append(
         VaultError: The vault cannot store the event.
     """
     key_details = [(key_id, text[:DETAIL_LIMIT]) for key_id, text in keys]
-    timestamp = time or times.write_time(times.now())
+    timestamp = time or times.format_time(times.now())
     head = Head(0, ZEROS)
     for start in range(0, max(len(key_details), 1), KEYS_PER_EVENT):
         chunk = tuple(key_details[start : start + KEYS_PER_EVENT])
 
-        def encode_event(end: _End, chunk: tuple[tuple[str, str], ...] = chunk) -> bytes:
+        def encode_event(end: _LastEvent, chunk: tuple[tuple[str, str], ...] = chunk) -> bytes:
             """Encode the event as the successor of the log's last event."""
             text = detail
             if action != moved_vault.ACTION:
-                migration = moved_vault.move_of(vault, end.content)
+                migration = moved_vault.detect_migration(vault, end.content)
                 if new_keys:
-                    _require_here(migration)
+                    _raise_if_migrated(migration)
                 if migration:
-                    text = moved_vault.write_detail_after(migration, detail)
+                    text = moved_vault.format_detail_after_migration(migration, detail)
             text = text[:TEXT_LIMIT]
 
             previous = end.head
@@ -136,18 +136,18 @@ def append(
             event_statement.parse(data)  # never store an event that readers would reject
             return data
 
-        head = _claim(vault, encode_event)
+        head = _store_next_event(vault, encode_event)
     return head
 
 
 def read_head(vault: Vault) -> Head:
     """Return the number and digest of the last event, as a writer would find it, without verifying the log."""
-    end = _find_end(vault, Head(0, ZEROS))
-    _seen[vault] = end
+    end = _find_last_event(vault, Head(0, ZEROS))
+    _last_events[vault] = end
     return end.head
 
 
-def find_lost(vault: Vault, heads: Iterable[Head]) -> list[Head]:
+def find_missing_heads(vault: Vault, heads: Iterable[Head]) -> list[Head]:
     """Return the earlier log heads whose events are now missing or different, in ascending order, using one query."""
     distinct = {head for head in heads if head.number}
     expected = sorted(distinct, key=lambda head: (head.number, head.digest))
@@ -176,29 +176,29 @@ def verify(
     """
     expected = tuple(expected_heads)
     expected_numbers = {head.number for head in expected}
-    verifier = event_check.Check(signing_certificates, since, expected_numbers)
+    verifier = event_check.LogVerifier(signing_certificates, since, expected_numbers)
     for path, content in paging.walk_objects(vault, paths.EVENTS, event_check.PAGE):
-        verifier.take(path, content)
-    for path in vault.strangers(paths.EVENTS):
-        verifier.stranger(path)
+        verifier.check_object(path, content)
+    for path in vault.list_invalid_names(paths.EVENTS):
+        verifier.report_invalid_name(path)
 
     problems = list(verifier.problems)
-    problems.extend(verifier.cut_off(expected))
+    problems.extend(verifier.find_truncations(expected))
     return event_check.LogReport(tuple(verifier.events), verifier.head, tuple(problems))
 
 
-def _claim(vault: Vault, encode_event: Callable[[_End], bytes]) -> Head:
+def _store_next_event(vault: Vault, encode_event: Callable[[_LastEvent], bytes]) -> Head:
     """Store an event under the next free number, encoding it again whenever another writer takes that number first.
 
     Raises:
-        VaultUnavailable: No number could be claimed within ``PATIENCE`` seconds.
+        VaultUnavailable: No number could be claimed within ``CLAIM_TIMEOUT`` seconds.
     """
-    deadline = clock.monotonic() + PATIENCE
-    cached = _seen.pop(vault, None)
+    deadline = clock.monotonic() + CLAIM_TIMEOUT
+    cached = _last_events.pop(vault, None)
     if cached and cached.head.number >= vault.recall_end(paths.EVENTS):
         end = cached
     else:
-        end = _catch_up(vault, cached)
+        end = _refresh_last_event(vault, cached)
 
     # A cached end may be far out of date. Starting at 3 makes the first conflict trigger a search for the end.
     first_attempt = 3 if cached else 0
@@ -206,45 +206,45 @@ def _claim(vault: Vault, encode_event: Callable[[_End], bytes]) -> Head:
         data = encode_event(end)
         claimed = Head(end.head.number + 1, canonical.hash_bytes(data))
         if vault.create({paths.event(claimed.number): data}):
-            _keep(vault, _End(claimed, data))
+            _cache_last_event(vault, _LastEvent(claimed, data))
             return claimed
         if clock.monotonic() > deadline:
-            raise VaultUnavailable(f"the event log was too busy for {PATIENCE:.0f} seconds; run again")
+            raise VaultUnavailable(f"the event log was too busy for {CLAIM_TIMEOUT:.0f} seconds; run again")
 
         # Add jitter, so that writers that collided do not retry at the same time.
         max_pause = 0.001 * 2 ** min(attempt, 5)
         clock.sleep(random.uniform(0, max_pause))  # noqa: S311
-        end = _find_behind(vault, Head(claimed.number, end.head.digest), attempt)
+        end = _find_last_event_after_conflict(vault, Head(claimed.number, end.head.digest), attempt)
     raise AssertionError("unreachable")
 
 
-def _keep(vault: Vault, end: _End) -> None:
+def _cache_last_event(vault: Vault, end: _LastEvent) -> None:
     """Cache the log's last event in this process, and share its number with the other workers."""
-    _seen[vault] = end
+    _last_events[vault] = end
     vault.share_end(paths.EVENTS, end.head.number)
 
 
-def _catch_up(vault: Vault, cached: _End | None) -> _End:
+def _refresh_last_event(vault: Vault, cached: _LastEvent | None) -> _LastEvent:
     """Find the log's last event, starting at the latest one that any worker has observed if the vault still has it."""
     number = vault.recall_end(paths.EVENTS)
     if cached:
         number = max(number, cached.head.number)
     if not number:
-        return _find_end(vault, Head(0, ZEROS))
+        return _find_last_event(vault, Head(0, ZEROS))
 
     objects = vault.read([paths.event(number), paths.event(number + 1)])
     content = objects.get(paths.event(number))
     if content is None:
-        return _find_end(vault, Head(0, ZEROS))
+        return _find_last_event(vault, Head(0, ZEROS))
 
     head = Head(number, canonical.hash_bytes(content))
     has_successor = len(objects) > 1
     if has_successor:
-        return _find_end(vault, head)
-    return _End(head, content)
+        return _find_last_event(vault, head)
+    return _LastEvent(head, content)
 
 
-def _find_behind(vault: Vault, taken: Head, attempt: int) -> _End:
+def _find_last_event_after_conflict(vault: Vault, taken: Head, attempt: int) -> _LastEvent:
     """Return the event to append to after another writer has claimed an event number first.
 
     That writer's event is usually the last one, so it is used directly. Every fourth attempt searches for the end of
@@ -254,25 +254,25 @@ def _find_behind(vault: Vault, taken: Head, attempt: int) -> _End:
         taken: The number that the other writer claimed, with the digest of the event before it.
     """
     if attempt % 4 != 3:
-        content = _read_content(vault, taken.number)
+        content = _read_event_bytes(vault, taken.number)
         if content is not None:
-            return _End(Head(taken.number, canonical.hash_bytes(content)), content)
-    return _find_end(vault, taken)
+            return _LastEvent(Head(taken.number, canonical.hash_bytes(content)), content)
+    return _find_last_event(vault, taken)
 
 
-def _find_end(vault: Vault, start: Head) -> _End:
+def _find_last_event(vault: Vault, start: Head) -> _LastEvent:
     """Find and read the last event of the unbroken sequence that continues after ``start``.
 
     If the vault does not have that event's bytes, the result has the digest of ``start``.
     """
     number = find_end(vault, start.number)
-    content = _read_content(vault, number) if number else None
+    content = _read_event_bytes(vault, number) if number else None
     if content is None:
-        return _End(Head(number, start.digest), None)
-    return _End(Head(number, canonical.hash_bytes(content)), content)
+        return _LastEvent(Head(number, start.digest), None)
+    return _LastEvent(Head(number, canonical.hash_bytes(content)), content)
 
 
-def _read_content(vault: Vault, number: int) -> bytes | None:
+def _read_event_bytes(vault: Vault, number: int) -> bytes | None:
     """Read an event that is known to exist, retrying in case of stale data. Return None if it was destroyed."""
     path = paths.event(number)
     for pause in _STALE_PAUSES:

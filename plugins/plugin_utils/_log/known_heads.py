@@ -26,14 +26,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The scope of the heads that apply to every copy of a vault.
-_EVERYWHERE = "all"
+_ALL_COPIES_SCOPE = "all"
 #: The name of a head file: the scope, the event number and the digest.
-_NAME = re.compile(r"([0-9a-z]+)-([0-9]{1,12})-([0-9a-f]{64})")
+_FILE_NAME_PATTERN = re.compile(r"([0-9a-z]+)-([0-9]{1,12})-([0-9a-f]{64})")
 #: When a scope has this many older head files, those whose events the vault still has are removed.
-_MOST = 32
+_MAX_OLD_HEADS = 32
 
 
-def locate_state() -> Path:
+def get_state_directory() -> Path:
     """Return the path of the controller's state directory."""
     state_home = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
     return Path(state_home, "keyops-controller")
@@ -48,42 +48,42 @@ def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
     Raises:
         StateError: The state directory cannot be written.
     """
-    directory = _locate(vault)
+    directory = _find_heads_directory(vault)
     if directory is None:
         return
 
-    scope = _EVERYWHERE if binds_copies else _name_scope(vault)
+    scope = _ALL_COPIES_SCOPE if binds_copies else _hash_vault_address(vault)
     try:
-        locate_state().mkdir(mode=0o700, parents=True, exist_ok=True)
+        get_state_directory().mkdir(mode=0o700, parents=True, exist_ok=True)
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         head_file = directory / f"{scope}-{head.number}-{head.digest}"
         head_file.touch(mode=0o600)
         if binds_copies:
-            _sync(directory)
+            _fsync_directory(directory)
 
-        stored = _list(directory, [scope])
+        stored = _list_head_files(directory, [scope])
         older = {path: known for path, known in stored.items() if known.number < head.number}
-        if len(older) >= _MOST:
-            lost = event_log.find_lost(vault, older.values())
+        if len(older) >= _MAX_OLD_HEADS:
+            lost = event_log.find_missing_heads(vault, older.values())
             _remove(path for path, known in older.items() if known not in lost)
     except OSError as error:
-        raise _explain_failure(error) from error
+        raise _build_state_error(error) from error
 
 
-def find_lost(vault: Vault, expected: Iterable[Head] = ()) -> list[Head]:
+def find_missing_heads(vault: Vault, expected: Iterable[Head] = ()) -> list[Head]:
     """Return the stored and the expected event log heads that the vault's log lacks, in ascending order.
 
     Raises:
         StateError: The state directory cannot be read.
     """
-    heads = list(_read(vault).values())
+    heads = list(_read_stored_heads(vault).values())
     heads.extend(expected)
-    return event_log.find_lost(vault, heads)
+    return event_log.find_missing_heads(vault, heads)
 
 
 def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
     """Return a message for the user if the vault's log lacks an event that it is known to have had, or else None."""
-    lost = find_lost(vault, expected)
+    lost = find_missing_heads(vault, expected)
     if not lost:
         return None
     return (
@@ -113,46 +113,46 @@ def forget(vault: Vault, heads: Iterable[Head]) -> None:
     """Remove stored event log heads after an operator has accepted the loss of their events."""
     accepted = set(heads)
     try:
-        _remove(path for path, known in _read(vault).items() if known in accepted)
+        _remove(path for path, known in _read_stored_heads(vault).items() if known in accepted)
     except OSError as error:
-        raise _explain_failure(error) from error
+        raise _build_state_error(error) from error
 
 
-def _locate(vault: Vault) -> Path | None:
+def _find_heads_directory(vault: Vault) -> Path | None:
     """Return the directory for a vault's event log heads, or None if it has no events or is a recovery request file."""
-    if not vault.place or vault.place.startswith("request_file "):
+    if not vault.address or vault.address.startswith("request_file "):
         return None
 
     first_event = vault.read([paths.event(1)]).get(paths.event(1))
     if first_event is None:
         return None
-    return locate_state() / "heads" / canonical.hash_bytes(first_event)
+    return get_state_directory() / "heads" / canonical.hash_bytes(first_event)
 
 
-def _name_scope(vault: Vault) -> str:
+def _hash_vault_address(vault: Vault) -> str:
     """Return a short hash of the vault's address, which prefixes the files that apply only to that address."""
-    return canonical.hash_bytes(os.fsencode(vault.place))[:16]
+    return canonical.hash_bytes(os.fsencode(vault.address))[:16]
 
 
-def _read(vault: Vault) -> Mapping[Path, Head]:
+def _read_stored_heads(vault: Vault) -> Mapping[Path, Head]:
     """Return, by file, the event log heads that this controller has stored and that apply to this vault."""
-    directory = _locate(vault)
+    directory = _find_heads_directory(vault)
     if directory is None:
         return {}
 
     try:
-        return _list(directory, [_EVERYWHERE, _name_scope(vault)])
+        return _list_head_files(directory, [_ALL_COPIES_SCOPE, _hash_vault_address(vault)])
     except (FileNotFoundError, NotADirectoryError):
         return {}
     except OSError as error:
-        raise _explain_failure(error) from error
+        raise _build_state_error(error) from error
 
 
-def _list(directory: Path, scopes: list[str]) -> dict[Path, Head]:
+def _list_head_files(directory: Path, scopes: list[str]) -> dict[Path, Head]:
     """Parse the file names that begin with one of ``scopes``, and return the event log heads by file."""
     heads = {}
     for name in os.listdir(directory):
-        match = _NAME.fullmatch(name)
+        match = _FILE_NAME_PATTERN.fullmatch(name)
         if not match:
             continue
         scope, number, digest = match.groups()
@@ -166,7 +166,7 @@ def _remove(files: Iterable[Path]) -> None:
         path.unlink(missing_ok=True)
 
 
-def _sync(directory: Path) -> None:
+def _fsync_directory(directory: Path) -> None:
     descriptor = os.open(directory, os.O_RDONLY)
     try:
         os.fsync(descriptor)
@@ -174,9 +174,9 @@ def _sync(directory: Path) -> None:
         os.close(descriptor)
 
 
-def _explain_failure(error: OSError) -> StateError:
+def _build_state_error(error: OSError) -> StateError:
     """Convert a failure to access the controller's state directory into an error with a remedy."""
     return StateError(
-        f"the controller cannot keep the head of the event log in {locate_state()} ({error.strerror}), so it would "
-        "not detect a restored backup; set XDG_STATE_HOME to a writable directory that persists"
+        f"the controller cannot keep the head of the event log in {get_state_directory()} ({error.strerror}), so it "
+        "would not detect a restored backup; set XDG_STATE_HOME to a writable directory that persists"
     )

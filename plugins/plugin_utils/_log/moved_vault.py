@@ -23,48 +23,48 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 #: The action of the migration event.
 ACTION = "migrate"
 
-_MOVE = re.compile(r"to (?P<destination>.+): \d+ objects, compared; from (?P<source>.+)")
-_LATER = re.compile(r"after event (\d{1,12}): ")
+_MIGRATION_DETAIL = re.compile(r"to (?P<destination>.+): \d+ objects, compared; from (?P<source>.+)")
+_MIGRATION_REFERENCE = re.compile(r"after event (\d{1,12}): ")
 
 
 @dataclass(frozen=True)
-class Move:
+class Migration:
     """The migration of a vault: the number of the event that records it, and the address of the new vault."""
 
     number: int
     destination: str
 
 
-def write_detail(destination: str, source: str, objects: int) -> str:
+def format_migration_detail(destination: str, source: str, objects: int) -> str:
     """Return the detail text of the event that records a vault migration."""
     return f"to {destination}: {objects} objects, compared; from {source}"
 
 
-def write_detail_after(migration: Move, text: str) -> str:
+def format_detail_after_migration(migration: Migration, text: str) -> str:
     """Prefix the detail text of an event in a migrated vault with the number of the migration event."""
     return f"after event {migration.number}: {text}"
 
 
-def move_of(vault: Vault, last_event: bytes | None) -> Move | None:
+def detect_migration(vault: Vault, last_event: bytes | None) -> Migration | None:
     """Return where the vault was migrated to according to its last event, or None if it was not migrated."""
-    event = _find_event(last_event)
+    event = _parse_event(last_event)
     if event is None:
         return None
 
-    reference = _LATER.match(event.detail)
+    reference = _MIGRATION_REFERENCE.match(event.detail)
     if reference:
         path = paths.event(int(reference[1]))
-        event = _find_event(vault.read([path]).get(path))
+        event = _parse_event(vault.read([path]).get(path))
     if event is None or event.action != ACTION:
         return None
 
-    match = _MOVE.fullmatch(event.detail)
-    if not match or not _is_left(vault.place, match["destination"], match["source"]):
+    match = _MIGRATION_DETAIL.fullmatch(event.detail)
+    if not match or not _is_old_vault(vault.address, match["destination"], match["source"]):
         return None
-    return Move(event.number, match["destination"])
+    return Migration(event.number, match["destination"])
 
 
-def _is_left(address: str, destination: str, source: str) -> bool:
+def _is_old_vault(address: str, destination: str, source: str) -> bool:
     """Return whether the vault at this address is the old vault of a migration from ``source`` to ``destination``.
 
     A server can have several names, so a third address with the destination's backend counts as the new vault. Storing
@@ -80,6 +80,6 @@ def _is_left(address: str, destination: str, source: str) -> bool:
     return backend != destination_backend
 
 
-def _find_event(content: bytes | None) -> Event | None:
+def _parse_event(content: bytes | None) -> Event | None:
     """Parse an event without verifying it. Return None if it is missing or malformed."""
     return next(event_statement.parse_all([content]), None)

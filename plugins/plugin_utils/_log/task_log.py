@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     Refusal,
     StateError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -55,8 +55,8 @@ class TaskLog:
             self.vault,
             action=action,
             outcome=outcome,
-            keys=[(key_id, show(text)) for key_id, text in keys],
-            detail=show(detail)[:1000],
+            keys=[(key_id, escape_controls(text)) for key_id, text in keys],
+            detail=escape_controls(detail)[:1000],
             actor=self.actor,
             host=self.host,
             signing_key=self.signing_key,
@@ -87,11 +87,11 @@ class TaskLog:
             if self.vault is not None and not self.check_mode:
                 outcome = "refused" if _is_refusal(error) else "failed"
                 keys = [(key_id, "") for key_id in key_ids]
-                self.write(action, outcome, keys, f"{_name_class(error)}: {error}")
+                self.write(action, outcome, keys, f"{_get_error_class_name(error)}: {error}")
             raise
 
 
-def _name_class(error: KeyopsError) -> str:
+def _get_error_class_name(error: KeyopsError) -> str:
     """Return the name of an error's class or, for a failure on a host, the class name that the host reported."""
     host_result = getattr(error, "result", {})
     return str(host_result.get("error_class", type(error).__name__))
@@ -99,5 +99,5 @@ def _name_class(error: KeyopsError) -> str:
 
 def _is_refusal(error: KeyopsError) -> bool:
     """Return whether an error is a deliberate refusal or a recovery error, rather than a technical failure."""
-    error_class = getattr(_errors, _name_class(error), None)
+    error_class = getattr(_errors, _get_error_class_name(error), None)
     return isinstance(error_class, type) and issubclass(error_class, (Refusal, RecoveryError))

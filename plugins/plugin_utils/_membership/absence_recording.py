@@ -11,7 +11,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences, agent_proofs
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, list_roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, build_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -32,7 +32,7 @@ def record_absent(
     """
     if not recovery_groups:
         return False
-    roster = list_roster(recovery_groups)
+    roster = build_roster(recovery_groups)
     states: dict[str, str] = {}
     certificates: dict[str, bytes] = {}
     for agent in roster.agents:
@@ -45,7 +45,7 @@ def record_absent(
         for group_name, former in _iter_former_agents(revisions, roster, has_all_groups):
             states[former.agent_id] = absences.LOST if roster.is_lost(group_name, former) else absences.LEFT
             certificates[former.agent_id] = former.signing_certificate
-    return _add_missing(vault, states, certificates)
+    return _add_missing_absences(vault, states, certificates)
 
 
 def _iter_former_agents(
@@ -61,7 +61,7 @@ def _iter_former_agents(
                     yield group.name, agent
 
 
-def _add_missing(vault: Vault, states: Mapping[str, str], certificates: Mapping[str, bytes]) -> bool:
+def _add_missing_absences(vault: Vault, states: Mapping[str, str], certificates: Mapping[str, bytes]) -> bool:
     """Store an absence note for each of these agents who has none in effect, and return whether one was added."""
     if not states:
         return False

@@ -43,7 +43,7 @@ class Absence:
         """Return whether a passed proof of share decryption is later than this absence, and not dated in the future."""
         if proof is None or proof.failed:
             return False
-        return self.since < proof.created <= times.write_time(times.now())
+        return self.since < proof.created <= times.format_time(times.now())
 
 
 def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, Absence]:
@@ -66,7 +66,7 @@ def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, A
 
 def _evaluate(agent_id: str, signing_certificate: bytes, contents: Sequence[bytes]) -> Absence | None:
     """Replay an agent's absence notes in order and return the absence that remains. A damaged note means "lost"."""
-    now = times.write_time(times.now())
+    now = times.format_time(times.now())
     absence = None
     for content in contents:
         note = notes.load(content, _FORMAT, _MEMBERS)
@@ -80,19 +80,19 @@ def _evaluate(agent_id: str, signing_certificate: bytes, contents: Sequence[byte
                 since = max(since, note["created"])
             absence = Absence(note["state"], since)
         elif absence:
-            proof = _verify(note["proof"], agent_id, signing_certificate)
+            proof = _verify_proof(note["proof"], agent_id, signing_certificate)
             if absence.is_cancelled_by(proof):
                 absence = None
     return absence
 
 
-def _verify(encoded: str, agent_id: str, signing_certificate: bytes) -> Proof | None:
+def _verify_proof(encoded: str, agent_id: str, signing_certificate: bytes) -> Proof | None:
     """Decode a proof statement from base64 and return it, or None if it is malformed or this agent did not sign it."""
     try:
-        envelope = canonical.decode(encoded)
+        envelope = canonical.decode_base64(encoded)
     except FormatError:
         return None
-    verified = Proof.list_verified([envelope], signing_certificate, agent_id=agent_id)
+    verified = Proof.iter_verified([envelope], signing_certificate, agent_id=agent_id)
     return next(iter(verified), None)
 
 
@@ -103,7 +103,9 @@ def add(vault: Vault, agent_id: str, state: str) -> None:
 
 def add_proof(vault: Vault, agent_id: str, envelope: bytes) -> None:
     """Store a copy of the signed proof that cancels an agent's absence, for credentials that cannot read proofs."""
-    _append(vault, agent_id, notes.dump(_FORMAT, agent_id=agent_id, state=_PROVEN, proof=canonical.encode(envelope)))
+    _append(
+        vault, agent_id, notes.dump(_FORMAT, agent_id=agent_id, state=_PROVEN, proof=canonical.encode_base64(envelope))
+    )
 
 
 def _append(vault: Vault, agent_id: str, content: bytes) -> None:

@@ -21,74 +21,74 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedGroup,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound, list_agents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, new_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandedOver
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import make_agent
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandoverIndex
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import build_recorded_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-class _Taken:
+class _SuccessorTakeover:
     """The shares that one successor has accepted from a departing agent, and the handovers that contain them.
 
     Attributes:
         successor: The agent as listed in ``recovery_groups``.
     """
 
-    def __init__(self, vault: Vault, successor: RecoveryAgent, share_digests: Mapping[Place, str]) -> None:
+    def __init__(self, vault: Vault, successor: RecoveryAgent, share_digests: Mapping[GroupRef, str]) -> None:
         self.successor = successor
         self._vault = vault
-        self._shares = share_digests
-        self._handed = HandedOver(vault, paths.handover, successor.agent_id)
-        self._statements: dict[successions.Pair, list[bytes]] = {}
+        self._accepted_digests = share_digests
+        self._handover_index = HandoverIndex(vault, paths.handover, successor.agent_id)
+        self._statements: dict[successions.StatementKey, list[bytes]] = {}
 
     def add_signers(self, signer_ids: Collection[str]) -> None:
         """Read the handovers that these agents have signed for the successor."""
-        self._handed.add_signers(signer_ids)
+        self._handover_index.add_signers(signer_ids)
         needed = {(self.successor.agent_id, signer_id) for signer_id in signer_ids}
         unread = needed - self._statements.keys()
         if unread:
-            self._statements.update(current_revisions.read_statements(self._vault, unread))
+            self._statements.update(current_revisions.read_succession_statements(self._vault, unread))
 
-    def find_share(self, group_ref: Place, group: RecordedGroup, departing: RecordedAgent) -> HandedShare | None:
+    def find_share(self, group_ref: GroupRef, group: RecordedGroup, departing: RecordedAgent) -> HandedShare | None:
         """Return the successor's encrypted share, or None unless they accepted it and its handover is authorized."""
-        accepted_digest = self._shares.get(group_ref)
+        accepted_digest = self._accepted_digests.get(group_ref)
         if not accepted_digest:
             return None
-        for signer_id, envelope, share in self._handed.find(group_ref):
+        for signer_id, envelope, share in self._handover_index.find(group_ref):
             if share.digest != accepted_digest:
                 continue
             for agent in group.agents:
-                if agent.agent_id == signer_id and self._is_signed(envelope, group, departing, agent):
+                if agent.agent_id == signer_id and self._is_authorized(envelope, group, departing, agent):
                     return share
         return None
 
-    def _is_signed(
+    def _is_authorized(
         self, envelope: bytes, group: RecordedGroup, departing: RecordedAgent, signer: RecordedAgent
     ) -> bool:
         """Return whether a handover is authorized, and names the successor with the inventory's certificates."""
         named = successions.find_successor(envelope, group, departing, signer, self._statements)
         if named is None:
             return False
-        return named.is_agent(make_agent(self.successor, named.wrapping_certificate))
+        return named.matches_agent(build_recorded_agent(self.successor, named.wrapping_certificate))
 
 
-def read_taken(vault: Vault, successor: RecoveryAgent, departing_id: str) -> _Taken | None:
+def read_takeover(vault: Vault, successor: RecoveryAgent, departing_id: str) -> _SuccessorTakeover | None:
     """Return the shares that the successor has accepted from the departing agent, or None if there are none."""
-    accepted = handovers.walk_signed_for(vault, departing_id, successor, paths.takeover)
-    share_digests = {taken.place: taken.share for taken in accepted}
+    accepted = handovers.walk_accepted_shares(vault, departing_id, successor, paths.takeover)
+    share_digests = {taken.group_ref: taken.share for taken in accepted}
     if not share_digests:
         return None
-    return _Taken(vault, successor, share_digests)
+    return _SuccessorTakeover(vault, successor, share_digests)
 
 
-def make_change(
-    name: str, takeovers: Mapping[str, Sequence[_Taken]], valid: Sound, in_use: Sound
-) -> new_revisions.Change:
+def build_agent_change(
+    name: str, takeovers: Mapping[str, Sequence[_SuccessorTakeover]], valid: ValidRevisions, in_use: ValidRevisions
+) -> new_revisions.MembershipChange:
     """Return the change that replaces the departing agent ``name`` with their successors in these revisions.
 
     Args:
@@ -104,16 +104,16 @@ def make_change(
             return [revision, *valid[revision.key_id]]
         return [revision]
 
-    return new_revisions.Change(
-        is_concerned=has_departing_agent,
-        replace=lambda revision: _replace_agent(revision, takeovers, list_sources(revision)),
+    return new_revisions.MembershipChange(
+        affects=has_departing_agent,
+        replace_groups=lambda revision: _replace_agent(revision, takeovers, list_sources(revision)),
         key_detail=f"successor of {name}",
         detail=f"{name} is no longer an agent of these keys",
     )
 
 
 def _find_share(
-    takeover: _Taken, sources: Iterable[Record], group_name: str, departing: RecordedAgent
+    takeover: _SuccessorTakeover, sources: Iterable[Record], group_name: str, departing: RecordedAgent
 ) -> HandedShare | None:
     """Return the successor's copy of the departing agent's share, from any of these revisions that lists that share."""
     for revision in sources:
@@ -126,7 +126,7 @@ def _find_share(
 
 
 def _replace_agent(
-    revision: Record, takeovers: Mapping[str, Sequence[_Taken]], sources: Sequence[Record]
+    revision: Record, takeovers: Mapping[str, Sequence[_SuccessorTakeover]], sources: Sequence[Record]
 ) -> tuple[tuple[RecordedGroup, ...], dict[str, bytes]]:
     """Replace the departing agent in each group of a revision where a successor has accepted their share.
 
@@ -143,7 +143,7 @@ def _replace_agent(
                 successor = takeover.successor
                 objects[new_revisions.get_share_path(successor.agent_id, share)] = share.message
                 wrapping_certificate = successor.wrapping_certificate if revision.wrapping else b""
-                return make_agent(successor, wrapping_certificate, agent.share_digest, share.digest)
+                return build_recorded_agent(successor, wrapping_certificate, agent.share_digest, share.digest)
         return agent
 
     groups = []

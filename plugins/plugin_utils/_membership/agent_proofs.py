@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import num
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How long a passed proof remains valid.
-LASTING = datetime.timedelta(days=183)
+VALIDITY = datetime.timedelta(days=183)
 
 
 def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, Proof]:
@@ -28,7 +28,7 @@ def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, P
     proofs: dict[str, Proof] = {}
     for agent_id, envelopes in stored.items():
         distinct = dict.fromkeys(envelopes)  # a second copy of a proof is not a new proof
-        for proof in Proof.list_verified(distinct, signing_certificates[agent_id], agent_id=agent_id):
+        for proof in Proof.iter_verified(distinct, signing_certificates[agent_id], agent_id=agent_id):
             previous = proofs.get(agent_id)
             # Neither a wrong clock nor an old proof that is merged late may hide a failure.
             if proof.failed or previous is None or proof.created >= previous.created:
@@ -39,9 +39,9 @@ def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, P
 def read_envelope(vault: Vault, proof: Proof, signing_certificate: bytes) -> bytes:
     """Return the signed envelope of an agent's proof statement that ``read`` has returned."""
     envelopes = numbered.read(vault, paths.proof, [proof.agent_id])[proof.agent_id]
-    return next(envelope for envelope in envelopes if proof in Proof.list_verified([envelope], signing_certificate))
+    return next(envelope for envelope in envelopes if proof in Proof.iter_verified([envelope], signing_certificate))
 
 
 def is_current(proof: Proof | None, now: datetime.datetime) -> bool:
     """Return whether an agent's proof of share decryption passed, and is recent enough to count."""
-    return proof is not None and not proof.failed and proof.created >= times.write_time(now - LASTING)
+    return proof is not None and not proof.failed and proof.created >= times.format_time(now - VALIDITY)

@@ -26,18 +26,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedGroup,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place, make_new_group
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef, build_new_group
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, new_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandedOver
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandoverIndex
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The digest of an encrypted share, and the digest of its values.
-_Taken = tuple[str, str]
+_ShareDigests = tuple[str, str]
 
 
 class _AcceptedShare(NamedTuple):
@@ -48,32 +48,34 @@ class _AcceptedShare(NamedTuple):
     share: HandedShare
 
 
-class Reshared:
+class Resharing:
     """The statements that the old and the new agents have signed for the resharing to one new group."""
 
     def __init__(self, vault: Vault, desired: RecoveryGroup) -> None:
         self._vault = vault
-        self._wanted = make_new_group(desired)
+        self._desired = build_new_group(desired)
         self._agents = {agent.agent_id: agent for agent in desired.agents}
-        self._group_id = self._wanted.agent_id
+        self._group_id = self._desired.agent_id
         #: All agents sign for the same sets of shares, so each dictionary key is kept in memory only once.
-        self._keys: dict[tuple[Place, str], tuple[Place, str]] = {}
-        self._taken = {agent_id: self._read_taken(agent_id) for agent_id in self._agents}
-        self._handed = {agent_id: HandedOver(vault, paths.handover, agent_id) for agent_id in self._agents}
+        self._interned_keys: dict[tuple[GroupRef, str], tuple[GroupRef, str]] = {}
+        self._accepted = {agent_id: self._read_accepted(agent_id) for agent_id in self._agents}
+        self._handover_indexes = {agent_id: HandoverIndex(vault, paths.handover, agent_id) for agent_id in self._agents}
         statement_keys = {(self._group_id, agent_id) for agent_id in self._agents}
-        self._statements = current_revisions.read_statements(vault, statement_keys)
+        self._statements = current_revisions.read_succession_statements(vault, statement_keys)
 
-    def _read_taken(self, agent_id: str) -> dict[tuple[Place, str], _Taken]:
+    def _read_accepted(self, agent_id: str) -> dict[tuple[GroupRef, str], _ShareDigests]:
         """Return the digests of the shares that a new agent has signed for.
 
         The dictionary key is the recorded group that is replaced, and the digest of the whole set of new shares.
         """
         agent = self._agents[agent_id]
-        accepted: dict[tuple[Place, str], _Taken] = {}
+        accepted: dict[tuple[GroupRef, str], _ShareDigests] = {}
         # The prover's takeovers are stored at paths.succession.
-        for share in handovers.walk_signed_for(self._vault, self._group_id, agent, paths.takeover, paths.succession):
-            key = (share.place, share.share_digests)
-            key = self._keys.setdefault(key, key)
+        for share in handovers.walk_accepted_shares(
+            self._vault, self._group_id, agent, paths.takeover, paths.succession
+        ):
+            key = (share.group_ref, share.share_digests)
+            key = self._interned_keys.setdefault(key, key)
             accepted[key] = (share.share, share.share_digest)
         return accepted
 
@@ -81,59 +83,59 @@ class Reshared:
         """Read the approvals and handovers that the old agents of these revisions have signed for the new group."""
         signer_ids: set[str] = set()
         for revision in revisions:
-            for group in self._list_old(revision):
+            for group in self._list_old_groups(revision):
                 signer_ids.update(agent.agent_id for agent in group.agents)
-        for handed in self._handed.values():
+        for handed in self._handover_indexes.values():
             handed.add_signers(signer_ids)
 
         needed = {(self._group_id, signer_id) for signer_id in signer_ids}
         unread = needed - self._statements.keys()
         if unread:
-            self._statements.update(current_revisions.read_statements(self._vault, unread))
+            self._statements.update(current_revisions.read_succession_statements(self._vault, unread))
 
-    def is_concerned(self, revision: Record) -> bool:
+    def affects(self, revision: Record) -> bool:
         """Return whether a revision has a recovery group that the new group is to replace."""
-        return bool(self._list_old(revision))
+        return bool(self._list_old_groups(revision))
 
-    def _list_old(self, revision: Record) -> list[RecordedGroup]:
+    def _list_old_groups(self, revision: Record) -> list[RecordedGroup]:
         """Return the revision's recovery groups that the new group is to replace."""
-        return [group for group in revision.groups if successions.is_concerned(group, "", self._wanted)]
+        return [group for group in revision.groups if successions.is_affected(group, "", self._desired)]
 
-    def replace(self, revision: Record) -> tuple[tuple[RecordedGroup, ...], Mapping[str, bytes]]:
+    def replace_groups(self, revision: Record) -> tuple[tuple[RecordedGroup, ...], Mapping[str, bytes]]:
         """Replace a revision's old recovery group with the new one, if all required agents have signed.
 
         Returns:
             The resulting groups, and the new agents' encrypted shares by vault path.
         """
-        old_groups = self._list_old(revision)
+        old_groups = self._list_old_groups(revision)
         objects: dict[str, bytes] = {}
         groups = []
         for group in revision.groups:
             if group in old_groups:
-                groups.append(self._succeed(revision, group, objects))
+                groups.append(self._replace_group(revision, group, objects))
             else:
                 groups.append(group)
         return tuple(groups), objects
 
-    def _succeed(self, revision: Record, old_group: RecordedGroup, objects: dict[str, bytes]) -> RecordedGroup:
+    def _replace_group(self, revision: Record, old_group: RecordedGroup, objects: dict[str, bytes]) -> RecordedGroup:
         """Return the new group and add its shares to ``objects``; or return the old group if a signature is missing."""
         group_ref = (revision.key_id, revision.number, old_group.name)
-        for new_group in successions.list_agreed(old_group, self._group_id, self._statements):  # 1
-            if replace(new_group, prover_id="", prover_layer=b"") != self._wanted:
+        for new_group in successions.list_approved_groups(old_group, self._group_id, self._statements):  # 1
+            if replace(new_group, prover_id="", prover_layer=b"") != self._desired:
                 continue
-            verified_digests = successions.find_proven(new_group, self._statements).get(group_ref, ())
+            verified_digests = successions.find_verified_share_sets(new_group, self._statements).get(group_ref, ())
             for set_digest in sorted(verified_digests):  # 3
                 shares = self._find_complete_set(new_group, group_ref, set_digest, old_group)  # 2
                 if shares is None:
                     continue
                 agents = []
                 for accepted in shares:
-                    agents.append(self._name_agent(accepted, bool(revision.wrapping), objects))
+                    agents.append(self._add_agent(accepted, bool(revision.wrapping), objects))
                 return RecordedGroup(old_group.name, new_group.threshold, old_group.kek_id, tuple(agents))
         return old_group
 
     def _find_complete_set(
-        self, new_group: NewGroup, group_ref: Place, set_digest: str, old_group: RecordedGroup
+        self, new_group: NewGroup, group_ref: GroupRef, set_digest: str, old_group: RecordedGroup
     ) -> list[_AcceptedShare] | None:
         """Return all new agents' shares in order, or None unless each agent has accepted theirs from this set."""
         shares = []
@@ -148,23 +150,26 @@ class Reshared:
         return shares
 
     def _find_share(
-        self, agent_id: str, group_ref: Place, set_digest: str, old_group: RecordedGroup
+        self, agent_id: str, group_ref: GroupRef, set_digest: str, old_group: RecordedGroup
     ) -> _AcceptedShare | None:
         """Return the share that a new agent has signed for, or None unless an old agent has signed its handover."""
-        digests = self._taken[agent_id].get((group_ref, set_digest))
+        digests = self._accepted[agent_id].get((group_ref, set_digest))
         if digests is None:
             return None
         encrypted_digest, values_digest = digests
 
         certificates = {agent.agent_id: agent.signing_certificate for agent in old_group.agents}
-        for signer_id, envelope, share in self._handed[agent_id].find(group_ref):
-            if signer_id not in certificates or successions.read_word(envelope, certificates[signer_id]) is None:
+        for signer_id, envelope, share in self._handover_indexes[agent_id].find(group_ref):
+            if (
+                signer_id not in certificates
+                or successions.verify_handover_header(envelope, certificates[signer_id]) is None
+            ):
                 continue
             if share.digest == encrypted_digest:
                 return _AcceptedShare(agent_id, values_digest, share)
         return None
 
-    def _name_agent(self, accepted: _AcceptedShare, is_wrapped: bool, objects: dict[str, bytes]) -> RecordedAgent:
+    def _add_agent(self, accepted: _AcceptedShare, is_wrapped: bool, objects: dict[str, bytes]) -> RecordedAgent:
         """Add a new agent's encrypted share to ``objects``, and return that agent's entry for the archive record.
 
         Args:
@@ -174,4 +179,4 @@ class Reshared:
         objects[new_revisions.get_share_path(accepted.agent_id, share)] = share.message
         agent = self._agents[accepted.agent_id]
         wrapping_certificate = agent.wrapping_certificate if is_wrapped else b""
-        return new_revisions.make_agent(agent, wrapping_certificate, accepted.values_digest, share.digest)
+        return new_revisions.build_recorded_agent(agent, wrapping_certificate, accepted.values_digest, share.digest)

@@ -33,7 +33,7 @@ _CLOSED = "closed"
 _FORMAT = "keyops-handover-state/1"
 _MEMBERS = ("agent_id", "state", "detail")
 #: The steps that are requested only after the old agents have signed.
-_TAKING_STEPS = ("take_over", "take_new_shares")
+_TAKEOVER_STEPS = ("take_over", "take_new_shares")
 
 
 @dataclass(frozen=True)
@@ -56,15 +56,15 @@ def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
     """
     if not agent_ids:
         return {}
-    stored = read_notes(vault, agent_ids)
+    stored = read_stored(vault, agent_ids)
     try:
-        letters = mailbox.read_open(vault)
+        letters = mailbox.read_outstanding(vault)
     except VaultForbidden:
         return stored
 
     states = {}
     for agent_id in agent_ids:
-        states[agent_id] = _evaluate(stored[agent_id], _select(letters, agent_id))
+        states[agent_id] = _evaluate(stored[agent_id], _select_letters(letters, agent_id))
     return states
 
 
@@ -75,10 +75,10 @@ def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str], 
         incoming: The agents who are to receive shares through a change of agents.
         holders: The agents who have shares. Unless they are also incoming, their handover is closed.
     """
-    letters = mailbox.read_open(vault)
-    for agent_id, previous in read_notes(vault, agent_ids).items():
+    letters = mailbox.read_outstanding(vault)
+    for agent_id, previous in read_stored(vault, agent_ids).items():
         if agent_id in incoming:
-            current = _evaluate(previous, _select(letters, agent_id))
+            current = _evaluate(previous, _select_letters(letters, agent_id))
         elif agent_id in holders:
             current = HandoverState()
         else:
@@ -94,7 +94,7 @@ def _append(vault: Vault, agent_id: str, content: bytes) -> None:
     numbered.add(vault, paths.handover_state, {agent_id: lambda _number: content})
 
 
-def read_notes(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverState]:
+def read_stored(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverState]:
     """Return each agent's handover state as the playbook ``agents`` last stored it; by default it is closed."""
     states = {}
     for agent_id, contents in numbered.read(vault, paths.handover_state, agent_ids).items():
@@ -112,7 +112,7 @@ def _evaluate(previous: HandoverState, letters: Sequence[SentLetter]) -> Handove
         if sent.answer and sent.state == DECLINED:
             return HandoverState(DECLINED, f"{sent.letter.to.name}: {sent.answer.reason}")
 
-    old_agents_signed = any(sent.letter.step.name in _TAKING_STEPS for sent in letters)
+    old_agents_signed = any(sent.letter.step.name in _TAKEOVER_STEPS for sent in letters)
     if previous.state == DECLINED and not old_agents_signed:
         return previous
     if letters:
@@ -120,7 +120,7 @@ def _evaluate(previous: HandoverState, letters: Sequence[SentLetter]) -> Handove
     return HandoverState()
 
 
-def _select(letters: Iterable[SentLetter], agent_id: str) -> list[SentLetter]:
+def _select_letters(letters: Iterable[SentLetter], agent_id: str) -> list[SentLetter]:
     """Return the letters (messages to recovery agents) about changes that give this agent shares."""
     selected = []
     for sent in letters:

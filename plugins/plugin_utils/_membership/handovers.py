@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedGroup,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import OutgoingStatements
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
@@ -32,71 +32,75 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import (
     TakenShare,
     Takeover,
-    list_verified_shares,
+    iter_verified_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, thinned_series
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Builds a vault path from the ID of the receiving agent (or predecessor), the signer's ID and a sequence number.
-PathOf = Callable[[str, str, int], str]
+PathBuilder = Callable[[str, str, int], str]
 
 
-def read_takeovers(vault: Vault, predecessor_id: str, agent_id: str, path_of: PathOf = paths.takeover) -> list[bytes]:
+def read_takeovers(
+    vault: Vault, predecessor_id: str, agent_id: str, path_of: PathBuilder = paths.takeover
+) -> list[bytes]:
     """Return the unverified envelopes in which an agent has accepted shares from a predecessor, or in a new group.
 
     Args:
         predecessor_id: The departing agent's ID, or the group ID of the new group.
         path_of: ``paths.succession`` for the agent who verifies the shares of a new group.
     """
-    return numbered.read(vault, _make_path(path_of, agent_id), [predecessor_id])[predecessor_id]
+    return numbered.read(vault, _bind_signer(path_of, agent_id), [predecessor_id])[predecessor_id]
 
 
-def walk_handovers(vault: Vault, path_of: PathOf, to_id: str, signer_id: str) -> Iterator[tuple[str, bytes, Handover]]:
+def walk_handovers(
+    vault: Vault, path_of: PathBuilder, to_id: str, signer_id: str
+) -> Iterator[tuple[str, bytes, Handover]]:
     """Yield the vault path, envelope and unverified content of each handover from one agent to another.
 
     Args:
         path_of: ``paths.handover`` for shares that the receiving agent keeps; ``paths.replacement`` for shares that are
             released to compute or verify other shares.
     """
-    for path, envelope in thinned_series.walk(vault, _name_series(path_of, to_id, signer_id)):
+    for path, envelope in thinned_series.walk(vault, _get_series_prefix(path_of, to_id, signer_id)):
         with contextlib.suppress(FormatError):  # a malformed statement hands nothing over
             yield path, envelope, Handover.read_unverified(envelope)
 
 
 def find_sent_groups(
-    vault: Vault, path_of: PathOf, to_id: str, signer_id: str, replaced_id: str, successor: Successor | NewGroup
-) -> set[Place]:
+    vault: Vault, path_of: PathBuilder, to_id: str, signer_id: str, replaced_id: str, successor: Successor | NewGroup
+) -> set[GroupRef]:
     """Return the recorded groups whose shares the signer has already sent to another agent for this change of agents.
 
     Args:
         replaced_id: The ID of the agent whom the successor replaces, or the group ID of a new group.
     """
-    group_refs: set[Place] = set()
+    group_refs: set[GroupRef] = set()
     for _path, _envelope, handover in walk_handovers(vault, path_of, to_id, signer_id):
         if handover.agent_id == replaced_id and handover.successor == successor:
-            group_refs.update(share.place for share in handover.shares)
+            group_refs.update(share.group_ref for share in handover.shares)
     return group_refs
 
 
-def add_handovers(vault: Vault, path_of: PathOf, to_id: str, signer_id: str, envelopes: Sequence[bytes]) -> None:
+def add_handovers(vault: Vault, path_of: PathBuilder, to_id: str, signer_id: str, envelopes: Sequence[bytes]) -> None:
     """Store an agent's signed handover statements, as ``sign_handover`` has returned them.
 
     The statement without shares, which names the successor, is stored first: without it the shares would never count.
     """
     succession, *envelopes_with_shares = envelopes
     successor_id = Handover.read_unverified(succession).successor.agent_id
-    series = _make_path(paths.succession, signer_id)
-    header = _read_word(succession)
+    series = _bind_signer(paths.succession, signer_id)
+    header = _read_unverified_header(succession)
     stored = numbered.read(vault, series, [successor_id])[successor_id]
-    if not any(_read_word(envelope) == header for envelope in stored):
-        numbered.add(vault, series, {successor_id: _return(succession)})
+    if not any(_read_unverified_header(envelope) == header for envelope in stored):
+        numbered.add(vault, series, {successor_id: _build_content_callback(succession)})
 
     for envelope in envelopes_with_shares:
-        thinned_series.add(vault, _name_series(path_of, to_id, signer_id), envelope)
+        thinned_series.add(vault, _get_series_prefix(path_of, to_id, signer_id), envelope)
 
 
-def _name_series(path_of: PathOf, to_id: str, signer_id: str) -> str:
+def _get_series_prefix(path_of: PathBuilder, to_id: str, signer_id: str) -> str:
     """Return the vault prefix of the numbered handovers from one agent to another."""
     return path_of(to_id, signer_id, 1)[:-1]
 
@@ -109,60 +113,60 @@ def add_outgoing(vault: Vault, signer_id: str, relay: OutgoingStatements, last_i
             after an interrupted run.
     """
     for to_id, texts in relay["releases"].items():
-        envelopes = [canonical.decode(text) for text in texts]
+        envelopes = [canonical.decode_base64(text) for text in texts]
         add_handovers(vault, paths.replacement, to_id, signer_id, envelopes)
 
     for to_id in sorted(relay["handovers"], key=lambda agent_id: (agent_id == last_id, agent_id)):
-        envelopes = [canonical.decode(text) for text in relay["handovers"][to_id]]
+        envelopes = [canonical.decode_base64(text) for text in relay["handovers"][to_id]]
         add_handovers(vault, paths.handover, to_id, signer_id, envelopes)
 
 
-def _read_word(envelope: bytes) -> successions.Word | None:
+def _read_unverified_header(envelope: bytes) -> successions.HandoverHeader | None:
     """Return a handover without its shares, or None if it is malformed. The signature is not verified."""
     try:
         handover = Handover.read_unverified(envelope)
     except FormatError:
         return None
-    return successions.Word(handover.agent_id, handover.successor, handover.recipient_id)
+    return successions.HandoverHeader(handover.agent_id, handover.successor, handover.recipient_id)
 
 
 def add_takeovers(
-    vault: Vault, predecessor_id: str, agent_id: str, envelopes: Iterable[bytes], path_of: PathOf = paths.takeover
+    vault: Vault, predecessor_id: str, agent_id: str, envelopes: Iterable[bytes], path_of: PathBuilder = paths.takeover
 ) -> None:
     """Store the signed statements in which an agent accepts shares. See ``read_takeovers`` for the arguments."""
     for envelope in envelopes:
-        numbered.add(vault, _make_path(path_of, agent_id), {predecessor_id: _return(envelope)})
+        numbered.add(vault, _bind_signer(path_of, agent_id), {predecessor_id: _build_content_callback(envelope)})
 
 
-def _make_path(path_of: PathOf, signer_id: str) -> numbered.PathOf:
+def _bind_signer(path_of: PathBuilder, signer_id: str) -> numbered.PathBuilder:
     """Return a function that builds the vault paths of this signer's numbered statements."""
     return lambda other_id, number: path_of(other_id, signer_id, number)
 
 
-def _return(envelope: bytes) -> Callable[[int], bytes]:
+def _build_content_callback(envelope: bytes) -> Callable[[int], bytes]:
     """Return a content callback for ``numbered.add`` that gives the same envelope for any sequence number."""
     return lambda _number: envelope
 
 
-def walk_taken(
-    vault: Vault, predecessor_id: str, agent_id: str, path_of: PathOf = paths.takeover
+def walk_unverified_accepted_shares(
+    vault: Vault, predecessor_id: str, agent_id: str, path_of: PathBuilder = paths.takeover
 ) -> Iterator[TakenShare]:
     """Yield the shares that an agent has accepted from a predecessor or in a new group, without checking signatures."""
     envelopes = read_takeovers(vault, predecessor_id, agent_id, path_of)
-    for takeover in Takeover.list_unverified(envelopes):
+    for takeover in Takeover.iter_unverified(envelopes):
         yield from takeover.shares
 
 
-def walk_signed_for(
-    vault: Vault, predecessor_id: str, agent: RecordedAgent | RecoveryAgent, *series: PathOf
+def walk_accepted_shares(
+    vault: Vault, predecessor_id: str, agent: RecordedAgent | RecoveryAgent, *series: PathBuilder
 ) -> Iterator[TakenShare]:
     """Yield the shares that an agent has accepted from a predecessor or in a new group, with a valid signature."""
     for path_of in series:
         envelopes = read_takeovers(vault, predecessor_id, agent.agent_id, path_of)
-        yield from list_verified_shares(envelopes, agent.signing_certificate, agent.agent_id, predecessor_id)
+        yield from iter_verified_shares(envelopes, agent.signing_certificate, agent.agent_id, predecessor_id)
 
 
-def list_groups(revisions: Sound) -> Iterator[tuple[Place, RecordedGroup]]:
+def list_groups(revisions: ValidRevisions) -> Iterator[tuple[GroupRef, RecordedGroup]]:
     """Yield every recovery group of these revisions, with its key ID, revision number and name."""
     for key_id, series in revisions.items():
         for revision in series:
@@ -170,7 +174,7 @@ def list_groups(revisions: Sound) -> Iterator[tuple[Place, RecordedGroup]]:
                 yield (key_id, revision.number, group.name), group
 
 
-def colleagues_of(revisions: Mapping[str, Iterable[Record]], agent_id: str) -> set[str]:
+def list_group_member_ids(revisions: Mapping[str, Iterable[Record]], agent_id: str) -> set[str]:
     """Return the IDs of all members of this agent's recovery groups in these revisions, including the agent's own."""
     member_ids: set[str] = set()
     for series in revisions.values():
@@ -187,7 +191,7 @@ def get_signer_id(path: str) -> str:
     return path.split("/")[3]
 
 
-class HandedOver:
+class HandoverIndex:
     """An index of the unverified shares that other agents have sent to one agent.
 
     The statements are large, so only their vault paths are kept in memory.
@@ -196,14 +200,14 @@ class HandedOver:
         path_of: As for ``walk_handovers``.
     """
 
-    def __init__(self, vault: Vault, path_of: PathOf, to_id: str) -> None:
+    def __init__(self, vault: Vault, path_of: PathBuilder, to_id: str) -> None:
         self._vault = vault
         self._path_of = path_of
         self._to_id = to_id
         self._signers: set[str] = set()
-        self._paths: dict[Place, list[str]] = {}
+        self._paths: dict[GroupRef, list[str]] = {}
         # A small cache suffices, because keys are looked up in the order in which their shares were handed over.
-        self._open = lru_cache(maxsize=4)(self._read)
+        self._read_cached = lru_cache(maxsize=4)(self._read)
 
     def add_signers(self, signer_ids: Iterable[str]) -> None:
         """Add the handovers from these agents to the index."""
@@ -211,15 +215,15 @@ class HandedOver:
             self._signers.add(signer_id)
             for path, _envelope, handover in walk_handovers(self._vault, self._path_of, self._to_id, signer_id):
                 for share in handover.shares:
-                    self._paths.setdefault(share.place, []).append(path)
+                    self._paths.setdefault(share.group_ref, []).append(path)
 
-    def find(self, group_ref: Place) -> Iterator[tuple[str, bytes, HandedShare]]:
+    def find(self, group_ref: GroupRef) -> Iterator[tuple[str, bytes, HandedShare]]:
         """Yield the signer's ID, the envelope and the encrypted share of each handover for one recorded group."""
         for path in self._paths.get(group_ref, ()):
-            envelope, shares = self._open(path)
+            envelope, shares = self._read_cached(path)
             yield get_signer_id(path), envelope, shares[group_ref]
 
-    def read(self, group_refs: Iterable[Place]) -> dict[str, list[bytes]]:
+    def read(self, group_refs: Iterable[GroupRef]) -> dict[str, list[bytes]]:
         """Return, by signer ID, the envelopes of the handovers that contain shares of these recorded groups."""
         statements: dict[str, list[bytes]] = {}
         visited = set()
@@ -228,19 +232,19 @@ class HandedOver:
                 if path in visited:
                     continue
                 visited.add(path)
-                envelope, _shares = self._open(path)
+                envelope, _shares = self._read_cached(path)
                 statements.setdefault(get_signer_id(path), []).append(envelope)
         return statements
 
-    def read_encoded(self, group_refs: Iterable[Place]) -> dict[str, list[str]]:
+    def read_encoded(self, group_refs: Iterable[GroupRef]) -> dict[str, list[str]]:
         """Return, by signer ID and in base64, the handovers that contain shares of these recorded groups."""
         encoded = {}
         for signer_id, envelopes in self.read(group_refs).items():
-            encoded[signer_id] = [canonical.encode(envelope) for envelope in envelopes]
+            encoded[signer_id] = [canonical.encode_base64(envelope) for envelope in envelopes]
         return encoded
 
-    def _read(self, path: str) -> tuple[bytes, dict[Place, HandedShare]]:
+    def _read(self, path: str) -> tuple[bytes, dict[GroupRef, HandedShare]]:
         """Read one handover from the vault, and return its envelope and its shares by recorded group."""
         envelope = self._vault.read([path])[path]
         handover = Handover.read_unverified(envelope)
-        return envelope, {share.place: share for share in handover.shares}
+        return envelope, {share.group_ref: share for share in handover.shares}

@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Pair, Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef, StatementKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
@@ -23,8 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-_REPEAT = "Repeat hand_over (replace_agent for a lost agent) and take_over, then run this again"
-_MERGE = (
+_REPEAT_ADVICE = "Repeat hand_over (replace_agent for a lost agent) and take_over, then run this again"
+_MERGE_ADVICE = (
     "If that was done in a copy of the vault, run merge now, with the new agents in recovery_groups. Then try again"
 )
 
@@ -37,19 +37,19 @@ def explain_group(vault: Vault, names: Mapping[str, str], group: str, group_id: 
         missing: The result rows of the revisions that still have the old group.
     """
     group_refs = {(row["key_id"], row["record"], group) for row in missing}
-    statements = read_about(vault, names, group_id)
-    latest = find_maker(statements)
+    statements = read_statements_about(vault, names, group_id)
+    latest = find_latest_resharing(statements)
     if latest:
         dealer_id, new_group = latest
-        awaited = list_awaited(vault, new_group, dealer_id, group_refs)
+        awaited = list_pending_agents(vault, new_group, dealer_id, group_refs)
         if awaited:
-            return f"New shares exist; {describe_awaited(new_group, awaited)}. {_MERGE}"
+            return f"New shares exist; {describe_pending_agents(new_group, awaited)}. {_MERGE_ADVICE}"
         return "Repeat reshare, and take_over with the prover last, then run this again"
 
-    released = _describe_released(_read(statements), names)
+    released = _describe_released(_parse_handovers(statements), names)
     if released:
-        return f"{released} must run reshare, as the last of m old agents. {_MERGE}"
-    return f"No old agent has run reshare for the group with the ID {group_id}. {_MERGE}"
+        return f"{released} must run reshare, as the last of m old agents. {_MERGE_ADVICE}"
+    return f"No old agent has run reshare for the group with the ID {group_id}. {_MERGE_ADVICE}"
 
 
 def explain_agent(
@@ -70,7 +70,7 @@ def explain_agent(
     try:
         statements = _select_by_departing_agent(_walk_statements(vault), departing_ids)
     except VaultForbidden:  # the server policies of an earlier release do not allow listing these statements
-        return _REPEAT
+        return _REPEAT_ADVICE
 
     key_ids = {row["key_id"] for row in missing}
     has_known_successor = False
@@ -83,13 +83,13 @@ def explain_agent(
             unknown_names.add(handover.successor.name)
             continue
         has_known_successor = True
-        if _is_waiting(vault, signer_id, handover, key_ids):
+        if _has_unaccepted_shares(vault, signer_id, handover, key_ids):
             waiting_names.add(handover.successor.name)
 
     if waiting_names:
-        return f"{', '.join(sorted(waiting_names))} must run take_over with keyops_predecessor={name}. {_MERGE}"
+        return f"{', '.join(sorted(waiting_names))} must run take_over with keyops_predecessor={name}. {_MERGE_ADVICE}"
     if has_known_successor:
-        return _REPEAT
+        return _REPEAT_ADVICE
     if unknown_names:
         successors = ", ".join(sorted(unknown_names))
         return (
@@ -99,17 +99,18 @@ def explain_agent(
         )
     released = _describe_released(statements, names)
     if released:
-        return f"{released} must run replace_agent, as the last of m agents. {_MERGE}"
+        return f"{released} must run replace_agent, as the last of m agents. {_MERGE_ADVICE}"
     return (
-        f"{name} has not run hand_over; if the keys of {name} are lost, m other agents must run replace_agent. {_MERGE}"
+        f"{name} has not run hand_over; if the keys of {name} are lost, m other agents must run replace_agent. "
+        f"{_MERGE_ADVICE}"
     )
 
 
-def explain_nothing_handed(
+def explain_missing_handover(
     vault: Vault, names: Mapping[str, str], name: str, departing_ids: Collection[str], successor_id: str
 ) -> str:
     """Return a message about what must happen before a successor receives any shares of the agent ``name``."""
-    about_successor = _read(read_about(vault, names, successor_id))
+    about_successor = _parse_handovers(read_statements_about(vault, names, successor_id))
     statements = _select_by_departing_agent(about_successor, departing_ids)
     released = _describe_released(statements, names)
     if released:
@@ -127,15 +128,17 @@ def _select_by_departing_agent(
     return [(signer_id, handover) for signer_id, handover in statements if handover.agent_id in departing_ids]
 
 
-def read_about(vault: Vault, signer_ids: Iterable[str], successor_id: str) -> list[tuple[str, bytes]]:
+def read_statements_about(vault: Vault, signer_ids: Iterable[str], successor_id: str) -> list[tuple[str, bytes]]:
     """Return the signer's ID and envelope of each statement by these agents about a successor or a new group."""
     return read_signed_statements(vault, {(successor_id, signer_id) for signer_id in signer_ids})
 
 
-def read_signed_statements(vault: Vault, statement_keys: Iterable[Pair]) -> list[tuple[str, bytes]]:
+def read_signed_statements(vault: Vault, statement_keys: Iterable[StatementKey]) -> list[tuple[str, bytes]]:
     """Return the signer's ID and envelope of each succession statement with one of these (successor ID, signer ID)."""
     statements = []
-    for (_successor_id, signer_id), envelopes in current_revisions.read_statements(vault, statement_keys).items():
+    for (_successor_id, signer_id), envelopes in current_revisions.read_succession_statements(
+        vault, statement_keys
+    ).items():
         for envelope in envelopes:
             statements.append((signer_id, envelope))
     return statements
@@ -152,10 +155,10 @@ def has_successor(vault: Vault, agent_ids: Collection[str]) -> bool:
 def _walk_statements(vault: Vault) -> Iterator[tuple[str, Handover]]:
     """Yield the signer's ID and unverified content of each statement in the vault that names a successor."""
     objects = paging.walk_objects(vault, "approvals/succession/")
-    return _read((handovers.get_signer_id(path), envelope) for path, envelope in objects)
+    return _parse_handovers((handovers.get_signer_id(path), envelope) for path, envelope in objects)
 
 
-def _read(statements: Iterable[tuple[str, bytes]]) -> Iterator[tuple[str, Handover]]:
+def _parse_handovers(statements: Iterable[tuple[str, bytes]]) -> Iterator[tuple[str, Handover]]:
     """Parse each envelope as an unverified handover and yield it with its signer's ID, skipping other statements."""
     for signer_id, envelope in statements:
         with contextlib.suppress(FormatError):  # a prover's takeover, or a malformed statement
@@ -177,20 +180,22 @@ def _describe_released(statements: Iterable[tuple[str, Handover]], names: Mappin
     return "; or ".join(clauses)
 
 
-def _is_waiting(vault: Vault, signer_id: str, succession: Handover, key_ids: Collection[str]) -> bool:
+def _has_unaccepted_shares(vault: Vault, signer_id: str, succession: Handover, key_ids: Collection[str]) -> bool:
     """Return whether the statement's successor was sent shares of these keys that they have not yet accepted."""
     successor_id = succession.successor.agent_id
-    accepted = {share.place for share in handovers.walk_taken(vault, succession.agent_id, successor_id)}
+    accepted = {
+        share.group_ref for share in handovers.walk_unverified_accepted_shares(vault, succession.agent_id, successor_id)
+    }
     for _path, _envelope, handover in handovers.walk_handovers(vault, paths.handover, successor_id, signer_id):
         if handover.agent_id != succession.agent_id:
             continue
         for share in handover.shares:
-            if share.key_id in key_ids and share.place not in accepted:
+            if share.key_id in key_ids and share.group_ref not in accepted:
                 return True
     return False
 
 
-def find_maker(statements: Iterable[tuple[str, bytes]]) -> tuple[str, NewGroup] | None:
+def find_latest_resharing(statements: Iterable[tuple[str, bytes]]) -> tuple[str, NewGroup] | None:
     """Return the ID of the agent who last created shares for a new group, and that group; or None if no agent has.
 
     Args:
@@ -208,7 +213,9 @@ def find_maker(statements: Iterable[tuple[str, bytes]]) -> tuple[str, NewGroup] 
     return dealer_id, new_group
 
 
-def list_awaited(vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: Collection[Place]) -> list[Successor]:
+def list_pending_agents(
+    vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: Collection[GroupRef]
+) -> list[Successor]:
     """Return the new group's agents who have not accepted all their new shares. The verifying agent is listed last.
 
     Args:
@@ -217,31 +224,33 @@ def list_awaited(vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: 
     """
     awaited = []
     for agent in sorted(new_group.agents, key=lambda agent: agent.agent_id == new_group.prover_id):
-        if _is_awaited(vault, new_group, dealer_id, group_refs, agent.agent_id):
+        if _has_unaccepted_new_shares(vault, new_group, dealer_id, group_refs, agent.agent_id):
             awaited.append(agent)
     return awaited
 
 
-def _is_awaited(
-    vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: Collection[Place], agent_id: str
+def _has_unaccepted_new_shares(
+    vault: Vault, new_group: NewGroup, dealer_id: str, group_refs: Collection[GroupRef], agent_id: str
 ) -> bool:
     """Return whether a new agent has yet to accept a share that the dealer created for one of these recorded groups."""
     path_of = paths.succession if agent_id == new_group.prover_id else paths.takeover
-    accepted = {share.share for share in handovers.walk_taken(vault, new_group.agent_id, agent_id, path_of)}
+    accepted = {
+        share.share for share in handovers.walk_unverified_accepted_shares(vault, new_group.agent_id, agent_id, path_of)
+    }
     for _path, _envelope, handover in handovers.walk_handovers(vault, paths.handover, agent_id, dealer_id):
         if handover.successor != new_group:
             continue
         for share in handover.shares:
-            if share.place in group_refs and share.digest not in accepted:
+            if share.group_ref in group_refs and share.digest not in accepted:
                 return True
     return False
 
 
-def describe_awaited(new_group: NewGroup, awaited: Iterable[Successor]) -> str:
+def describe_pending_agents(new_group: NewGroup, awaited: Iterable[Successor]) -> str:
     """Return a message about which agents of a new group must still accept or verify their shares.
 
     Args:
-        awaited: The result of ``list_awaited``.
+        awaited: The result of ``list_pending_agents``.
     """
     awaited = list(awaited)
     others = [agent.name for agent in awaited if agent != new_group.prover]

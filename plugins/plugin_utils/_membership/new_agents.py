@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import DECLINED
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import find_new_agents
@@ -56,7 +56,7 @@ def read_unconfirmed(vault: Vault, groups: Sequence[RecoveryGroup], known: KeysI
     holder_ids: set[str] = set()
     if known.list_latest():
         holder_ids = names.keys() - new_ids
-    for agent_id, handover in sorted(handover_states.read_notes(vault, holder_ids).items()):
+    for agent_id, handover in sorted(handover_states.read_stored(vault, holder_ids).items()):
         if handover.state == DECLINED:
             cause = _describe_declined(names[agent_id], handover.detail)
             found.warnings.append(f"{names[agent_id]!r} already has shares of this host's keys, although {cause}")
@@ -66,9 +66,9 @@ def read_unconfirmed(vault: Vault, groups: Sequence[RecoveryGroup], known: KeysI
 def _describe_declined(agent: str, detail: str) -> str:
     """Return the cause and the remedy for a new agent who gets no shares of archived keys."""
     return (
-        f"the handover to the new agent {agent!r} was declined ({show(detail)}). New keys are still archived to this "
-        "agent. If the inventory has the wrong agent.yml, replace it. Otherwise have the letter answered again, or "
-        "have the agent enrol with new keys, and run the playbook agents"
+        f"the handover to the new agent {agent!r} was declined ({escape_controls(detail)}). New keys are still "
+        "archived to this agent. If the inventory has the wrong agent.yml, replace it. Otherwise have the letter "
+        "answered again, or have the agent enrol with new keys, and run the playbook agents"
     )
 
 

@@ -18,28 +18,28 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 
 
 @dataclass(frozen=True)
-class Change:
+class MembershipChange:
     """A change of recovery agents that is to be applied to the revisions of archive records.
 
     Attributes:
-        is_concerned: Returns whether the change affects a revision.
-        replace: Returns a revision's new groups, and the encrypted shares that they need by vault path. A group stays
-            as it is if a statement or share is missing.
+        affects: Returns whether the change affects a revision.
+        replace_groups: Returns a revision's new groups, and the encrypted shares that they need by vault path. A group
+            stays as it is if a statement or share is missing.
         key_detail: The text for each key in the lifecycle event.
         detail: The text of the lifecycle event as a whole.
     """
 
-    is_concerned: Callable[[Record], bool]
-    replace: Callable[[Record], tuple[tuple[RecordedGroup, ...], Mapping[str, bytes]]]
+    affects: Callable[[Record], bool]
+    replace_groups: Callable[[Record], tuple[tuple[RecordedGroup, ...], Mapping[str, bytes]]]
     key_detail: str
     detail: str
 
 
-def make_agent(
+def build_recorded_agent(
     agent: RecoveryAgent, wrapping_certificate: bytes, share_digest: str = "", share: str = ""
 ) -> RecordedAgent:
     """Return the entry with which an archive record lists a recovery agent.
@@ -66,7 +66,9 @@ def get_share_path(agent_id: str, share: HandedShare) -> str:
     return paths.share(agent_id, share.digest)
 
 
-def plan(valid: Sound, in_use: Sound, change: Change) -> tuple[list[Row], list[Record], dict[str, bytes]]:
+def plan(
+    valid: ValidRevisions, in_use: ValidRevisions, change: MembershipChange
+) -> tuple[list[Row], list[Record], dict[str, bytes]]:
     """Compute the revisions and shares that a change of agents adds to the archive, without writing anything.
 
     Returns:
@@ -77,27 +79,27 @@ def plan(valid: Sound, in_use: Sound, change: Change) -> tuple[list[Row], list[R
     revisions_to_add: list[Record] = []
     objects: dict[str, bytes] = {}
     for key_id in in_use:
-        existing = [_list_shares(revision.sealed_key, revision.groups) for revision in valid[key_id]]
+        existing = [_list_object_names(revision.sealed_key, revision.groups) for revision in valid[key_id]]
         for revision in valid[key_id]:
-            if not change.is_concerned(revision):
+            if not change.affects(revision):
                 continue
-            groups, shares = change.replace(revision)
+            groups, shares = change.replace_groups(revision)
             if groups == revision.groups:
                 if revision in in_use[key_id]:
-                    rows.append(_make_row(revision, is_completed=False))
+                    rows.append(_build_row(revision, is_completed=False))
                 continue
 
             # Shares are compared too: a revision that lists the successor with another share has a different origin,
             # and does not complete this change.
-            if _list_shares(revision.sealed_key, groups) in existing:
+            if _list_object_names(revision.sealed_key, groups) in existing:
                 continue
             revisions_to_add.append(replace(revision, groups=groups))
             objects.update(shares)
-            rows.append(_make_row(revision, is_completed=True))
+            rows.append(_build_row(revision, is_completed=True))
     return rows, revisions_to_add, objects
 
 
-def _list_shares(sealed_key: str, groups: Iterable[RecordedGroup]) -> list[str]:
+def _list_object_names(sealed_key: str, groups: Iterable[RecordedGroup]) -> list[str]:
     """Return the digest of the sealed key and the names of all encrypted shares, by which revisions are compared."""
     names = [sealed_key]
     for group in groups:
@@ -106,7 +108,7 @@ def _list_shares(sealed_key: str, groups: Iterable[RecordedGroup]) -> list[str]:
     return names
 
 
-def _make_row(revision: Record, is_completed: bool) -> Row:
+def _build_row(revision: Record, is_completed: bool) -> Row:
     """Return the result row that reports whether the change of agents was completed for a revision."""
     return {
         "key_id": revision.key_id,

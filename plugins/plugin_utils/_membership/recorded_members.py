@@ -18,30 +18,30 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 
-class Members:
+class RecordedMembers:
     """The current and former agents and groups, from one pass over the records. ``names`` maps agent IDs to names."""
 
     def __init__(self, vault: Vault) -> None:
         self.names: dict[str, str] = {}
-        self._ids: dict[str, set[str]] = {}
+        self._ids_by_name: dict[str, set[str]] = {}
         self._groups: set[str] = set()
-        for valid, _in_use in current_revisions.walk_present(vault):
+        for valid, _in_use in current_revisions.iterate_valid_and_current(vault):
             for _group_ref, group in handovers.list_groups(valid):
                 self._groups.add(group.name)
                 for agent in group.agents:
                     self.names[agent.agent_id] = agent.name
-                    self._ids.setdefault(agent.name, set()).add(agent.agent_id)
+                    self._ids_by_name.setdefault(agent.name, set()).add(agent.agent_id)
 
     def resolve(self, option: str, label: str) -> set[str]:
         """Return the agent IDs that a name or agent ID refers to, or raise AgentUnknown with the nearest match."""
         if label in self.names:
             return {label}
-        if label not in self._ids:
-            nearest = suggest(label, [*self._ids, *self.names])
+        if label not in self._ids_by_name:
+            nearest = suggest(label, [*self._ids_by_name, *self.names])
             raise AgentUnknown(f"{option}: no record in this vault names an agent {label!r}{nearest}")
-        return set(self._ids[label])
+        return set(self._ids_by_name[label])
 
-    def require_own(self, name: str, own_id: str) -> None:
+    def require_own_keys(self, name: str, own_id: str) -> None:
         """Raise AgentUnknown unless an archive record lists this machine's agent ID under this name."""
         if own_id in self.resolve("agent", name):
             return

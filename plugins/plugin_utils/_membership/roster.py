@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 _DEFAULT_THRESHOLD = _options.RECOVERY_GROUPS["recovery_groups"]["options"]["threshold"]["default"]
 
@@ -114,7 +114,7 @@ class Roster:
             return agent.is_lost
         return self.is_lost(group_name, recorded)
 
-    def has_threshold(self, group: RecordedGroup) -> bool:
+    def meets_threshold(self, group: RecordedGroup) -> bool:
         """Return whether a recorded group has at least the threshold of a group with the same name in the inventory."""
         for option in self._recovery_groups:
             if str(option.get("name")) != group.name:
@@ -123,7 +123,7 @@ class Roster:
                 return True
         return False
 
-    def exclude_absent(self) -> Roster:
+    def treat_absent_as_lost(self) -> Roster:
         """Return a copy of the list of agents in which those whom the vault records as absent count as lost."""
         agents = []
         for agent in self.agents:
@@ -147,19 +147,19 @@ def read_roster(
     Raises:
         RecoveryGroupError: ``lost`` names an agent who is not in the group.
     """
-    listed = list_roster(recovery_groups, archived)
+    listed = build_roster(recovery_groups, archived)
     absent = absences.read(vault, {agent.agent_id: agent.signing_certificate for agent in listed.agents})
-    agents = [_add_proof(vault, agent, absent.get(agent.agent_id)) for agent in listed.agents]
+    agents = [_add_vault_state(vault, agent, absent.get(agent.agent_id)) for agent in listed.agents]
     return Roster(agents, listed.problems, recovery_groups)
 
 
-def list_roster(recovery_groups: Sequence[Mapping[str, Any]], archived: Iterable[Sequence[Record]] = ()) -> Roster:
+def build_roster(recovery_groups: Sequence[Mapping[str, Any]], archived: Iterable[Sequence[Record]] = ()) -> Roster:
     """Return the agents of ``recovery_groups``, or else of each key's latest revision, without reading the vault.
 
     An agent who is listed several times with the same keys is returned once, with all their groups.
     """
     problems: list[str] = []
-    source = _list_configured(recovery_groups, problems) if recovery_groups else _list_recorded(archived)
+    source = _iter_inventory_agents(recovery_groups, problems) if recovery_groups else _iter_recorded_agents(archived)
     listed = list(source)
 
     lost_ids = {agent.agent_id for agent in listed if agent.is_lost}
@@ -184,7 +184,7 @@ def _list_lost_names(recovery_groups: Sequence[Mapping[str, Any]]) -> Iterator[t
             yield str(group.get("name")), name
 
 
-def _add_proof(vault: Vault, agent: Agent, absence: absences.Absence | None) -> Agent:
+def _add_vault_state(vault: Vault, agent: Agent, absence: absences.Absence | None) -> Agent:
     """Return the agent with their latest proof of share decryption, and their absence unless the proof cancels it."""
     proofs = agent_proofs.read(vault, {agent.agent_id: agent.signing_certificate})
     proof = proofs.get(agent.agent_id)
@@ -195,10 +195,10 @@ def _add_proof(vault: Vault, agent: Agent, absence: absences.Absence | None) -> 
     return replace(agent, proof=proof, is_proven=is_proven, absence=state)
 
 
-def _list_configured(recovery_groups: Sequence[Mapping[str, Any]], problems: list[str]) -> Iterator[Agent]:
+def _iter_inventory_agents(recovery_groups: Sequence[Mapping[str, Any]], problems: list[str]) -> Iterator[Agent]:
     """Yield the agents of ``recovery_groups``. Skip any with an unreadable certificate, and add it to ``problems``."""
     for group in recovery_groups:
-        lost_names = groups.read_lost(group)
+        lost_names = groups.get_lost_agents(group)
         for option in group.get("agents") or ():
             name = str(option.get("name"))
             group_name = str(group.get("name"))
@@ -209,7 +209,7 @@ def _list_configured(recovery_groups: Sequence[Mapping[str, Any]], problems: lis
             except OptionError as error:
                 problems.append(f"{error}. This agent is not counted")
                 continue
-            agent = _make_agent(name, group_name, encryption_certificate, signing_certificate)
+            agent = _build_agent(name, group_name, encryption_certificate, signing_certificate)
             yield replace(agent, is_lost=name in lost_names)
 
 
@@ -218,7 +218,7 @@ def _read_certificate(option: Mapping[str, Any], member: str, where: str) -> byt
     return agent_certificate.read_certificate(str(option.get(member)), f"{where}: {member}", None)
 
 
-def _list_recorded(archived: Iterable[Sequence[Record]]) -> Iterator[Agent]:
+def _iter_recorded_agents(archived: Iterable[Sequence[Record]]) -> Iterator[Agent]:
     """Yield the agents of each key's latest revision once per group, unless their signing certificate is unusable."""
     distinct: dict[tuple[str, str, bytes, bytes], None] = {}  # an ordered set
     for revisions in archived:
@@ -230,12 +230,12 @@ def _list_recorded(archived: Iterable[Sequence[Record]]) -> Iterator[Agent]:
                 distinct[entry] = None
 
     for name, group_name, encryption_certificate, signing_certificate in distinct:
-        agent = _make_agent(name, group_name, encryption_certificate, signing_certificate)
+        agent = _build_agent(name, group_name, encryption_certificate, signing_certificate)
         if agent.signer_id:
             yield agent
 
 
-def _make_agent(name: str, group_name: str, encryption_certificate: bytes, signing_certificate: bytes) -> Agent:
+def _build_agent(name: str, group_name: str, encryption_certificate: bytes, signing_certificate: bytes) -> Agent:
     """Return an agent of one recovery group, with the key IDs and the expiry taken from their DER certificates."""
     expires = min(read_not_after(encryption_certificate), read_not_after(signing_certificate))
     return Agent(
@@ -252,7 +252,7 @@ def _make_agent(name: str, group_name: str, encryption_certificate: bytes, signi
 def _read_key_id(certificate: bytes) -> str:
     """Return a certificate's key ID, or an empty string, which matches no agent, if its public key cannot be loaded."""
     try:
-        public_keys.load_of_certificate(certificate)
+        public_keys.load_from_certificate(certificate)
         return identity.key_id_of_certificate(certificate)
     except FormatError:
         return ""
@@ -261,6 +261,6 @@ def _read_key_id(certificate: bytes) -> str:
 def read_not_after(der: bytes) -> datetime.datetime:
     """Return when a certificate expires. A certificate that cannot be read counts as having expired in 1970."""
     try:
-        return agent_certificate.read_moment(x509.load_der_x509_certificate(der), "not_valid_after")
+        return agent_certificate.get_validity_time(x509.load_der_x509_certificate(der), "not_valid_after")
     except (ValueError, TypeError, x509.InvalidVersion):
         return datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)

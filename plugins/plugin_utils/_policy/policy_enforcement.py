@@ -24,13 +24,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_arc
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_judge, policy_loading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation, policy_loading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Violation
 
 _NONSIGNING = ("key_transport", "key_agreement")
 
 #: Pairs of a key location and a rule that the key violates.
-PlacedViolations = list[tuple[str, Violation]]
+LocatedViolations = list[tuple[str, Violation]]
 _PrivateKeyReply = HostReply[private_key.ProvisionReply | None, private_key.Row]
 
 
@@ -73,110 +73,112 @@ def check_private_key(
         predicted: The host's reply from a run in check mode, if there was one.
     """
     policy = policy_loading.load_policy(option)
-    violations: PlacedViolations = []
+    violations: LocatedViolations = []
     for item in items:
-        for violation in _judge_wished(policy, item):
+        for violation in _evaluate_key_options(policy, item):
             violations.append((item["key"], violation))
     if predicted:
-        violations += _judge_predicted(policy, items, predicted)
+        violations += _evaluate_prediction(policy, items, predicted)
 
     warnings = refuse_violations(violations)
-    _demand_archivable(policy, items)
+    _require_archivable_token_keys(policy, items)
     return warnings
 
 
 def needs_prediction(option: object, items: Sequence[private_key.KeyItem]) -> bool:
     """Return whether checking these keys against the policy needs facts from a run in check mode on the host."""
     policy = policy_loading.load_policy(option)
-    return any(_is_up_to_host(policy, item) for item in items)
+    return any(_depends_on_host(policy, item) for item in items)
 
 
-def warn_of_kept_modes(option: object, items: Sequence[private_key.KeyItem], reply: _PrivateKeyReply) -> list[str]:
+def warn_about_existing_modes(
+    option: object, items: Sequence[private_key.KeyItem], reply: _PrivateKeyReply
+) -> list[str]:
     """Return warnings for existing key files whose mode violates the policy, and which the task leaves unchanged.
 
     Only the host knows these modes. Nothing about the files has changed, so they do not block the other keys.
     """
     policy = policy_loading.load_policy(option)
-    violations: PlacedViolations = []
+    violations: LocatedViolations = []
     for item, row in zip(items, reply.results):
         if row["state"] != "present" or not row["key_id"] or item["mode"] is not None:
             continue
-        for violation in policy_judge.judge_file(policy, row["usage"], mode=_read_mode(row["mode"])):
+        for violation in policy_evaluation.evaluate_file(policy, row["usage"], mode=_parse_mode(row["mode"])):
             advisory = replace(violation, enforced=False, remedy="name the mode in the task")
             violations.append((row["key"], advisory))
     return refuse_violations(violations)
 
 
-def _judge_wished(policy: Policy, item: private_key.KeyItem) -> list[Violation]:
+def _evaluate_key_options(policy: Policy, item: private_key.KeyItem) -> list[Violation]:
     """Return the policy violations that follow from a key's options alone."""
     usage = item["usage"]
     violations: list[Violation] = []
     if item["destroy_unarchived"]:
-        violations += _judge_kept_unarchived(policy, item)
+        violations += _evaluate_destroy_unarchived(policy, item)
     if item["state"] == "absent":
         return violations
 
-    violations += policy_judge.judge_algorithm(policy, usage, item["algorithm"])
+    violations += policy_evaluation.evaluate_algorithm(policy, usage, item["algorithm"])
     if _is_on_token(item["key"]):
-        violations += policy_judge.judge_protection(policy, usage, "token")
-        violations += _judge_wished_on_token(policy, item)
+        violations += policy_evaluation.evaluate_protection(policy, usage, "token")
+        violations += _evaluate_token_options(policy, item)
         return violations
 
-    violations += policy_judge.judge_protection(policy, usage, "file")
-    violations += policy_judge.judge_file(
+    violations += policy_evaluation.evaluate_protection(policy, usage, "file")
+    violations += policy_evaluation.evaluate_file(
         policy,
         usage,
-        mode=_read_mode(item["mode"] or "0600"),  # the default for a new file
+        mode=_parse_mode(item["mode"] or "0600"),  # the default for a new file
         encrypted=item["passphrase"] is not None,
-        owner=_read_name(item["owner"]),
-        group=_read_name(item["group"]),
+        owner=_get_account_name(item["owner"]),
+        group=_get_account_name(item["group"]),
     )
     return violations
 
 
-def _judge_wished_on_token(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
+def _evaluate_token_options(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
     """Yield the policy violations in the options ``archive`` and ``request`` (the CSR) of a key on a token."""
     usage = item["usage"]
     if item.get("archive") == "never":
         remedy = "set archive: required, or omit the option"
-        for violation in policy_judge.judge_archive(policy, usage, archived=False):
+        for violation in policy_evaluation.evaluate_archive(policy, usage, archived=False):
             yield replace(violation, text="archive: never generates a key that cannot be archived", remedy=remedy)
 
     csr_options = item.get("request")
     if usage and csr_options:
         purposes = csr_options.get("extended_key_usage") or ()
-        yield from policy_judge.judge_certificate(
+        yield from policy_evaluation.evaluate_certificate(
             policy, usage, key_usage=usages.list_key_usage_bits(usage), extended_key_usage=purposes
         )
 
 
-def _demand_archivable(policy: Policy, items: Iterable[private_key.KeyItem]) -> None:
+def _require_archivable_token_keys(policy: Policy, items: Iterable[private_key.KeyItem]) -> None:
     """Change ``archive: possible`` to ``required`` for keys on tokens that the policy requires to be archived.
 
     The token then generates the key only if it can be archived.
     """
     for item in items:
         if _is_on_token(item["key"]) and item["state"] == "present" and item.get("archive") == "possible":
-            rule = policy.rule_for(item["usage"]).get("archive")
+            rule = policy.get_rules(item["usage"]).get("archive")
             if rule and rule.enforced and rule.value == "required":
                 item["archive"] = "required"
 
 
-def _judge_kept_unarchived(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
+def _evaluate_destroy_unarchived(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
     """Yield a violation if ``destroy_unarchived`` could destroy a key that the policy requires to be archived."""
     possible_usages = [item["usage"]] if item["usage"] else _NONSIGNING
     for usage in possible_usages:
-        for violation in policy_judge.judge_archive(policy, usage, archived=False):
+        for violation in policy_evaluation.evaluate_archive(policy, usage, archived=False):
             text = "destroy_unarchived: true would lose a key without its archive"
             yield replace(violation, text=text, remedy="omit the option, and archive the key first")
 
 
-def _is_up_to_host(policy: Policy, item: private_key.KeyItem) -> bool:
+def _depends_on_host(policy: Policy, item: private_key.KeyItem) -> bool:
     """Return whether the resulting key depends on the host, which may keep an existing key or apply a default."""
     if item["state"] == "absent":
         return False
 
-    rules = policy.rule_for(item["usage"])
+    rules = policy.get_rules(item["usage"])
     may_keep_existing_key = item["regenerate"] in ("never", "partial_idempotence")
     if not _is_on_token(item["key"]):
         if "owners" in rules and item["owner"] is None:
@@ -186,7 +188,9 @@ def _is_up_to_host(policy: Policy, item: private_key.KeyItem) -> bool:
     return may_keep_existing_key or item["algorithm"] is None
 
 
-def _judge_predicted(policy: Policy, items: Sequence[private_key.KeyItem], reply: _PrivateKeyReply) -> PlacedViolations:
+def _evaluate_prediction(
+    policy: Policy, items: Sequence[private_key.KeyItem], reply: _PrivateKeyReply
+) -> LocatedViolations:
     """Return the policy violations of the keys as the host predicts them in check mode.
 
     A key is skipped if it can be replaced or removed only after the controller has confirmed its archive.
@@ -194,7 +198,7 @@ def _judge_predicted(policy: Policy, items: Sequence[private_key.KeyItem], reply
     unconfirmed = reply.relay.get("unconfirmed", []) if reply.relay else []
     unconfirmed_locations = {item["key"] for item in unconfirmed}
 
-    violations: PlacedViolations = []
+    violations: LocatedViolations = []
     for item, row in zip(items, reply.results):
         if row["state"] != "present" or row["action"] == "lost" or row["key"] in unconfirmed_locations:
             continue
@@ -205,20 +209,20 @@ def _judge_predicted(policy: Policy, items: Sequence[private_key.KeyItem], reply
 
 def _evaluate_predicted_key(policy: Policy, item: private_key.KeyItem, row: private_key.Row) -> list[Violation]:
     """Return the policy violations in the algorithm and file attributes that the host predicts for one key."""
-    violations = list(policy_judge.judge_algorithm(policy, row["usage"], row["algorithm"]))
+    violations = list(policy_evaluation.evaluate_algorithm(policy, row["usage"], row["algorithm"]))
     if _is_on_token(row["key"]):
         return violations
 
-    violations += policy_judge.judge_file(
+    violations += policy_evaluation.evaluate_file(
         policy,
         row["usage"],
-        mode=_read_mode(row["mode"]),
+        mode=_parse_mode(row["mode"]),
         owner=row["owner"],
         group=row["group"],
         encrypted=row["encrypted"],
     )
     if item["mode"] is None:
-        # The task leaves the mode as it is, which ``warn_of_kept_modes`` reports.
+        # The task leaves the mode as it is, which ``warn_about_existing_modes`` reports.
         return [violation for violation in violations if not violation.rule.endswith(".maximum_mode")]
     return violations
 
@@ -226,7 +230,7 @@ def _evaluate_predicted_key(policy: Policy, item: private_key.KeyItem, row: priv
 # --- csr ---------------------------------------------------------------------------------------------------------
 
 
-def check_requests(option: object, items: Sequence[csr.KeyItem], facts: Sequence[csr.KeyItem | csr.Row]) -> list[str]:
+def check_csrs(option: object, items: Sequence[csr.KeyItem], facts: Sequence[csr.KeyItem | csr.Row]) -> list[str]:
     """Check the CSRs of a task against the policy, and return warnings or raise PolicyRefused.
 
     Args:
@@ -234,7 +238,7 @@ def check_requests(option: object, items: Sequence[csr.KeyItem], facts: Sequence
         facts: The host's result row for each item, or the items themselves before the host has been called.
     """
     policy = policy_loading.load_policy(option)
-    violations: PlacedViolations = []
+    violations: LocatedViolations = []
     for item, item_facts in zip(items, facts):
         for violation in _evaluate_csr(policy, item, item_facts):
             violations.append((item["key"], violation))
@@ -246,15 +250,17 @@ def _evaluate_csr(policy: Policy, item: csr.KeyItem, facts: csr.KeyItem | csr.Ro
     usage = facts["usage"]
     purposes = facts.get("extended_key_usage")
     algorithm, key_usage = _read_host_facts(facts)
-    violations = list(policy_judge.judge_algorithm(policy, usage, algorithm))
+    violations = list(policy_evaluation.evaluate_algorithm(policy, usage, algorithm))
     if not usage:
         return violations
 
-    violations += policy_judge.judge_certificate(policy, usage, key_usage=key_usage, extended_key_usage=purposes)
+    violations += policy_evaluation.evaluate_certificate(
+        policy, usage, key_usage=key_usage, extended_key_usage=purposes
+    )
     if not item["require_receipt"]:
         text = "require_receipt: false would have a key certified without its archive"
         remedy = "omit the option, and archive the key first"
-        for violation in policy_judge.judge_archive(policy, usage, archived=False):
+        for violation in policy_evaluation.evaluate_archive(policy, usage, archived=False):
             violations.append(replace(violation, text=text, remedy=remedy))
     return violations
 
@@ -268,7 +274,7 @@ def _read_host_facts(facts: csr.KeyItem | csr.Row) -> tuple[str | None, list[str
 # --- key_archive -------------------------------------------------------------------------------------------------
 
 
-def check_groups(
+def check_recovery_groups(
     option: object,
     recovery_groups: Sequence[GroupOption],
     key_usages: Iterable[str | None],
@@ -294,19 +300,21 @@ def check_groups(
     known_usages = {usage for usage in key_usages if usage}
     violations: list[Violation] = []
     for usage in sorted(known_usages):
-        violations += policy_judge.judge_recovery_groups(policy, usage, group_sizes)
-        violations += policy_judge.judge_layers(policy, usage, classical_agent_counts, without_layer)
+        violations += policy_evaluation.evaluate_recovery_groups(policy, usage, group_sizes)
+        violations += policy_evaluation.evaluate_post_quantum_layer(
+            policy, usage, classical_agent_counts, without_layer
+        )
     return refuse_violations(("recovery_groups", violation) for violation in violations)
 
 
-def make_archive_check(option: object) -> Callable[[str | None], Refusal | None]:
+def build_archive_check(option: object) -> Callable[[str | None], Refusal | None]:
     """Build a function that returns a refusal if the policy forbids archiving keys of a usage, and otherwise None."""
     policy = policy_loading.load_policy(option)
 
     def find_refusal(usage: str | None) -> Refusal | None:
         if not usage:
             return None
-        for violation in policy_judge.judge_archive(policy, usage, archived=True):
+        for violation in policy_evaluation.evaluate_archive(policy, usage, archived=True):
             if violation.enforced:
                 return {"class": "PolicyRefused", "message": violation.message()}
         return None
@@ -321,7 +329,7 @@ def _is_on_token(key_location: str) -> bool:
     return key_location.lower().startswith("pkcs11:")
 
 
-def _read_mode(text: str | None) -> int | None:
+def _parse_mode(text: str | None) -> int | None:
     """Parse an octal file mode; return None if it is missing, or malformed so that the host will reject it."""
     if text is None:
         return None
@@ -331,7 +339,7 @@ def _read_mode(text: str | None) -> int | None:
         return None
 
 
-def _read_name(value: str | None) -> str | None:
+def _get_account_name(value: str | None) -> str | None:
     """Return the name of an owner or group; None for a numeric ID, which only the host can resolve."""
     if value is None or value.isdecimal():
         return None

@@ -28,11 +28,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_ru
 
 PROFILES = ("default", "nist-sp800-57", "cnsa-2.0", "cabf-smime")
 
-_FOLDER = Path(__file__).with_name("profiles")
+_PROFILE_DIRECTORY = Path(__file__).with_name("profiles")
 _SIGNING = ("signature", "certificate_signing", "authentication")
 
 #: The severity of a violation if the rule specifies none. For the other rules it is ``medium``.
-_SEVERITY = {
+_DEFAULT_SEVERITIES = {
     "algorithms": "high",
     "deprecated_algorithms": "low",
     "protection": "high",
@@ -43,9 +43,9 @@ _SEVERITY = {
 _NEVER_ENFORCED = ("deprecated_algorithms",)
 
 #: The origin of the rules in a document without a name. They are never attributed to the profile that it extends.
-_NAMELESS = "the unnamed policy"
+_UNNAMED = "the unnamed policy"
 
-_RULE_1 = Rule(
+_NEVER_ARCHIVE_RULE = Rule(
     name="archive",
     value="never",
     source="keyops.lifecycle, rule 1 (a signing key is never archived)",
@@ -67,13 +67,13 @@ def load_policy(value: object, option: str = "policy") -> Policy:
     """
     if isinstance(value, str):
         if _is_path(value):
-            raise PolicyError(_explain_not_read(value, option))
+            raise PolicyError(_explain_path_unsupported(value, option))
         value = {"extends": value}
 
-    errors = policy_schema.find_mistakes(value)
+    errors = policy_schema.find_errors(value)
     if errors:
-        raise PolicyError(_list_mistakes(option, errors))
-    return _resolve(cast("Mapping[str, Any]", value))  # the schema accepts only a dictionary
+        raise PolicyError(_format_errors(option, errors))
+    return _build_policy(cast("Mapping[str, Any]", value))  # the schema accepts only a dictionary
 
 
 def _is_path(text: str) -> bool:
@@ -81,7 +81,7 @@ def _is_path(text: str) -> bool:
     return text not in PROFILES and ("/" in text or text.endswith((".yml", ".yaml", ".json")))
 
 
-def _explain_not_read(path: str, option: str) -> str:
+def _explain_path_unsupported(path: str, option: str) -> str:
     """Return the error message for a policy that is given as a file path.
 
     Reading files is left to Ansible, which handles relative paths, Ansible Vault and templates.
@@ -93,7 +93,7 @@ def _explain_not_read(path: str, option: str) -> str:
     )
 
 
-def _list_mistakes(option: str, errors: list[policy_schema.Mistake]) -> str:
+def _format_errors(option: str, errors: list[policy_schema.SchemaProblem]) -> str:
     """Join the schema errors of a policy document into one message, each with its path below the option."""
     messages = []
     for path, text in errors:
@@ -109,22 +109,22 @@ def _list_mistakes(option: str, errors: list[policy_schema.Mistake]) -> str:
 @cache
 def load_profile(name: str) -> Policy:
     """Return a built-in profile as a policy. Its document is validated by the tests, not here."""
-    return _resolve(read_profile(name))
+    return _build_policy(read_profile(name))
 
 
 def read_profile(name: str) -> dict[str, Any]:
     """Return the parsed YAML document of a built-in profile."""
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-    text = (_FOLDER / f"{name}.yml").read_text("utf-8")
+    text = (_PROFILE_DIRECTORY / f"{name}.yml").read_text("utf-8")
     return yaml.load(text, Loader=loader)  # noqa: S506  # both are safe loaders
 
 
-def _resolve(document: Mapping[str, Any]) -> Policy:
+def _build_policy(document: Mapping[str, Any]) -> Policy:
     """Build a policy by applying a valid document's rules to those of the profile that it extends, if any."""
     base = None
     if "extends" in document:
         base = load_profile(document["extends"])
-    name = str(document.get("name") or _NAMELESS)
+    name = str(document.get("name") or _UNNAMED)
     own_rules = list(_read_own_rules(document, name))
 
     rules: dict[str | None, dict[str, Rule]] = {}
@@ -136,7 +136,7 @@ def _resolve(document: Mapping[str, Any]) -> Policy:
         else:
             rules[usage][rule_name] = rule
     for usage in _SIGNING:
-        rules[usage].setdefault("archive", _RULE_1)
+        rules[usage].setdefault("archive", _NEVER_ARCHIVE_RULE)
 
     display_name = name
     if base and not document.get("name"):
@@ -157,7 +157,7 @@ def _read_own_rules(document: Mapping[str, Any], name: str) -> Iterator[tuple[st
 
     The rule is None where the document removes an inherited rule.
     """
-    fallback_source = name if name == _NAMELESS else f"policy {name}"
+    fallback_source = name if name == _UNNAMED else f"policy {name}"
     source = str(document.get("source", fallback_source))
 
     for rule_name, definition in document.get("all_usages", {}).items():
@@ -177,7 +177,7 @@ def _read_rule(name: str, definition: object, default_source: str, origin: str) 
     if isinstance(value, list):
         value = tuple(value)
 
-    default_severity = _SEVERITY.get(name, "medium")
+    default_severity = _DEFAULT_SEVERITIES.get(name, "medium")
     return Rule(
         name=name,
         value=value,

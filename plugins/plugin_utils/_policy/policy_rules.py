@@ -58,7 +58,7 @@ class Policy:
     origins: tuple[str, ...]
     rules: Mapping[str | None, Mapping[str, Rule]] = field(repr=False)
 
-    def rule_for(self, usage: str | None) -> Mapping[str, Rule]:
+    def get_rules(self, usage: str | None) -> Mapping[str, Rule]:
         """Return the rules for a usage by name; if the usage is None or ``conflict``, those that apply to every key."""
         return self.rules.get(usage, self.rules[None])
 

@@ -19,25 +19,25 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
-_SCHEMA = Path(__file__).with_name("policy.schema.json")
+_SCHEMA_PATH = Path(__file__).with_name("policy.schema.json")
 
 _ANNOTATIONS = {"$schema", "$id", "$defs", "$comment", "title", "description", "errorMessage", "default", "examples"}
 _JSON_TYPES = {str: "string", float: "number", list: "array", Mapping: "object"}
 
 #: A path in the document, and the error message for the value at that path.
-Mistake = tuple[str, str]
+SchemaProblem = tuple[str, str]
 #: A JSON Schema or one of its subschemas.
 Schema = dict[str, Any]
 #: Checks one keyword, given its argument, the value, the value's path and the schema that contains the keyword.
-_KeywordCheck = Callable[[Any, object, str, Schema], Iterator[Mistake]]
+_KeywordCheck = Callable[[Any, object, str, Schema], Iterator[SchemaProblem]]
 
 
 def read_schema() -> Schema:
     """Return the JSON Schema of policies as a new dictionary."""
-    return json.loads(_SCHEMA.read_text("utf-8"))
+    return json.loads(_SCHEMA_PATH.read_text("utf-8"))
 
 
-def find_mistakes(document: object) -> list[Mistake]:
+def find_errors(document: object) -> list[SchemaProblem]:
     """Validate a policy document against the schema, and return the first error at each path, in document order."""
     root = read_schema()
     first_error_by_path: dict[str, str] = {}
@@ -52,26 +52,26 @@ class _Checker:
     def __init__(self, root: Schema) -> None:
         self._root = root
         self._keywords: dict[str, _KeywordCheck] = {
-            "$ref": self._ref,
-            "type": self._type,
-            "const": self._const,
-            "enum": self._enum,
-            "pattern": self._pattern,
-            "minLength": self._at_least(len, str),
-            "minimum": self._at_least(lambda value: value, int, float),
-            "minItems": self._at_least(len, list),
-            "uniqueItems": self._unique,
-            "items": self._items,
-            "required": self._required,
-            "properties": self._properties,
-            "additionalProperties": self._additional,
-            "anyOf": self._any_of,
-            "if": self._if,
-            "then": self._nothing,
-            "else": self._nothing,
+            "$ref": self._check_ref,
+            "type": self._check_type,
+            "const": self._check_const,
+            "enum": self._check_enum,
+            "pattern": self._check_pattern,
+            "minLength": self._build_minimum_check(len, str),
+            "minimum": self._build_minimum_check(lambda value: value, int, float),
+            "minItems": self._build_minimum_check(len, list),
+            "uniqueItems": self._check_unique_items,
+            "items": self._check_items,
+            "required": self._check_required,
+            "properties": self._check_properties,
+            "additionalProperties": self._check_additional_properties,
+            "anyOf": self._check_any_of,
+            "if": self._check_if,
+            "then": self._skip_keyword,
+            "else": self._skip_keyword,
         }
 
-    def check(self, schema: Schema, value: object, path: str) -> Iterator[Mistake]:
+    def check(self, schema: Schema, value: object, path: str) -> Iterator[SchemaProblem]:
         """Yield a value's errors under a schema; raise NotImplementedError if the schema has an unknown keyword."""
         unknown = set(schema) - set(self._keywords) - _ANNOTATIONS
         if unknown:
@@ -85,67 +85,75 @@ class _Checker:
         first_error = next(self.check(schema, value, path), None)
         return first_error is None
 
-    def _ref(self, target: str, value: object, path: str, _schema: Schema) -> Iterator[Mistake]:
+    def _check_ref(self, target: str, value: object, path: str, _schema: Schema) -> Iterator[SchemaProblem]:
         target_schema = self._root
         for part in target.removeprefix("#/").split("/"):
             target_schema = target_schema[part]
         yield from self.check(target_schema, value, path)
 
-    def _type(self, expected: str | list[str], value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+    def _check_type(
+        self, expected: str | list[str], value: object, path: str, schema: Schema
+    ) -> Iterator[SchemaProblem]:
         names = [expected] if isinstance(expected, str) else expected
-        actual = _type_of(value)
+        actual = _get_json_type(value)
         if actual not in names and not (actual == "integer" and "number" in names):
-            yield path, _explain(schema, f"must be {' or '.join(names)}, not {actual}")
+            yield path, _get_error_message(schema, f"must be {' or '.join(names)}, not {actual}")
 
-    def _const(self, expected: object, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
-        if not _is_same(value, expected):
-            yield path, _explain(schema, f"must be {expected!r}")
+    def _check_const(self, expected: object, value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
+        if not _is_json_equal(value, expected):
+            yield path, _get_error_message(schema, f"must be {expected!r}")
 
-    def _enum(self, choices: list[object], value: object, path: str, schema: Schema) -> Iterator[Mistake]:
-        if not any(_is_same(value, choice) for choice in choices):
+    def _check_enum(self, choices: list[object], value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
+        if not any(_is_json_equal(value, choice) for choice in choices):
             names = [str(choice) for choice in choices if choice is not None]
-            message = _explain(schema, f"{_show(value)} is not one of {', '.join(names)}")
+            message = _get_error_message(schema, f"{_format_value(value)} is not one of {', '.join(names)}")
             yield path, message + suggest(value, names)
 
-    def _pattern(self, pattern: str, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+    def _check_pattern(self, pattern: str, value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
         if isinstance(value, str) and not re.search(pattern, value):
-            message = _explain(schema, f"does not match {pattern}")
-            yield path, f"{_show(value)} {message}"
+            message = _get_error_message(schema, f"does not match {pattern}")
+            yield path, f"{_format_value(value)} {message}"
 
-    def _at_least(self, measure: Callable[[Any], float], *types: type) -> _KeywordCheck:
+    def _build_minimum_check(self, measure: Callable[[Any], float], *types: type) -> _KeywordCheck:
         """Build the check of a lower limit on ``measure(value)``, which applies only to values of the given types."""
 
-        def check(minimum: int, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+        def check(minimum: int, value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
             if isinstance(value, types) and not isinstance(value, bool) and measure(value) < minimum:
                 message = f"must be at least {minimum}" if types[0] is int else "must not be empty"
-                yield path, _explain(schema, message)
+                yield path, _get_error_message(schema, message)
 
         return check
 
-    def _unique(self, is_required: bool, value: object, path: str, _schema: Schema) -> Iterator[Mistake]:
+    def _check_unique_items(
+        self, is_required: bool, value: object, path: str, _schema: Schema
+    ) -> Iterator[SchemaProblem]:
         if is_required and isinstance(value, list):
             for index, item in enumerate(value):
-                if any(_is_same(item, other) for other in value[:index]):
-                    yield f"{path}[{index}]", f"{_show(item)} occurs twice in the list"
+                if any(_is_json_equal(item, other) for other in value[:index]):
+                    yield f"{path}[{index}]", f"{_format_value(item)} occurs twice in the list"
 
-    def _items(self, item_schema: Schema, value: object, path: str, _schema: Schema) -> Iterator[Mistake]:
+    def _check_items(self, item_schema: Schema, value: object, path: str, _schema: Schema) -> Iterator[SchemaProblem]:
         if isinstance(value, list):
             for index, item in enumerate(value):
                 yield from self.check(item_schema, item, f"{path}[{index}]")
 
-    def _required(self, names: list[str], value: object, path: str, _schema: Schema) -> Iterator[Mistake]:
+    def _check_required(self, names: list[str], value: object, path: str, _schema: Schema) -> Iterator[SchemaProblem]:
         if isinstance(value, Mapping):
             for name in names:
                 if name not in value:
                     yield path, f"{name} is missing"
 
-    def _properties(self, schemas: dict[str, Schema], value: object, path: str, _schema: Schema) -> Iterator[Mistake]:
+    def _check_properties(
+        self, schemas: dict[str, Schema], value: object, path: str, _schema: Schema
+    ) -> Iterator[SchemaProblem]:
         if isinstance(value, Mapping):
             for name, item in value.items():
                 if name in schemas:
                     yield from self.check(schemas[name], item, _extend_path(path, name))
 
-    def _additional(self, _allowed: bool, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+    def _check_additional_properties(
+        self, _allowed: bool, value: object, path: str, schema: Schema
+    ) -> Iterator[SchemaProblem]:
         """Yield an error for each unknown member. The schema uses ``additionalProperties`` only with false."""
         known = list(schema["properties"])
         if isinstance(value, Mapping):
@@ -154,20 +162,20 @@ class _Checker:
                     hint = suggest(name, known) or f"; expected one of {', '.join(known)}"
                     yield _extend_path(path, name), "is unknown" + hint
 
-    def _any_of(self, schemas: list[Schema], value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+    def _check_any_of(self, schemas: list[Schema], value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
         if not any(self._is_valid(alternative, value, path) for alternative in schemas):
-            yield path, _explain(schema, "matches none of the allowed forms")
+            yield path, _get_error_message(schema, "matches none of the allowed forms")
 
-    def _if(self, condition: Schema, value: object, path: str, schema: Schema) -> Iterator[Mistake]:
+    def _check_if(self, condition: Schema, value: object, path: str, schema: Schema) -> Iterator[SchemaProblem]:
         branch = "then" if self._is_valid(condition, value, path) else "else"
         yield from self.check(schema[branch], value, path)
 
-    def _nothing(self, *_arguments: object) -> Iterator[Mistake]:
+    def _skip_keyword(self, *_arguments: object) -> Iterator[SchemaProblem]:
         """Yield no errors for the keywords ``then`` and ``else``, which are evaluated together with ``if``."""
         return iter(())
 
 
-def _explain(schema: Schema, default: str) -> str:
+def _get_error_message(schema: Schema, default: str) -> str:
     """Return the schema's own ``errorMessage``, or the default message."""
     return schema.get("errorMessage", default)
 
@@ -177,21 +185,21 @@ def _extend_path(path: str, name: object) -> str:
     return f"{path}.{name}" if path else str(name)
 
 
-def _show(value: object) -> str:
+def _format_value(value: object) -> str:
     """Format a short scalar as JSON. For other values, which may be misplaced secrets, give only the type."""
     if value is None:
         return "null"
     if isinstance(value, (str, int, float, bool)) and len(str(value)) <= 60:
         return json.dumps(value, ensure_ascii=False)
-    return f"this {_type_of(value)}"
+    return f"this {_get_json_type(value)}"
 
 
-def _is_same(first: object, second: object) -> bool:
+def _is_json_equal(first: object, second: object) -> bool:
     """Return whether two values are equal in JSON, where true differs from 1."""
     return isinstance(first, bool) is isinstance(second, bool) and first == second
 
 
-def _type_of(value: object) -> str:
+def _get_json_type(value: object) -> str:
     """Return the name of a value's JSON type. As in JSON Schema, a whole number is an integer."""
     if value is None:
         return "null"

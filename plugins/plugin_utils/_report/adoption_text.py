@@ -19,14 +19,14 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
 #: The allowed members of an item's ``request`` and of the item itself, with their types, in the order of output.
-_REQUEST = {
+_CSR_TYPES = {
     "path": str,
     "subject": str,
     "subject_alt_name": list,
     "extended_key_usage": list,
     "certificate_authority": bool,
 }
-_ITEM: dict[str, Any] = {
+_ITEM_TYPES: dict[str, Any] = {
     "key": str,
     "usage": str,
     "algorithm": str,
@@ -39,17 +39,17 @@ _ITEM: dict[str, Any] = {
     "fullchain": str,
     "rotation_dir": str,
     "issuer": bool,
-    "request": _REQUEST,
+    "request": _CSR_TYPES,
 }
 #: By the protection of a key, the lines about its passphrase.
-_PASSPHRASES = {
+_PASSPHRASE_LINES = {
     None: [],
     "java_default": ["passphrase: changeit  # Java's public default"],
     "passphrase": ['# passphrase: "{{ a_variable_from_ansible_vault }}"'],
 }
-_SERVICES = "# reload: [SERVICE]  # or restart; without either, a service keeps using the old certificate"
+_RELOAD_HINT = "# reload: [SERVICE]  # or restart; without either, a service keeps using the old certificate"
 #: Text that cannot contain a Jinja template.
-_HARMLESS = re.compile(r"[\w ./=,@:*+-]*", re.ASCII)
+_TEMPLATE_FREE = re.compile(r"[\w ./=,@:*+-]*", re.ASCII)
 _MALFORMED = "found: the host's proposals are malformed; check the host, and pass the result of private_key_info"
 
 
@@ -82,14 +82,14 @@ def read_proposal(row: Any) -> Proposal:
     if not isinstance(item, Mapping) or "key" not in item:
         raise FormatError(_MALFORMED)
     protection = row.get("protection")
-    if protection not in tuple(_PASSPHRASES):  # A tuple, because the host's value may not be hashable.
+    if protection not in tuple(_PASSPHRASE_LINES):  # A tuple, because the host's value may not be hashable.
         raise FormatError(_MALFORMED)
 
-    lines = list(_write_members(item, _ITEM))
-    lines += _PASSPHRASES[protection]
+    lines = list(_format_members(item, _ITEM_TYPES))
+    lines += _PASSPHRASE_LINES[protection]
     extended_key_usage = item.get("request", {}).get("extended_key_usage", ())
     if "serverAuth" in extended_key_usage:
-        lines.append(_SERVICES)
+        lines.append(_RELOAD_HINT)
 
     notes = read_sentences(row.get("notes"))
     obstacles = read_sentences(row.get("obstacles"))
@@ -103,14 +103,14 @@ def read_sentences(value: object) -> tuple[str, ...]:
     return tuple(_escape(text) for text in value)
 
 
-def write_keys(proposals: Sequence[Proposal], not_looked_at: Sequence[str]) -> str:
+def format_keys(proposals: Sequence[Proposal], not_looked_at: Sequence[str]) -> str:
     """Return a YAML document that defines ``keyops_keys``.
 
     It lists the adopted keys, then, as comments, the keys that cannot be adopted and the paths that were not searched.
     """
     adopted = [proposal for proposal in proposals if not proposal.obstacles]
     not_adopted = [proposal for proposal in proposals if proposal.obstacles]
-    blocks = [_write_item(proposal) for proposal in adopted + not_adopted]
+    blocks = [_format_item(proposal) for proposal in adopted + not_adopted]
 
     # Sentences that do not begin with a path give counts, which differ from run to run.
     skipped = [f"# Not searched: {text}\n" for text in not_looked_at if text.startswith("/")]
@@ -121,7 +121,7 @@ def write_keys(proposals: Sequence[Proposal], not_looked_at: Sequence[str]) -> s
     return f"---\nkeyops_keys:{empty_list}\n" + "\n".join(blocks)
 
 
-def _write_item(proposal: Proposal) -> str:
+def _format_item(proposal: Proposal) -> str:
     """Format one key as a YAML list item after its comments. A key that cannot be adopted is commented out."""
     comments = [f"NOT ADOPTED: {text}" for text in proposal.obstacles]
     comments += proposal.notes
@@ -139,7 +139,7 @@ def _write_item(proposal: Proposal) -> str:
     return "".join(output)
 
 
-def _write_members(members: object, types: Mapping[str, Any]) -> Iterator[str]:
+def _format_members(members: object, types: Mapping[str, Any]) -> Iterator[str]:
     """Yield a dictionary as lines of YAML; raise FormatError unless its members have the names and types given."""
     if not isinstance(members, Mapping) or not members.keys() <= types.keys():
         raise FormatError(_MALFORMED)
@@ -149,25 +149,25 @@ def _write_members(members: object, types: Mapping[str, Any]) -> Iterator[str]:
             continue
         if isinstance(expected_type, dict):
             yield f"{name}:"
-            for line in _write_members(members[name], expected_type):
+            for line in _format_members(members[name], expected_type):
                 yield f"  {line}"
         else:
-            yield f"{name}: {_write_value(members[name], expected_type)}"
+            yield f"{name}: {_format_value(members[name], expected_type)}"
 
 
-def _write_value(value: object, expected_type: type) -> str:
+def _format_value(value: object, expected_type: type) -> str:
     """Format a Boolean, string or list of strings as one line of YAML that Ansible will not treat as a template."""
     if not isinstance(value, expected_type):
         raise FormatError(_MALFORMED)
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, list):
-        elements = ", ".join(_write_value(element, str) for element in value)
+        elements = ", ".join(_format_value(element, str) for element in value)
         return f"[{elements}]"
 
     text = str(value)
     escaped = _escape(text.replace("\\", "\\\\").replace('"', '\\"'))
-    if _HARMLESS.fullmatch(text):
+    if _TEMPLATE_FREE.fullmatch(text):
         return f'"{escaped}"'
     return f'!unsafe "{escaped}"'
 

@@ -36,30 +36,30 @@ OUTCOME = "audit.json"
 HEAD = "head.json"
 HISTORY = "history"
 #: The most bytes in audit.json, which grows with the fleet: 100,000 keys need 150 MB.
-_OUTCOME_LIMIT = 1 << 31
+_MAX_OUTCOME_BYTES = 1 << 31
 #: The most bytes in any other file.
-_SMALL_LIMIT = 1 << 20
+_MAX_SMALL_FILE_BYTES = 1 << 20
 #: The number of list items that are encoded as JSON in one call. Encoding them one by one takes 50 % longer.
-_ROWS_AT_ONCE = 500
-_Read = TypeVar("_Read")
+_ROWS_PER_BATCH = 500
+_ValueT = TypeVar("_ValueT")
 
 
 @dataclass(frozen=True)
-class KeptHeads:
+class StoredHeads:
     """The heads of the event log that past audits observed.
 
     Attributes:
         last: The head at the last audit. Its number is 0 if the log was empty.
-        missed: Earlier heads that the log has lost, and whose loss the operator has not acknowledged.
+        lost: Earlier heads that the log has lost, and whose loss the operator has not acknowledged.
     """
 
     last: Head | None
-    missed: tuple[Head, ...] = ()
+    lost: tuple[Head, ...] = ()
 
     @property
     def expected(self) -> tuple[Head, ...]:
         """The events that the log must still contain. The head of an empty log is omitted, since it proves nothing."""
-        heads = list(self.missed)
+        heads = list(self.lost)
         if self.last:
             heads.append(self.last)
         return tuple(head for head in heads if head.number > 0)
@@ -78,10 +78,12 @@ def read_outcome(directory: str) -> Outcome | None:
     Raises:
         FileError: The file is unreadable or damaged.
     """
-    return _read(f"{directory}/{OUTCOME}", _read_outcome, "run the audit again, which rewrites it", _OUTCOME_LIMIT)
+    return _read_json_file(
+        f"{directory}/{OUTCOME}", _validate_outcome, "run the audit again, which rewrites it", _MAX_OUTCOME_BYTES
+    )
 
 
-def read_heads(directory: str) -> KeptHeads:
+def read_heads(directory: str) -> StoredHeads:
     """Read the event log heads (event number and digest) that past audits stored to detect a rollback.
 
     Raises:
@@ -91,9 +93,9 @@ def read_heads(directory: str) -> KeptHeads:
         "restore it from a backup, or add the head from an earlier audit.json (vault.head) to keyops_expected_heads "
         "and remove the file; without a head, the audit cannot detect a rollback of the event log"
     )
-    heads = _read(f"{directory}/{HEAD}", _read_heads, remedy)
+    heads = _read_json_file(f"{directory}/{HEAD}", _parse_heads, remedy)
     if heads is None:
-        return KeptHeads(None)
+        return StoredHeads(None)
     return heads
 
 
@@ -116,13 +118,13 @@ def read_history(directory: str) -> list[HistoryEntry]:
     for name in sorted(names):
         if name.startswith(".") or not name.endswith(".json"):
             continue
-        entry = _read(f"{history_directory}/{name}", _read_summary, remedy)
+        entry = _read_json_file(f"{history_directory}/{name}", _validate_history_entry, remedy)
         if entry is not None:
             entries.append(entry)
     return entries
 
 
-def make_outcome_files(directory: str, outcome: Outcome, heads: KeptHeads | None) -> list[NewFile]:
+def build_outcome_files(directory: str, outcome: Outcome, heads: StoredHeads | None) -> list[NewFile]:
     """Prepare audit.json, the audit's history entry and the file of event log heads, without writing them.
 
     Without ``heads`` (an audit without a vault), the existing file of heads is left unchanged.
@@ -132,34 +134,34 @@ def make_outcome_files(directory: str, outcome: Outcome, heads: KeptHeads | None
         entry["limit"] = outcome["limit"]
     entry_name = outcome["time"].replace(":", "")
     files = [
-        make_streamed_json_file(f"{directory}/{OUTCOME}", lambda: outcome),
-        make_json_file(f"{directory}/{HISTORY}/{entry_name}.json", entry),
+        build_streamed_json_file(f"{directory}/{OUTCOME}", lambda: outcome),
+        build_json_file(f"{directory}/{HISTORY}/{entry_name}.json", entry),
     ]
 
     if heads and heads.last:
-        content: dict[str, object] = dict(_make_row(heads.last))
-        if heads.missed:
-            content["missed"] = [_make_row(head) for head in heads.missed]
-        files.append(make_json_file(f"{directory}/{HEAD}", content))
+        content: dict[str, object] = dict(_head_to_json(heads.last))
+        if heads.lost:
+            content["missed"] = [_head_to_json(head) for head in heads.lost]
+        files.append(build_json_file(f"{directory}/{HEAD}", content))
     return files
 
 
-def make_text_file(path: str, text: str, mode: int = 0o600) -> NewFile:
+def build_text_file(path: str, text: str, mode: int = 0o600) -> NewFile:
     """Prepare a UTF-8 file for writing. Invalid Unicode, as in some file names, is replaced with question marks."""
     return NewFile(path, text.encode("utf-8", "replace"), mode)
 
 
-def make_json_file(path: str, value: object) -> NewFile:
+def build_json_file(path: str, value: object) -> NewFile:
     """Prepare a JSON file for writing."""
     return NewFile(path, b"".join(_encode_json(value)))
 
 
-def make_streamed_json_file(path: str, build: Callable[[], object]) -> NewFile:
+def build_streamed_json_file(path: str, build: Callable[[], object]) -> NewFile:
     """Prepare a JSON file whose complete text is never in memory.
 
     ``build`` returns the value to encode. It is called each time the file is compared or written.
     """
-    return NewFile(path, b"", more=_StreamedJson(build))
+    return NewFile(path, b"", extra_chunks=_StreamedJson(build))
 
 
 @dataclass(frozen=True)
@@ -174,12 +176,12 @@ class _StreamedJson:
 
 def _encode_json(value: object) -> Iterator[bytes]:
     """Yield a value's JSON encoding in chunks of ASCII, followed by a newline."""
-    for text in _write_json(value):
+    for text in _stream_json(value):
         yield text.encode("ascii")
     yield b"\n"
 
 
-def _write_json(value: object) -> Iterator[str]:
+def _stream_json(value: object) -> Iterator[str]:
     """Yield the same text as ``json.dumps``, in chunks. Lists and iterators in a dictionary are encoded in batches."""
     if not isinstance(value, dict) or not value:
         yield json.dumps(value)
@@ -190,35 +192,35 @@ def _write_json(value: object) -> Iterator[str]:
         yield f"{prefix}{json.dumps(name)}: "
         prefix = ", "
         if isinstance(member, (list, Iterator)):
-            yield from _write_rows(member)
+            yield from _stream_json_array(member)
         else:
-            yield from _write_json(member)
+            yield from _stream_json(member)
     yield "}"
 
 
-def _write_rows(items: Iterable[object]) -> Iterator[str]:
+def _stream_json_array(items: Iterable[object]) -> Iterator[str]:
     """Yield the text of a JSON array in chunks, each with a batch of items."""
     yield "["
     if isinstance(items, list) and len(items) == 1:
         # A single item may be large: a SARIF log has all its results in one run.
-        yield from _write_json(items[0])
+        yield from _stream_json(items[0])
     else:
         remaining = iter(items)
         separator = ""
-        while batch := list(itertools.islice(remaining, _ROWS_AT_ONCE)):
+        while batch := list(itertools.islice(remaining, _ROWS_PER_BATCH)):
             without_brackets = json.dumps(batch)[1:-1]
             yield separator + without_brackets
             separator = ", "
     yield "]"
 
 
-def make_folder(path: str) -> None:
+def create_private_directory(path: str) -> None:
     """Create a directory if it is missing, and set its mode to 0700.
 
     Raises:
         FileError: The directory cannot be created, or belongs to another user.
     """
-    safe_files.make_private_folder(path)
+    safe_files.create_private_directory(path)
     try:
         if os.stat(path).st_mode & 0o777 != 0o700:
             os.chmod(path, 0o700)
@@ -254,7 +256,7 @@ def _differs(file: NewFile) -> bool:
             mode = stat.S_IMODE(os.fstat(existing.fileno()).st_mode)
             if mode != file.mode:
                 return True
-            for chunk in itertools.chain([file.content], file.more):
+            for chunk in itertools.chain([file.content], file.extra_chunks):
                 if existing.read(len(chunk)) != chunk:
                     return True
             return existing.read(1) != b""
@@ -262,12 +264,14 @@ def _differs(file: NewFile) -> bool:
         raise FileError(f"{file.path}: {error.strerror}; find out who changed its mode or owner") from error
 
 
-def _make_row(head: Head) -> LogHead:
+def _head_to_json(head: Head) -> LogHead:
     """Convert an event log head (event number and digest) to its JSON form."""
     return {"number": head.number, "digest": head.digest}
 
 
-def _read(path: str, convert: Callable[[Any], _Read], remedy: str, limit: int = _SMALL_LIMIT) -> _Read | None:
+def _read_json_file(
+    path: str, convert: Callable[[Any], _ValueT], remedy: str, limit: int = _MAX_SMALL_FILE_BYTES
+) -> _ValueT | None:
     """Read a JSON file from an earlier audit and pass its value to ``convert``. Return None if it does not exist.
 
     Raises:
@@ -306,7 +310,7 @@ def _parse_json(text: str) -> Any:
     return json.loads(text, object_pairs_hook=read_object)
 
 
-def _read_outcome(value: Any) -> Outcome:
+def _validate_outcome(value: Any) -> Outcome:
     """Check the format and the summary of the parsed content of audit.json, and return the content."""
     if value["format"] != FORMAT:
         raise FormatError("unsupported format")
@@ -314,14 +318,14 @@ def _read_outcome(value: Any) -> Outcome:
     return cast(Outcome, dict(value))
 
 
-def _read_heads(value: Any) -> KeptHeads:
+def _parse_heads(value: Any) -> StoredHeads:
     """Validate the parsed content of head.json, and return its event log heads."""
-    last = _read_head(value)
-    missed = tuple(_read_head(head) for head in value.get("missed", []))
-    return KeptHeads(last, missed)
+    last = _parse_head(value)
+    missed = tuple(_parse_head(head) for head in value.get("missed", []))
+    return StoredHeads(last, missed)
 
 
-def _read_head(value: Any) -> Head:
+def _parse_head(value: Any) -> Head:
     """Validate the JSON form of an event log head (event number and digest), and return the head."""
     number = value["number"]
     if not isinstance(number, int) or isinstance(number, bool) or number < 0:
@@ -329,7 +333,7 @@ def _read_head(value: Any) -> Head:
     return Head(number, check_digest(value["digest"]))
 
 
-def _read_summary(value: Any) -> HistoryEntry:
+def _validate_history_entry(value: Any) -> HistoryEntry:
     """Check the time and the counts of findings in a past audit's parsed summary, and return the summary."""
     times.parse(value["time"])
     counts = value["summary"]["findings"].values()

@@ -20,44 +20,44 @@ _Samples = Iterable[tuple[Mapping[str, str], float]]
 
 def render_metrics(audit: Outcome) -> str:
     """Return an audit's metrics in the Prometheus text format."""
-    return "".join(f"{line}\n" for line in _write_lines(audit))
+    return "".join(f"{line}\n" for line in _format_metrics(audit))
 
 
-def _write_lines(audit: Outcome) -> Iterator[str]:
+def _format_metrics(audit: Outcome) -> Iterator[str]:
     """Yield the lines of all Prometheus metrics for an audit."""
     summary = audit["summary"]
     counts_by_id = summary["by_id"]
 
     by_severity = [({"severity": severity}, count) for severity, count in summary["findings"].items()]
-    yield from _write_gauge("findings", "Findings that are not accepted.", by_severity)
+    yield from _format_gauge("findings", "Findings that are not accepted.", by_severity)
 
     by_kind = []
     for kind in finding_kinds.KINDS:
         by_kind.append(({"id": kind.id, "slug": kind.slug}, counts_by_id.get(kind.id, 0)))
-    yield from _write_gauge("findings_by_kind", "Findings that are not accepted, by kind.", by_kind)
-    yield from _write_single_gauge("accepted_findings", "Accepted findings.", summary["accepted"])
+    yield from _format_gauge("findings_by_kind", "Findings that are not accepted, by kind.", by_kind)
+    yield from _format_single_gauge("accepted_findings", "Accepted findings.", summary["accepted"])
 
     key_counts = Counter((row["usage"] or "unknown", row["algorithm"] or "unknown") for row in audit["keys"])
     by_key_type = []
     for (usage, algorithm), count in sorted(key_counts.items()):
         by_key_type.append(({"usage": usage, "algorithm": algorithm}, count))
-    yield from _write_gauge("key_places", "Locations of private keys.", by_key_type)
+    yield from _format_gauge("key_places", "Locations of private keys.", by_key_type)
 
-    yield from _write_single_gauge("hosts", "Hosts in the scope of the audit.", summary["hosts"])
-    yield from _write_single_gauge("hosts_audited", "Hosts that were audited.", summary["hosts_audited"])
-    yield from _write_single_gauge(
+    yield from _format_single_gauge("hosts", "Hosts in the scope of the audit.", summary["hosts"])
+    yield from _format_single_gauge("hosts_audited", "Hosts that were audited.", summary["hosts_audited"])
+    yield from _format_single_gauge(
         "encryption_keys", "Distinct encryption keys on the hosts.", summary["encryption_keys"]
     )
     if summary["archived"] is not None:
-        yield from _write_single_gauge(
+        yield from _format_single_gauge(
             "archived_keys", "Encryption keys on the hosts that are archived.", summary["archived"]
         )
 
-    yield from _write_states(audit)
-    yield from _write_single_gauge("time_seconds", "Time of the audit.", times.parse(audit["time"]).timestamp())
+    yield from _format_state_metrics(audit)
+    yield from _format_single_gauge("time_seconds", "Time of the audit.", times.parse(audit["time"]).timestamp())
 
 
-def _write_states(audit: Outcome) -> Iterator[str]:
+def _format_state_metrics(audit: Outcome) -> Iterator[str]:
     """Yield the metrics for certificate expiry and key recoverability, which audits of earlier releases lack."""
     summary = audit["summary"]
     if "expired_certificates" in summary:
@@ -65,7 +65,7 @@ def _write_states(audit: Outcome) -> Iterator[str]:
             ({"state": "expired"}, summary["expired_certificates"]),
             ({"state": "expiring"}, summary["expiring_certificates"]),
         ]
-        yield from _write_gauge(
+        yield from _format_gauge(
             "certificates", "Certificates of declared keys that have expired or soon will.", samples
         )
 
@@ -73,15 +73,15 @@ def _write_states(audit: Outcome) -> Iterator[str]:
     if status:
         counts = cast("Mapping[str, int]", status["counts"])  # mypy types the values of any TypedDict as object
         samples = [({"state": state}, count) for state, count in counts.items()]
-        yield from _write_gauge("recoverability", "Archived keys; at_risk is a subset of recoverable.", samples)
+        yield from _format_gauge("recoverability", "Archived keys; at_risk is a subset of recoverable.", samples)
 
 
-def _write_single_gauge(name: str, help_text: str, value: float) -> Iterator[str]:
+def _format_single_gauge(name: str, help_text: str, value: float) -> Iterator[str]:
     """Yield the lines of a Prometheus gauge that has one sample without labels."""
-    yield from _write_gauge(name, help_text, [({}, value)])
+    yield from _format_gauge(name, help_text, [({}, value)])
 
 
-def _write_gauge(name: str, help_text: str, samples: _Samples) -> Iterator[str]:
+def _format_gauge(name: str, help_text: str, samples: _Samples) -> Iterator[str]:
     """Yield the HELP, TYPE and sample lines of one Prometheus gauge."""
     yield f"# HELP keyops_audit_{name} {help_text}"
     yield f"# TYPE keyops_audit_{name} gauge"

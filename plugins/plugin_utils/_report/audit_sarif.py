@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import fin
 _SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 _LEVELS = {"info": "note", "low": "note", "medium": "warning", "high": "error", "critical": "error"}
 #: By severity, the score from 0 to 10 that code scanning services use.
-_RANKS = {"info": "0.5", "low": "3.0", "medium": "5.5", "high": "8.0", "critical": "9.5"}
+_SCORES = {"info": "0.5", "low": "3.0", "medium": "5.5", "high": "8.0", "critical": "9.5"}
 
 #: A JSON object whose members the SARIF schema defines. It is only written, never read.
 SarifObject = dict[str, Any]
@@ -33,10 +33,10 @@ def build_sarif(audit: Outcome, collect: Callable[[Iterator[SarifObject]], objec
         collect: Converts the iterator of results. Pass ``iter`` to stream them instead of building a list in memory.
     """
     rule_indexes = {kind.id: index for index, kind in enumerate(finding_kinds.KINDS)}
-    results = (_make_result(row, rule_indexes) for row in audit["findings"])
+    results = (_build_result(row, rule_indexes) for row in audit["findings"])
     driver = {
         "name": "keyops.lifecycle fleet audit",
-        "rules": [_make_rule(kind) for kind in finding_kinds.KINDS],
+        "rules": [_build_rule(kind) for kind in finding_kinds.KINDS],
     }
     run = {
         "tool": {"driver": driver},
@@ -47,7 +47,7 @@ def build_sarif(audit: Outcome, collect: Callable[[Iterator[SarifObject]], objec
     return {"$schema": _SCHEMA, "version": "2.1.0", "runs": [run]}
 
 
-def _make_rule(kind: finding_kinds.Kind) -> SarifObject:
+def _build_rule(kind: finding_kinds.Kind) -> SarifObject:
     """Build the SARIF rule for one kind of finding."""
     return {
         "id": kind.id,
@@ -55,18 +55,18 @@ def _make_rule(kind: finding_kinds.Kind) -> SarifObject:
         "shortDescription": {"text": kind.title},
         "help": {"text": kind.remedy},
         "defaultConfiguration": {"level": _LEVELS[kind.severity]},
-        "properties": {"tags": ["security", "pki"], "security-severity": _RANKS[kind.severity]},
+        "properties": {"tags": ["security", "pki"], "security-severity": _SCORES[kind.severity]},
     }
 
 
-def _make_result(row: FindingRow, rule_indexes: Mapping[str, int]) -> SarifObject:
+def _build_result(row: FindingRow, rule_indexes: Mapping[str, int]) -> SarifObject:
     """Build the SARIF result for one finding, with a suppression if the finding is accepted."""
     result = {
         "ruleId": row["id"],
         "ruleIndex": rule_indexes[row["id"]],
         "level": _LEVELS[row["severity"]],
         "message": {"text": f"{row['title']}: {row['detail']}. {row['remedy']}"},
-        "locations": [_make_location(row)],
+        "locations": [_build_location(row)],
         "partialFingerprints": {"keyopsFinding/v1": row["fingerprint"]},
         "properties": {"severity": row["severity"], "host": row["host"], "keyId": row["key_id"]},
     }
@@ -77,7 +77,7 @@ def _make_result(row: FindingRow, rule_indexes: Mapping[str, int]) -> SarifObjec
     return result
 
 
-def _make_location(row: FindingRow) -> SarifObject:
+def _build_location(row: FindingRow) -> SarifObject:
     """Build a finding's SARIF location, which includes a file URI if the finding is about a file on a host."""
     name = f"{row['host'] or 'vault'}:{row['place']}"
     location: SarifObject = {"logicalLocations": [{"fullyQualifiedName": name, "kind": "resource"}]}

@@ -24,21 +24,21 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_ki
 
 WIDTH = 640
 #: In a bar chart: the width of the labels, the height of a row, and the height of a bar.
-_LABELS = 180
-_ROW = 34
-_BAR = 20
+_LABEL_WIDTH = 180
+_ROW_HEIGHT = 34
+_BAR_HEIGHT = 20
 #: In a column chart: the total height, and the margins for the labels below and to the left.
 _HEIGHT = 200
-_FOOT = 26
-_LEFT = 56
+_BOTTOM_MARGIN = 26
+_LEFT_MARGIN = 56
 #: The most algorithms that get their own colour. The others share one.
-_MOST = 6
+_MAX_COLOURED_ALGORITHMS = 6
 #: The most past audits in the history chart.
-_AUDITS = 30
+_MAX_AUDITS = 30
 #: The elapsed fractions of a cryptoperiod that separate the columns of the age chart, and the columns' labels.
-_PARTS = (0.25, 0.5, 0.75, 1.0)
+_AGE_BOUNDARIES = (0.25, 0.5, 0.75, 1.0)
 _OVERDUE_LABEL = "over"
-_SHARES = ("< 25 %", "< 50 %", "< 75 %", "< 100 %", _OVERDUE_LABEL)
+_AGE_LABELS = ("< 25 %", "< 50 %", "< 75 %", "< 100 %", _OVERDUE_LABEL)
 
 
 @dataclass(frozen=True)
@@ -101,7 +101,12 @@ class _Segment(NamedTuple):
 
 def draw_charts(audit: Outcome, history: Sequence[HistoryEntry]) -> list[Chart]:
     """Lay out the charts of the HTML report, omitting those without data."""
-    charts = [_draw_usages(audit["keys"]), _archive(audit), _draw_ages(audit["keys"]), _draw_over_time(history)]
+    charts = [
+        _draw_usages(audit["keys"]),
+        _draw_archive_coverage(audit),
+        _draw_ages(audit["keys"]),
+        _draw_history(history),
+    ]
     return [chart for chart in charts if chart is not None]
 
 
@@ -134,7 +139,7 @@ def _draw_usages(keys: Sequence[KeyRow]) -> Chart | None:
         return None
 
     algorithm_counts = Counter(row["algorithm"] or "unreadable" for row in keys)
-    common_algorithms = [name for name, _count in algorithm_counts.most_common(_MOST)]
+    common_algorithms = [name for name, _count in algorithm_counts.most_common(_MAX_COLOURED_ALGORITHMS)]
     rare_algorithms = sorted(set(algorithm_counts) - set(common_algorithms))
     styles = {name: f"c{index}" for index, name in enumerate(common_algorithms)}
 
@@ -146,14 +151,16 @@ def _draw_usages(keys: Sequence[KeyRow]) -> Chart | None:
     boxes = []
     texts = []
     for index, usage in enumerate(usages):
-        x = float(_LABELS)
-        y = index * _ROW + 6.0
-        texts.append(Text(_LABELS - 8, y + 15, usage.replace("_", " "), "end"))
+        x = float(_LABEL_WIDTH)
+        y = index * _ROW_HEIGHT + 6.0
+        texts.append(Text(_LABEL_WIDTH - 8, y + 15, usage.replace("_", " "), "end"))
         for algorithm in common_algorithms + rare_algorithms:
             count = counts[usage, algorithm]
             if count:
-                width = count / largest_total * (WIDTH - _LABELS - 50)
-                boxes.append(Box(x, y, width, _BAR, styles.get(algorithm, "c6"), f"{usage}, {algorithm}: {count}"))
+                width = count / largest_total * (WIDTH - _LABEL_WIDTH - 50)
+                boxes.append(
+                    Box(x, y, width, _BAR_HEIGHT, styles.get(algorithm, "c6"), f"{usage}, {algorithm}: {count}")
+                )
                 x += width
         texts.append(Text(x + 6, y + 15, str(totals[usage])))
 
@@ -166,7 +173,7 @@ def _draw_usages(keys: Sequence[KeyRow]) -> Chart | None:
         name="usages",
         title="Keys by usage and algorithm",
         summary=f"Key locations by usage: {totals_text}.",
-        height=len(usages) * _ROW + 6.0,
+        height=len(usages) * _ROW_HEIGHT + 6.0,
         boxes=tuple(boxes),
         texts=tuple(texts),
         legend=tuple(legend),
@@ -180,7 +187,7 @@ def _count_total(counts: Counter[tuple[str, str]], usage: str) -> int:
     return sum(count for (counted_usage, _algorithm), count in counts.items() if counted_usage == usage)
 
 
-def _archive(audit: Outcome) -> Chart | None:
+def _draw_archive_coverage(audit: Outcome) -> Chart | None:
     """Lay out a bar that shows how many encryption keys are archived. Return None without a vault or such keys."""
     total = audit["summary"]["encryption_keys"]
     archived = audit["summary"]["archived"]
@@ -218,7 +225,7 @@ def _draw_ages(keys: Sequence[KeyRow]) -> Chart | None:
     for row in keys:
         if row["age_days"] is not None and row["period_days"]:
             elapsed_fraction = row["age_days"] / row["period_days"]
-            label = _SHARES[bisect.bisect(_PARTS, elapsed_fraction)]
+            label = _AGE_LABELS[bisect.bisect(_AGE_BOUNDARIES, elapsed_fraction)]
             counts[label] += 1
     without_period = sum(row["period_days"] is None for row in keys)
     if not counts:
@@ -226,7 +233,7 @@ def _draw_ages(keys: Sequence[KeyRow]) -> Chart | None:
 
     columns = []
     rows = []
-    for label in _SHARES:
+    for label in _AGE_LABELS:
         style = "bad" if label == _OVERDUE_LABEL else "c0"
         columns.append([_Segment(label, counts[label], style)])
         rows.append((label, str(counts[label])))
@@ -236,7 +243,7 @@ def _draw_ages(keys: Sequence[KeyRow]) -> Chart | None:
         name="ages",
         title="Age against cryptoperiod",
         summary=summary,
-        labels=_SHARES,
+        labels=_AGE_LABELS,
         columns=columns,
         legend=(("c0", "within"), ("bad", "past it")),
         headings=("Part of the cryptoperiod", "Locations"),
@@ -244,9 +251,9 @@ def _draw_ages(keys: Sequence[KeyRow]) -> Chart | None:
     )
 
 
-def _draw_over_time(history: Sequence[HistoryEntry]) -> Chart | None:
+def _draw_history(history: Sequence[HistoryEntry]) -> Chart | None:
     """Lay out a chart of the findings of recent audits by severity. Return None for fewer than two audits."""
-    audits = list(history)[-_AUDITS:]
+    audits = list(history)[-_MAX_AUDITS:]
     if len(audits) < 2:
         return None
 
@@ -304,16 +311,16 @@ def _draw_columns(
         largest_total = max(largest_total, total)
 
     top = 16.0
-    baseline = float(_HEIGHT - _FOOT)
+    baseline = float(_HEIGHT - _BOTTOM_MARGIN)
     scale = (baseline - top) / largest_total
-    step = (WIDTH - _LEFT) / len(columns)
+    step = (WIDTH - _LEFT_MARGIN) / len(columns)
     column_width = step * 0.76
     last_index = len(columns) - 1
 
     boxes = []
-    texts = [Text(_LEFT - 6, top + 4, str(largest_total), "end"), Text(_LEFT - 6, baseline, "0", "end")]
+    texts = [Text(_LEFT_MARGIN - 6, top + 4, str(largest_total), "end"), Text(_LEFT_MARGIN - 6, baseline, "0", "end")]
     for index, segments in enumerate(columns):
-        x = _LEFT + index * step + step * 0.12
+        x = _LEFT_MARGIN + index * step + step * 0.12
         y = baseline
         column_name = labels[index] or rows[index][0]
         for label, count, style in segments:

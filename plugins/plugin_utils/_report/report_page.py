@@ -19,7 +19,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import (
     FindingRow,
     HistoryEntry,
@@ -39,14 +39,14 @@ try:
     import jinja2
     import markupsafe
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-_FOLDER = Path(__file__).parent
+_DIRECTORY = Path(__file__).parent
 #: The most rows in one table, because more would slow down a browser. The page gives the total; audit.json has all.
-_MOST_ROWS = 5_000
+_MAX_ROWS = 5_000
 #: The most hosts that get their own section, and the most rows in each such section.
-_MOST_HOSTS = 300
-_MOST_HOST_ROWS = 50
+_MAX_HOSTS = 300
+_MAX_HOST_ROWS = 50
 
 
 class _HostSection(HostRow):
@@ -66,8 +66,8 @@ def render_page(audit: Outcome, history: Sequence[HistoryEntry], title: str) -> 
         audit: The content of audit.json.
         history: The time and summary of past audits, the oldest first.
     """
-    script = (_FOLDER / "report_page.js").read_text("utf-8")
-    style = (_FOLDER / "report_page.css").read_text("utf-8")
+    script = (_DIRECTORY / "report_page.js").read_text("utf-8")
+    style = (_DIRECTORY / "report_page.css").read_text("utf-8")
     script_digest = hashlib.sha256(script.encode()).digest()
     charts = draw_charts(audit, history)
 
@@ -84,18 +84,18 @@ def render_page(audit: Outcome, history: Sequence[HistoryEntry], title: str) -> 
         chart_width=WIDTH,
         missing=explain_missing_charts(charts, audit),
         severities=list(reversed(SEVERITIES)),
-        findings=audit["findings"][:_MOST_ROWS],
-        keys=audit["keys"][:_MOST_ROWS],
-        most=_MOST_ROWS,
-        most_host_rows=_MOST_HOST_ROWS,
-        hosts=_list_hosts(audit),
+        findings=audit["findings"][:_MAX_ROWS],
+        keys=audit["keys"][:_MAX_ROWS],
+        most=_MAX_ROWS,
+        most_host_rows=_MAX_HOST_ROWS,
+        hosts=_build_host_sections(audit),
         script=_mark_safe(script),
         style=_mark_safe(style),
         digest=base64.b64encode(script_digest).decode(),
     )
 
 
-def _list_hosts(audit: Outcome) -> list[_HostSection]:
+def _build_host_sections(audit: Outcome) -> list[_HostSection]:
     """Collect the keys and findings for each host's section of the HTML report."""
     keys_by_host: dict[str, list[KeyRow]] = {}
     for key in audit["keys"]:
@@ -106,7 +106,7 @@ def _list_hosts(audit: Outcome) -> list[_HostSection]:
         findings_by_host.setdefault(finding["host"], []).append(finding)
 
     sections: list[_HostSection] = []
-    for number, host in enumerate(audit["hosts"][:_MOST_HOSTS]):
+    for number, host in enumerate(audit["hosts"][:_MAX_HOSTS]):
         keys = keys_by_host.get(host["host"], [])
         findings = findings_by_host.get(host["host"], [])
         counts = Counter(finding["severity"] for finding in findings if not finding["accepted"])
@@ -131,7 +131,7 @@ def _load_template() -> jinja2.Template:
             return super().getattr(obj, attribute)
 
     environment = Environment(
-        loader=jinja2.FileSystemLoader(_FOLDER),
+        loader=jinja2.FileSystemLoader(_DIRECTORY),
         autoescape=True,
         undefined=jinja2.StrictUndefined,
         trim_blocks=True,

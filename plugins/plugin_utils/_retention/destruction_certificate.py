@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The actions in the event log that imply a copy of the vault's contents.
-_COPIES = ("deposit", "migrate", "merge")
+_COPYING_ACTIONS = ("deposit", "migrate", "merge")
 _NOTE = (
     "The sealed keys and the agents' stored shares were destroyed. Records (public keys, certificates, owners and "
     "locations), requests, decisions, holds, freezes and the event log remain. So do the listed statements, in which "
@@ -52,7 +52,7 @@ def check_path(path: str, decision_id: str) -> None:
         )
 
 
-def make(vault: Vault, path: str, decision_id: str, reason: str, rows: list[Row]) -> Destruction | None:
+def build(vault: Vault, path: str, decision_id: str, reason: str, rows: list[Row]) -> Destruction | None:
     """Return an unsigned certificate of destruction for the keys in these rows whose archive is destroyed.
 
     Return None if there are no such keys, or if the certificate at ``path`` already lists exactly these keys.
@@ -69,14 +69,14 @@ def make(vault: Vault, path: str, decision_id: str, reason: str, rows: list[Row]
     log = event_log.verify(vault)
     copies = []
     for event in log.events:
-        if event.action in _COPIES and event.outcome == "success":
+        if event.action in _COPYING_ACTIONS and event.outcome == "success":
             copies.append({"time": event.time, "action": event.action, "detail": event.detail})
 
     remaining = tuple(dict(objects) for objects in _list_remaining(vault, key_ids))
     return Destruction(
         decision_id=decision_id,
         reason=reason,
-        created=times.write_time(times.now()),
+        created=times.format_time(times.now()),
         log_head=log.head,
         keys=keys,
         copies=copies,
@@ -88,9 +88,9 @@ def make(vault: Vault, path: str, decision_id: str, reason: str, rows: list[Row]
 
 def _list_remaining(vault: Vault, key_ids: list[str]) -> list[_RemainingObjects]:
     """Return, for each destroyed key, the vault paths of its records and of the statements that contain its shares."""
-    statement_paths = layer_coverage.find_holding(vault, set(key_ids))
+    statement_paths = layer_coverage.find_statements_with_shares(vault, set(key_ids))
     remaining: list[_RemainingObjects] = []
-    for key_id, revisions in records.walk(vault, key_ids).items():
+    for key_id, revisions in records.read_revisions(vault, key_ids).items():
         record_paths = [paths.record(key_id, index + 1) for index in range(len(revisions))]
         share_paths = sorted(statement_paths.get(key_id, ()))
         remaining.append({"key_id": key_id, "records": record_paths, "encrypted_shares": share_paths})
@@ -101,4 +101,4 @@ def _read_existing(path: str) -> Iterator[Destruction]:
     """Yield the certificate of destruction in this file, unverified, or nothing if the file is missing or has none."""
     existing = safe_files.read_existing(path, 100 * 1024 * 1024)
     envelopes = [existing.content] if existing else []
-    return Destruction.list_unverified(envelopes)
+    return Destruction.iter_unverified(envelopes)

@@ -23,9 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import pag
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The kinds of statements below ``approvals/`` that are handovers.
-_HANDED = ("handover", "replacement")
+_HANDOVER_KINDS = ("handover", "replacement")
 #: The key ID, the revision number and the group name.
-_Place = tuple[str, int, str]
+_GroupRef = tuple[str, int, str]
 
 
 class Coverage:
@@ -40,9 +40,9 @@ class Coverage:
 
     def __init__(self, vault: Vault, ignored_paths: Set[str] = frozenset()) -> None:
         self._vault = vault
-        self._messages = OpenMessages(vault, ignored_paths)
+        self._statement_shares = ExposedStatementShares(vault, ignored_paths)
 
-    def find_open(
+    def find_unprotected_keys(
         self, records: Mapping[str, Iterable[Record]], ignored_paths: Set[str] = frozenset()
     ) -> dict[str, str]:
         """Return, by key ID, the name of a group that has a quorum of shares stored without the post-quantum layer.
@@ -57,26 +57,28 @@ class Coverage:
 
         exposed = {}
         for key_id, revisions in revisions_by_key.items():
-            group_name = self._find_group(revisions, existing)
+            group_name = self._find_unprotected_group(revisions, existing)
             if group_name:
                 exposed[key_id] = group_name
         return exposed
 
-    def _find_group(self, revisions: list[Record], existing: frozenset[str]) -> str | None:
+    def _find_unprotected_group(self, revisions: list[Record], existing: frozenset[str]) -> str | None:
         """Return the name of a group whose shares without the post-quantum layer can recover the key, or None."""
         exposed_by_share_set: dict[tuple[str, str, tuple[str, ...]], set[str]] = {}
         for revision in revisions:
-            share_paths = _list_shares(revision)
+            share_paths = _list_share_paths(revision)
             for group in revision.groups:
                 # Shares that were created at different times cannot be combined.
                 share_set = (revision.sealed_key, group.kek_id, tuple(group.share_digests))
                 exposed = exposed_by_share_set.setdefault(share_set, set())
-                exposed.update(self._messages.find_open(revision, group))
+                exposed.update(self._statement_shares.find_exposed(revision, group))
                 for agent in group.agents:
                     if share_paths[group.name, agent.agent_id] in existing:
                         exposed.add(agent.share_digest)
 
-                has_quorum = len(exposed) >= group.threshold or self._messages.has_new_group(revision, group)
+                has_quorum = len(exposed) >= group.threshold or self._statement_shares.has_exposed_resharing(
+                    revision, group
+                )
                 if has_quorum and paths.sealed_key(revision.sealed_key) in existing:
                     return group.name
         return None
@@ -86,12 +88,12 @@ def _iter_object_paths(revisions_by_key: Mapping[str, list[Record]], ignored_pat
     """Yield the vault paths of the revisions' sealed keys, and of their shares without the post-quantum layer."""
     for revisions in revisions_by_key.values():
         for revision in revisions:
-            object_paths = set(_list_shares(revision).values())
+            object_paths = set(_list_share_paths(revision).values())
             object_paths.add(paths.sealed_key(revision.sealed_key))
             yield from object_paths - ignored_paths
 
 
-def _list_shares(revision: Record) -> dict[tuple[str, str], str]:
+def _list_share_paths(revision: Record) -> dict[tuple[str, str], str]:
     """Return, by group name and agent ID, the vault path that each share has without the post-quantum layer."""
     share_paths = {}
     for group in revision.groups:
@@ -100,7 +102,7 @@ def _list_shares(revision: Record) -> dict[tuple[str, str], str]:
     return share_paths
 
 
-class OpenMessages:
+class ExposedStatementShares:
     """An index of the shares without the post-quantum layer in the agents' approvals, handovers and releases.
 
     The shares are encrypted and cannot be identified with certainty, so in case of doubt a share counts.
@@ -116,17 +118,17 @@ class OpenMessages:
         #: The key ID, agent ID and group name of each exposed share.
         self._released: set[tuple[str, str, str]] = set()
         #: The digests of the exposed shares that their receiving agents keep.
-        self._copies: set[str] = set()
+        self._kept_digests: set[str] = set()
         #: By recorded group, then by receiver and signer, the number of released shares. Some may be of other agents.
-        self._helping: dict[_Place, Counter[tuple[str, str]]] = {}
+        self._release_counts: dict[_GroupRef, Counter[tuple[str, str]]] = {}
         #: By recorded group, then by new group ID and signer, the new agents with an exposed share, and the threshold.
-        self._made: dict[_Place, dict[tuple[str, str], tuple[set[str], int]]] = {}
+        self._resharings: dict[_GroupRef, dict[tuple[str, str], tuple[set[str], int]]] = {}
 
-        for path, envelope in _walk(vault, ignored_paths):
+        for path, envelope in _walk_statements(vault, ignored_paths):
             # The subject is the receiving agent of a handover, or the key of an approval.
             _prefix, kind, subject_id, signer_id, _number = path.split("/")
             with contextlib.suppress(FormatError):  # other or malformed statements release nothing
-                if kind in _HANDED:
+                if kind in _HANDOVER_KINDS:
                     self._add_handover(subject_id, signer_id, Handover.read_unverified(envelope))
                 else:
                     self._add_approval(subject_id, signer_id, Approval.read_unverified(envelope))
@@ -146,52 +148,52 @@ class OpenMessages:
                 continue
             self._released.add((share.key_id, owner_id, share.group))
             if handover.recipient_id:
-                counts = self._helping.setdefault(share.place, Counter())
+                counts = self._release_counts.setdefault(share.group_ref, Counter())
                 counts[to_id, signer_id] += 1
                 continue
 
-            self._copies.add(share.digest)
+            self._kept_digests.add(share.digest)
             if isinstance(handover.successor, NewGroup):
-                resharings = self._made.setdefault(share.place, {})
+                resharings = self._resharings.setdefault(share.group_ref, {})
                 resharing_key = (handover.agent_id, signer_id)
                 if resharing_key not in resharings:
                     resharings[resharing_key] = (set(), handover.successor.threshold)
                 agent_ids, _threshold = resharings[resharing_key]
                 agent_ids.add(to_id)
 
-    def find_open(self, revision: Record, group: RecordedGroup) -> set[str]:
+    def find_exposed(self, revision: Record, group: RecordedGroup) -> set[str]:
         """Return an identifier for each share of a group that some statement contains without the post-quantum layer.
 
         The identifier is the digest of the share's values, or a serial number if the share's agent is unknown.
         """
         exposed = set()
         for agent in group.agents:
-            if (revision.key_id, agent.agent_id, group.name) in self._released or agent.share in self._copies:
+            if (revision.key_id, agent.agent_id, group.name) in self._released or agent.share in self._kept_digests:
                 exposed.add(agent.share_digest)
 
         # One share from each signer is the signer's own; any further ones were forwarded from other agents.
-        counts = self._helping.get((revision.key_id, revision.number, group.name), Counter())
+        counts = self._release_counts.get((revision.key_id, revision.number, group.name), Counter())
         forwarded = sum(count - 1 for count in counts.values())
         for number in range(forwarded):
             exposed.add(f"{revision.number} {number}")
         return exposed
 
-    def has_new_group(self, revision: Record, group: RecordedGroup) -> bool:
+    def has_exposed_resharing(self, revision: Record, group: RecordedGroup) -> bool:
         """Return whether a resharing of this group, even an unfinished one, has a quorum of unprotected shares.
 
         A share is unprotected if it was handed over without the post-quantum layer.
         """
-        resharings = self._made.get((revision.key_id, revision.number, group.name), {})
+        resharings = self._resharings.get((revision.key_id, revision.number, group.name), {})
         return any(len(agent_ids) >= threshold for agent_ids, threshold in resharings.values())
 
 
-def find_holding(vault: Vault, key_ids: Set[str]) -> dict[str, list[str]]:
+def find_statements_with_shares(vault: Vault, key_ids: Set[str]) -> dict[str, list[str]]:
     """Return, by key ID, the vault paths of the approvals, handovers and releases that contain any of its shares."""
     statement_paths: dict[str, list[str]] = {}
-    for path, envelope in _walk(vault, frozenset()):
+    for path, envelope in _walk_statements(vault, frozenset()):
         kind, subject_id = path.split("/")[1:3]
         with contextlib.suppress(FormatError):  # a malformed statement hands nothing over
-            if kind in _HANDED:
+            if kind in _HANDOVER_KINDS:
                 contained = {share.key_id for share in Handover.read_unverified(envelope).shares}
             else:
                 contained = {subject_id}
@@ -200,7 +202,7 @@ def find_holding(vault: Vault, key_ids: Set[str]) -> dict[str, list[str]]:
     return statement_paths
 
 
-def _walk(vault: Vault, ignored_paths: Set[str]) -> Iterator[tuple[str, bytes]]:
+def _walk_statements(vault: Vault, ignored_paths: Set[str]) -> Iterator[tuple[str, bytes]]:
     """Yield the vault path and envelope of each statement by an agent that may contain encrypted shares."""
     all_paths = paging.walk_paths(vault, "approvals/")
     selected = (path for path in all_paths if _may_contain_shares(path) and path not in ignored_paths)
@@ -213,4 +215,4 @@ def _may_contain_shares(path: str) -> bool:
     if len(parts) != 5:
         return False
     # An approval's path has a key ID and an agent ID, which are equally long.
-    return parts[1] in _HANDED or len(parts[2]) == len(parts[3])
+    return parts[1] in _HANDOVER_KINDS or len(parts[2]) == len(parts[3])

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import could_agree
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import would_reach_quorum
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
 
 
@@ -61,7 +61,7 @@ def find(
     sealed_keys = list(dict.fromkeys(revision.sealed_key for revision in in_use))
     if len(sealed_keys) < 2:
         return
-    replacements = [revision for revision in in_use if _can_replace(revision, missing, roster)]
+    replacements = [revision for revision in in_use if _is_usable_replacement(revision, missing, roster)]
     if not replacements:
         return
 
@@ -76,7 +76,7 @@ def has_lost_quorum(revision: Record, roster: Roster) -> bool:
     """Return whether so many agents of one of the revision's groups are lost that the others are no quorum."""
     for group in revision.groups:
         remaining = [agent for agent in group.agents if not roster.is_reported_lost(group.name, agent)]
-        if not could_agree(group, remaining):
+        if not would_reach_quorum(group, remaining):
             return True
     return False
 
@@ -86,15 +86,15 @@ def list_current_agents(group: RecordedGroup, roster: Roster) -> list[RecordedAg
     return [agent for agent in group.agents if roster.find(agent) and not roster.is_lost(group.name, agent)]
 
 
-def _can_replace(revision: Record, missing: Set[str], roster: Roster) -> bool:
+def _is_usable_replacement(revision: Record, missing: Set[str], roster: Roster) -> bool:
     """Return whether current agents can recover a revision in each group, with at least the inventory's threshold."""
     if paths.sealed_key(revision.sealed_key) in missing:
         return False
     for group in revision.groups:
-        if not roster.has_threshold(group):
+        if not roster.meets_threshold(group):
             return False
         current = list_current_agents(group, roster)
         holders = [agent for agent in current if paths.share(agent.agent_id, agent.share) not in missing]
-        if not could_agree(group, holders):
+        if not would_reach_quorum(group, holders):
             return False
     return True

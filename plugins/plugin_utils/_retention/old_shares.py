@@ -28,18 +28,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     destroyed_archives,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound, list_agents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import handed_messages, layer_coverage
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage, share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import (
     ReplacedShares,
     collect_successors,
-    find_stored,
+    find_successors_with_shares,
+    get_share_digest,
+    get_share_path,
     have_enough_successors,
-    list_shares,
-    name_digest,
-    path_of,
+    list_share_paths,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -49,38 +49,38 @@ class Batch(NamedTuple):
 
     paths: Set[str]
     key_ids: Set[str]
-    what: str
+    description: str
 
 
 class OldShares:
     """Finds the objects that a decision to ``protect`` or ``retire`` approves for destruction. It destroys nothing.
 
     Attributes:
-        gone: The vault paths that were destroyed; in check mode, those that would be.
-        unproven: The names of the successors without a recent proof, for whom old shares are kept.
-        silent: The names of the successors without an approval, for whom old shares are kept.
-        absent: The names of all agents who have not approved.
+        destroyed_paths: The vault paths that were destroyed; in check mode, those that would be.
+        successors_without_proof: The names of the successors without a recent proof, for whom old shares are kept.
+        successors_without_approval: The names of the successors without an approval, for whom old shares are kept.
+        agents_without_approval: The names of all agents who have not approved.
     """
 
     def __init__(
         self, vault: Vault, decision_id: str, decision: Decision, recovery_groups: Sequence[Mapping[str, Any]]
     ) -> None:
-        self.gone: set[str] = set()
-        self.unproven: set[str] = set()
-        self.silent: set[str] = set()
-        self.absent: set[str] = set()
+        self.destroyed_paths: set[str] = set()
+        self.successors_without_proof: set[str] = set()
+        self.successors_without_approval: set[str] = set()
+        self.agents_without_approval: set[str] = set()
         self._vault = vault
         self._decision_id = decision_id
         self._decision = decision
-        self._groups = recovery_groups
-        self._retires = decision.purpose == "retire"
+        self._recovery_groups = recovery_groups
+        self._is_retiring = decision.purpose == "retire"
         self._replaced = ReplacedShares(vault)
         self._approved: set[str] = set()
         self._changed: set[str] = set()
         #: The recorded agents and groups that successors have permanently replaced.
-        self._taken: set[handed_messages.Seat] = set()
+        self._replaced_members: set[share_statements.MemberRef] = set()
         #: The digests of shares that exist only with the layer, and were not decrypted for this decision.
-        self._unseen: set[str] = set()
+        self._unconfirmed_digests: set[str] = set()
 
     def walk(self) -> Iterator[Batch]:
         """Yield the objects to destroy: the shares for each page of keys, and then the handover statements.
@@ -89,27 +89,30 @@ class OldShares:
         """
         for page in decisions.read_targets(self._vault, self._decision):
             shares = self._find_shares(page)
-            self._note(shares)
+            self._mark_destroyed(shares)
             yield shares
 
-        statements = self._find_messages()
-        self._note(statements)
+        statements = self._find_unneeded_statements()
+        self._mark_destroyed(statements)
         yield statements
 
-    def _note(self, batch: Batch) -> None:
+    def _mark_destroyed(self, batch: Batch) -> None:
         """Remember the batch's objects as destroyed, and its keys as changed."""
-        self.gone.update(batch.paths)
+        self.destroyed_paths.update(batch.paths)
         self._changed.update(batch.key_ids)
 
-    def make_result(self) -> Result:
+    def build_result(self) -> Result:
         """Return a result row for each key, and who must act for the remaining shares. Call this after ``walk``."""
-        coverage = layer_coverage.Coverage(self._vault, self.gone)
+        coverage = layer_coverage.Coverage(self._vault, self.destroyed_paths)
         rows: list[Row] = []
         for page in decisions.read_targets(self._vault, self._decision):
-            rows += self._judge(page, coverage)
+            rows += self._build_rows(page, coverage)
 
         steps = []
-        for names, playbook in ((self.absent, "approve_decision"), (self.unproven, "prove")):
+        for names, playbook in (
+            (self.agents_without_approval, "approve_decision"),
+            (self.successors_without_proof, "prove"),
+        ):
             if names:
                 steps.append(f"{', '.join(sorted(names))} must run the playbook {playbook}")
         for row in rows:
@@ -120,27 +123,27 @@ class OldShares:
     def _list_warnings(self) -> list[str]:
         """Return warnings about the successors because of whom old shares are kept."""
         warnings = []
-        for name in sorted(self.unproven):
+        for name in sorted(self.successors_without_proof):
             warnings.append(
                 f"old shares are kept because the successor {name!r} has not proven in the last "
-                f"{agent_proofs.LASTING.days} days that their keys decrypt shares; have them run the playbook prove, "
+                f"{agent_proofs.VALIDITY.days} days that their keys decrypt shares; have them run the playbook prove, "
                 "then try again"
             )
-        if self.silent:
-            names = ", ".join(sorted(self.silent))
+        if self.successors_without_approval:
+            names = ", ".join(sorted(self.successors_without_approval))
             warnings.append(f"old shares are kept because these successors have not approved this decision: {names}")
         return warnings
 
     def _find_shares(self, page: Sequence[Target]) -> Batch:
         """Return the shares of these keys that may be destroyed, and remember who has approved and who is replaced."""
-        valid, in_use = current_revisions.read_revisions(self._vault, [target.key_id for target in page])
+        valid, in_use = current_revisions.read_valid_and_current(self._vault, [target.key_id for target in page])
         poll = decisions.read_poll(self._vault, self._decision_id, self._decision, in_use)
         approved = {key_id: revisions for key_id, revisions in in_use.items() if decisions.is_decided(poll, revisions)}
         self._approved.update(approved)
         for revisions in in_use.values():
             for agent in list_agents(revisions):
                 if not has_voted(agent, poll):
-                    self.absent.add(agent.name)
+                    self.agents_without_approval.add(agent.name)
 
         named_digests: set[str] = set()
         for target in page:
@@ -149,50 +152,50 @@ class OldShares:
         replaced = self._find_replaced(valid_of_approved, approved, poll, named_digests)
         for revisions in valid_of_approved.values():
             for revision in revisions:
-                self._taken.update(handed_messages.list_taken(revision, replaced.keys()))
-        self._unseen.update(self._find_unseen(approved, poll, named_digests))
+                self._replaced_members.update(share_statements.iter_replaced_members(revision, replaced.keys()))
+        self._unconfirmed_digests.update(self._find_unconfirmed_digests(approved, poll, named_digests))
 
-        if self._retires:
-            stored_paths = self._vault.exists(stored_shares.list_names(replaced))
-            key_ids = {replaced[stored_shares.name_plainly(path)] for path in stored_paths}
+        if self._is_retiring:
+            stored_paths = self._vault.exists(stored_shares.include_layered_paths(replaced))
+            key_ids = {replaced[stored_shares.convert_to_plain_path(path)] for path in stored_paths}
             return Batch(stored_paths, key_ids, "replaced shares")
 
-        unlayered = self._find_own(approved, poll, named_digests)
+        unlayered = self._find_unlayered_duplicates(approved, poll, named_digests)
         existing = self._vault.exists(replaced)
         for path, key_id in replaced.items():
             if path in existing:
                 unlayered[path] = key_id
         return Batch(unlayered.keys(), set(unlayered.values()), "shares without their post-quantum layer")
 
-    def _find_messages(self) -> Batch:
+    def _find_unneeded_statements(self) -> Batch:
         """Return the handover and release statements that contain no share that is still needed."""
-        statements = handed_messages.read(self._vault, self._retires)
+        statements = share_statements.read(self._vault, self._is_retiring)
         needed_key_ids: set[str] = set()
         for statement in statements.values():
-            needed_key_ids |= _list_key_ids(statement.seats - self._taken)
+            needed_key_ids |= _list_key_ids(statement.members - self._replaced_members)
         needed_key_ids -= destroyed_archives.find(self._vault, needed_key_ids)
 
         paths_to_destroy = set()
         key_ids: set[str] = set()
         for path, statement in statements.items():
-            unfinished_key_ids = _list_key_ids(statement.seats - self._taken)
-            if unfinished_key_ids & needed_key_ids or statement.copies & self._unseen:
+            unfinished_key_ids = _list_key_ids(statement.members - self._replaced_members)
+            if unfinished_key_ids & needed_key_ids or statement.unlayered_digests & self._unconfirmed_digests:
                 continue
             paths_to_destroy.add(path)
-            key_ids |= _list_key_ids(statement.seats)
+            key_ids |= _list_key_ids(statement.members)
 
-        description = "handed over" if self._retires else "handed over without a post-quantum layer"
+        description = "handed over" if self._is_retiring else "handed over without a post-quantum layer"
         return Batch(paths_to_destroy, key_ids, description)
 
-    def _judge(self, page: Sequence[Target], coverage: layer_coverage.Coverage) -> list[Row]:
+    def _build_rows(self, page: Sequence[Target], coverage: layer_coverage.Coverage) -> list[Row]:
         """Return a result row for each key, which states whether the decision was approved and has reached its goal."""
-        valid, in_use = current_revisions.read_revisions(self._vault, [target.key_id for target in page])
-        if self._retires:
+        valid, in_use = current_revisions.read_valid_and_current(self._vault, [target.key_id for target in page])
+        if self._is_retiring:
             goal = "retired"
             unfinished = self._find_keys_with_replaced_shares(valid, in_use)
         else:
             goal = "protected"
-            unfinished = set(coverage.find_open(valid, self.gone))
+            unfinished = set(coverage.find_unprotected_keys(valid, self.destroyed_paths))
 
         rows = []
         for target in page:
@@ -206,17 +209,17 @@ class OldShares:
             rows.append(Row(key_id=target.key_id, key_owner=target.key_owner, changed=changed, state=state, missing=""))
         return rows
 
-    def _find_keys_with_replaced_shares(self, valid: Sound, in_use: Sound) -> set[str]:
+    def _find_keys_with_replaced_shares(self, valid: ValidRevisions, in_use: ValidRevisions) -> set[str]:
         """Return the IDs of the keys for which a former agent's replaced share remains in the vault."""
         replaced = self._replaced.find(valid, in_use)
-        remaining = self._vault.exists(stored_shares.list_names(replaced)) - self.gone
+        remaining = self._vault.exists(stored_shares.include_layered_paths(replaced)) - self.destroyed_paths
         key_ids = set()
         for key_id, revisions in valid.items():
-            if remaining & stored_shares.list_names(list_shares(revisions)):
+            if remaining & stored_shares.include_layered_paths(list_share_paths(revisions)):
                 key_ids.add(key_id)
         return key_ids
 
-    def _find_own(
+    def _find_unlayered_duplicates(
         self, approved: Mapping[str, Iterable[Record]], poll: Poll, named_digests: Set[str]
     ) -> dict[str, str]:
         """Return the vault path and key ID of each approving agent's share that also exists with a post-quantum layer.
@@ -227,10 +230,12 @@ class OldShares:
         for key_id, revisions in approved.items():
             for agent in list_agents(revisions):
                 if _has_confirmed_share(agent, poll, named_digests):
-                    key_id_by_path[path_of(agent)] = key_id
-        return {path: key_id_by_path[path] for path in stored_shares.find_twins(self._vault, key_id_by_path)}
+                    key_id_by_path[get_share_path(agent)] = key_id
+        return {
+            path: key_id_by_path[path] for path in stored_shares.find_stored_in_both_forms(self._vault, key_id_by_path)
+        }
 
-    def _find_unseen(self, approved: Sound, poll: Poll, named_digests: Set[str]) -> set[str]:
+    def _find_unconfirmed_digests(self, approved: ValidRevisions, poll: Poll, named_digests: Set[str]) -> set[str]:
         """Return the digests of shares that their agents have not confirmed, and that have no copy in ``shares/``.
 
         A handover statement may hold the only usable copy of such a share, and must be kept.
@@ -239,11 +244,13 @@ class OldShares:
         for revisions in approved.values():
             for agent in list_agents(revisions):
                 if not _has_confirmed_share(agent, poll, named_digests):
-                    unconfirmed.add(path_of(agent))
+                    unconfirmed.add(get_share_path(agent))
         existing = self._vault.exists(unconfirmed)
-        return {name_digest(path) for path in unconfirmed - existing}
+        return {get_share_digest(path) for path in unconfirmed - existing}
 
-    def _find_replaced(self, valid: Sound, approved: Sound, poll: Poll, named_digests: Set[str]) -> dict[str, str]:
+    def _find_replaced(
+        self, valid: ValidRevisions, approved: ValidRevisions, poll: Poll, named_digests: Set[str]
+    ) -> dict[str, str]:
         """Return the vault path and key ID of each former agent's share that may be destroyed, even if it already is.
 
         For the other replaced shares that the decision names, remember which successors must still act.
@@ -251,13 +258,13 @@ class OldShares:
         replaced = {}
         successors: set[RecordedAgent] = set()
         for path, successor_sets in self._replaced.find(valid, approved).items():
-            if name_digest(path) in named_digests:
+            if get_share_digest(path) in named_digests:
                 replaced[path] = successor_sets
                 successors |= collect_successors(successor_sets)
 
         approving = {agent for agent in successors if _has_confirmed_share(agent, poll, named_digests)}
-        confirmed = find_stored(self._vault, approving, allow_unlayered=self._retires)
-        proven = confirmed - self._find_unproven(confirmed)
+        confirmed = find_successors_with_shares(self._vault, approving, allow_unlayered=self._is_retiring)
+        proven = confirmed - self._find_agents_without_proof(confirmed)
 
         paths_to_destroy = set()
         for path, successor_sets in replaced.items():
@@ -266,21 +273,21 @@ class OldShares:
                 continue
             awaited = collect_successors(successor_sets)
             if have_enough_successors(successor_sets, confirmed):
-                self.unproven.update(agent.name for agent in awaited & (confirmed - proven))
+                self.successors_without_proof.update(agent.name for agent in awaited & (confirmed - proven))
             else:
-                self.silent.update(agent.name for agent in awaited if not has_voted(agent, poll))
+                self.successors_without_approval.update(agent.name for agent in awaited if not has_voted(agent, poll))
 
         key_id_by_path = {}
         for key_id, revisions in valid.items():
-            for path in list_shares(revisions) & paths_to_destroy:
+            for path in list_share_paths(revisions) & paths_to_destroy:
                 key_id_by_path[path] = key_id
         return key_id_by_path
 
-    def _find_unproven(self, successors: Set[RecordedAgent]) -> set[RecordedAgent]:
+    def _find_agents_without_proof(self, successors: Set[RecordedAgent]) -> set[RecordedAgent]:
         """Return the successors who are reported as lost, or have not recently proven that they can decrypt shares."""
         certificates = {agent.agent_id: agent.signing_certificate for agent in successors}
         proofs = agent_proofs.read(self._vault, certificates)
-        for listed in read_roster(self._vault, self._groups).agents:
+        for listed in read_roster(self._vault, self._recovery_groups).agents:
             if listed.is_lost:
                 proofs.pop(listed.agent_id, None)
 
@@ -296,6 +303,6 @@ def _has_confirmed_share(agent: RecordedAgent, poll: Poll, named_digests: Set[st
     return agent.share in named_digests and has_voted(agent, poll)
 
 
-def _list_key_ids(members: Iterable[handed_messages.Seat]) -> set[str]:
+def _list_key_ids(members: Iterable[share_statements.MemberRef]) -> set[str]:
     """Return the key IDs in these references to recorded agents."""
     return {key_id for key_id, _number, _group_name, _agent_id in members}

@@ -20,16 +20,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import make_group_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import compute_group_id
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound, list_agents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import handed_messages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 @dataclass(frozen=True)
-class Heirs:
+class ShareSuccessors:
     """The successors of an old share in one revision in use, and how many of them must be able to decrypt theirs."""
 
     agents: tuple[RecordedAgent, ...]
@@ -40,12 +40,12 @@ class Heirs:
         return sum(agent in eligible for agent in self.agents) >= self.needed
 
 
-def have_enough_successors(successor_sets: Iterable[Heirs], eligible: Set[RecordedAgent]) -> bool:
+def have_enough_successors(successor_sets: Iterable[ShareSuccessors], eligible: Set[RecordedAgent]) -> bool:
     """Return whether enough of an old share's successors are eligible in every revision in use."""
     return all(successors.are_enough(eligible) for successors in successor_sets)
 
 
-def collect_successors(successor_sets: Iterable[Heirs]) -> set[RecordedAgent]:
+def collect_successors(successor_sets: Iterable[ShareSuccessors]) -> set[RecordedAgent]:
     """Return the successors of an old share from all revisions in use."""
     agents: set[RecordedAgent] = set()
     for successors in successor_sets:
@@ -58,24 +58,26 @@ class ReplacedShares:
 
     def __init__(self, vault: Vault) -> None:
         self._vault = vault
-        self._taken: dict[tuple[str, str, bytes], frozenset[tuple[str, str]]] = {}
+        self._accepted_cache: dict[tuple[str, str, bytes], frozenset[tuple[str, str]]] = {}
 
-    def find(self, valid: Mapping[str, Sequence[Record]], in_use: Sound) -> dict[str, list[Heirs]]:
+    def find(self, valid: Mapping[str, Sequence[Record]], in_use: ValidRevisions) -> dict[str, list[ShareSuccessors]]:
         """Return, by the path of each replaced share below ``shares/``, its successors in each revision in use.
 
         Args:
             valid: All valid revisions of some keys.
             in_use: The revisions of these keys that are not superseded.
         """
-        replaced: dict[str, list[Heirs]] = {}
+        replaced: dict[str, list[ShareSuccessors]] = {}
         for key_id, revisions in valid.items():
             replaced.update(self._find_for_key(key_id, revisions, in_use.get(key_id, [])))
         return replaced
 
-    def _find_for_key(self, key_id: str, valid: Sequence[Record], in_use: Sequence[Record]) -> dict[str, list[Heirs]]:
+    def _find_for_key(
+        self, key_id: str, valid: Sequence[Record], in_use: Sequence[Record]
+    ) -> dict[str, list[ShareSuccessors]]:
         """Return the successors of each replaced share of one key, by the share's vault path."""
         shares_in_use = {agent.share for agent in records.list_agents(in_use)}
-        predecessor_ids = _list_former(valid)
+        predecessor_ids = _list_predecessor_ids(valid)
         replaced = {}
         for revision in valid:
             if revision in in_use:
@@ -87,14 +89,14 @@ class ReplacedShares:
                         continue
                     successor_sets = []
                     for group in current_groups:
-                        successor_sets.append(self._find_heirs(key_id, agent, group, predecessor_ids))
+                        successor_sets.append(self._find_successors(key_id, agent, group, predecessor_ids))
                     if all(len(successors.agents) >= successors.needed for successors in successor_sets):
                         replaced[paths.share(agent.agent_id, agent.share)] = successor_sets
         return replaced
 
-    def _find_heirs(
+    def _find_successors(
         self, key_id: str, old: RecordedAgent, group: RecordedGroup, predecessor_ids: Iterable[str]
-    ) -> Heirs:
+    ) -> ShareSuccessors:
         """Return the agents of a current group who have accepted the shares that replace an old agent's share."""
         candidates: Sequence[RecordedAgent] = [
             agent for agent in group.agents if agent.share_digest == old.share_digest
@@ -103,23 +105,25 @@ class ReplacedShares:
         if not candidates:  # the whole group has new shares
             candidates = group.agents
             needed = group.threshold
-        successors = tuple(agent for agent in candidates if self._has_taken(key_id, agent, predecessor_ids))
-        return Heirs(successors, needed)
+        successors = tuple(agent for agent in candidates if self._has_accepted_share(key_id, agent, predecessor_ids))
+        return ShareSuccessors(successors, needed)
 
-    def _has_taken(self, key_id: str, successor: RecordedAgent, predecessor_ids: Iterable[str]) -> bool:
+    def _has_accepted_share(self, key_id: str, successor: RecordedAgent, predecessor_ids: Iterable[str]) -> bool:
         """Return whether the successor has signed a takeover of their recorded share from one of these predecessors."""
         for predecessor_id in predecessor_ids:
-            if (key_id, successor.share) in self._read(predecessor_id, successor):
+            if (key_id, successor.share) in self._read_accepted_shares(predecessor_id, successor):
                 return True
         return False
 
-    def _read(self, predecessor_id: str, successor: RecordedAgent) -> frozenset[tuple[str, str]]:
+    def _read_accepted_shares(self, predecessor_id: str, successor: RecordedAgent) -> frozenset[tuple[str, str]]:
         """Return the key ID and digest of each share that the successor accepted from an agent, or in a new group."""
         cache_key = (predecessor_id, successor.agent_id, successor.signing_certificate)
-        if cache_key not in self._taken:
-            shares = handovers.walk_signed_for(self._vault, predecessor_id, successor, paths.takeover, paths.succession)
-            self._taken[cache_key] = frozenset((share.key_id, share.share) for share in shares)
-        return self._taken[cache_key]
+        if cache_key not in self._accepted_cache:
+            shares = handovers.walk_accepted_shares(
+                self._vault, predecessor_id, successor, paths.takeover, paths.succession
+            )
+            self._accepted_cache[cache_key] = frozenset((share.key_id, share.share) for share in shares)
+        return self._accepted_cache[cache_key]
 
 
 def _find_current_groups(revision: Record, old_group: RecordedGroup, in_use: Iterable[Record]) -> list[RecordedGroup]:
@@ -134,18 +138,18 @@ def _find_current_groups(revision: Record, old_group: RecordedGroup, in_use: Ite
     return groups
 
 
-def _list_former(revisions: Iterable[Record]) -> set[str]:
+def _list_predecessor_ids(revisions: Iterable[Record]) -> set[str]:
     """Return the IDs of all agents and groups in these revisions, each of which a takeover may name as predecessor."""
     predecessor_ids: set[str] = set()
     for revision in revisions:
         for group in revision.groups:
             agent_ids = [agent.agent_id for agent in group.agents]
             predecessor_ids.update(agent_ids)
-            predecessor_ids.add(make_group_id(group.name, group.threshold, agent_ids))
+            predecessor_ids.add(compute_group_id(group.name, group.threshold, agent_ids))
     return predecessor_ids
 
 
-class NamedShares:
+class DecisionShares:
     """Selects the shares that a decision to ``protect`` or ``retire`` names: those to destroy, and their replacements.
 
     Each agent's machine decrypts that agent's named shares before it approves. old_shares.py carries out the decision.
@@ -153,22 +157,24 @@ class NamedShares:
 
     def __init__(self, vault: Vault, purpose: str = "protect") -> None:
         self._vault = vault
-        self._retires = purpose == "retire"
+        self._is_retiring = purpose == "retire"
         self._replaced = ReplacedShares(vault)
-        self._messages = handed_messages.read(vault, self._retires).values()
+        self._statements = share_statements.read(vault, self._is_retiring).values()
         #: The recorded agents and groups for whose replacement a statement still contains shares.
-        self._handed: set[handed_messages.Seat] = set()
-        for statement in self._messages:
-            self._handed.update(statement.seats)
+        self._members_in_statements: set[share_statements.MemberRef] = set()
+        for statement in self._statements:
+            self._members_in_statements.update(statement.members)
         #: The recorded agents and groups whose replaced shares the decision names.
-        self._taken: set[handed_messages.Seat] = set()
-        self._has_shares = False
+        self._replaced_members: set[share_statements.MemberRef] = set()
+        self._has_shares_to_destroy = False
 
-    def has_work(self) -> bool:
+    def would_destroy_anything(self) -> bool:
         """Return whether the decision would destroy any share or handover of the keys that were passed to ``find``."""
-        return self._has_shares or any(statement.seats <= self._taken for statement in self._messages)
+        return self._has_shares_to_destroy or any(
+            statement.members <= self._replaced_members for statement in self._statements
+        )
 
-    def find(self, valid: Sound, in_use: Sound) -> dict[str, tuple[str, ...]]:
+    def find(self, valid: ValidRevisions, in_use: ValidRevisions) -> dict[str, tuple[str, ...]]:
         """Return, by key ID, the digests of the shares to destroy and of their replacements, which a decision names.
 
         Args:
@@ -179,76 +185,78 @@ class NamedShares:
 
         replaced = self._replaced.find(valid, in_use)
         # To retire, a replaced share counts with or without the post-quantum layer; to protect, only without it.
-        existing = stored_shares.find(self._vault, replaced) if self._retires else self._vault.exists(replaced)
+        existing = stored_shares.find(self._vault, replaced) if self._is_retiring else self._vault.exists(replaced)
         successors: set[RecordedAgent] = set()
         for successor_sets in replaced.values():
             successors |= collect_successors(successor_sets)
-        holders = find_stored(self._vault, successors, allow_unlayered=self._retires)
+        holders = find_successors_with_shares(self._vault, successors, allow_unlayered=self._is_retiring)
 
         digests = {}
         for key_id, revisions in valid.items():
             named = named_paths[key_id]
-            in_statements = self._list_handed(revisions)
-            for path in list_shares(revisions) & replaced.keys():
+            in_statements = self._list_shares_with_statements(revisions)
+            for path in list_share_paths(revisions) & replaced.keys():
                 if path not in existing and path not in in_statements:
                     continue
                 if not have_enough_successors(replaced[path], holders):
                     continue
                 named.add(path)
                 for successor in holders & collect_successors(replaced[path]):
-                    named.add(path_of(successor))
+                    named.add(get_share_path(successor))
                 if path in existing:
-                    self._has_shares = True
+                    self._has_shares_to_destroy = True
 
             paths_to_destroy = {path for path in named if path in replaced}
             for revision in revisions:
-                self._taken.update(handed_messages.list_taken(revision, paths_to_destroy))
-            digests[key_id] = tuple(sorted({name_digest(path) for path in named}))
+                self._replaced_members.update(share_statements.iter_replaced_members(revision, paths_to_destroy))
+            digests[key_id] = tuple(sorted({get_share_digest(path) for path in named}))
         return digests
 
-    def _find_duplicates(self, key_ids: Iterable[str], in_use: Sound) -> dict[str, set[str]]:
+    def _find_duplicates(self, key_ids: Iterable[str], in_use: ValidRevisions) -> dict[str, set[str]]:
         """Return, by key ID, the paths of current shares that are stored both with and without the post-quantum layer.
 
         The sets are empty for the purpose ``retire``, which destroys no current share.
         """
-        paths_by_key = {key_id: list_shares(revisions) for key_id, revisions in in_use.items()}
+        paths_by_key = {key_id: list_share_paths(revisions) for key_id, revisions in in_use.items()}
         candidates: set[str] = set()
-        if not self._retires:
+        if not self._is_retiring:
             for share_paths in paths_by_key.values():
                 candidates.update(share_paths)
 
-        duplicates = stored_shares.find_twins(self._vault, candidates)
+        duplicates = stored_shares.find_stored_in_both_forms(self._vault, candidates)
         if duplicates:
-            self._has_shares = True
+            self._has_shares_to_destroy = True
         return {key_id: set(paths_by_key.get(key_id, frozenset()) & duplicates) for key_id in key_ids}
 
-    def _list_handed(self, revisions: Iterable[Record]) -> set[str]:
+    def _list_shares_with_statements(self, revisions: Iterable[Record]) -> set[str]:
         """Return the share paths of the agents for whose replacement a handover or release still contains shares."""
         share_paths = set()
         for revision in revisions:
-            for agent in handed_messages.list_seated(revision, self._handed):
-                share_paths.add(path_of(agent))
+            for agent in share_statements.iter_referenced_agents(revision, self._members_in_statements):
+                share_paths.add(get_share_path(agent))
         return share_paths
 
 
-def find_stored(vault: Vault, successors: Set[RecordedAgent], allow_unlayered: bool) -> set[RecordedAgent]:
+def find_successors_with_shares(
+    vault: Vault, successors: Set[RecordedAgent], allow_unlayered: bool
+) -> set[RecordedAgent]:
     """Return the successors whose shares are stored with the post-quantum layer or, if allowed, without it."""
-    share_paths = [path_of(agent) for agent in successors]
+    share_paths = [get_share_path(agent) for agent in successors]
     find_shares = stored_shares.find if allow_unlayered else stored_shares.find_layered
     stored = find_shares(vault, share_paths)
-    return {agent for agent in successors if path_of(agent) in stored}
+    return {agent for agent in successors if get_share_path(agent) in stored}
 
 
-def list_shares(revisions: Iterable[Record]) -> frozenset[str]:
+def list_share_paths(revisions: Iterable[Record]) -> frozenset[str]:
     """Return the vault paths that the shares of these revisions have without the post-quantum layer."""
-    return frozenset(path_of(agent) for agent in list_agents(revisions))
+    return frozenset(get_share_path(agent) for agent in list_agents(revisions))
 
 
-def path_of(agent: RecordedAgent) -> str:
+def get_share_path(agent: RecordedAgent) -> str:
     """Return the vault path that the agent's share has without the post-quantum layer."""
     return paths.share(agent.agent_id, agent.share)
 
 
-def name_digest(path: str) -> str:
+def get_share_digest(path: str) -> str:
     """Return the digest of an encrypted share, which is the last component of its vault path."""
     return path.rsplit("/", 1)[1]

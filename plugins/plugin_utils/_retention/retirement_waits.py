@@ -21,13 +21,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import pag
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 PERIOD = datetime.timedelta(days=14)
-_WAIT = "keyops-retirement-wait/1"
-_CLOSED = "keyops-retirement-closed/1"
-_OBJECTION = "keyops-objection/1"
+_WAIT_FORMAT = "keyops-retirement-wait/1"
+_CLOSED_FORMAT = "keyops-retirement-closed/1"
+_OBJECTION_FORMAT = "keyops-objection/1"
 
 
 @dataclass(frozen=True)
-class Wait:
+class WaitingPeriod:
     """The state of one decision's waiting period.
 
     Attributes:
@@ -55,7 +55,7 @@ class Wait:
         return self.end is not None and self.end <= times.now()
 
 
-def read(vault: Vault, decision_id: str) -> Wait:
+def read(vault: Vault, decision_id: str) -> WaitingPeriod:
     """Return the state of the waiting period before a decision to destroy obsolete shares takes effect."""
     wait_path = paths.retirement_wait(decision_id)
     objection_path = paths.retirement_objection(decision_id)
@@ -63,15 +63,15 @@ def read(vault: Vault, decision_id: str) -> Wait:
 
     objection = None
     if objection_path in objects:
-        note = notes.load(objects[objection_path], _OBJECTION, ("agent", "reason"))
+        note = notes.load(objects[objection_path], _OBJECTION_FORMAT, ("agent", "reason"))
         objection = f"{note['agent']}: {note['reason']}" if note else "its note is damaged"
     start_time = _read_start(objects.get(wait_path, b""))
-    return Wait(is_started=wait_path in objects, start=start_time, objection=objection)
+    return WaitingPeriod(is_started=wait_path in objects, start=start_time, objection=objection)
 
 
 def _read_start(content: bytes) -> datetime.datetime | None:
     """Return the start time from a waiting period's vault object, or None if the content is empty or damaged."""
-    note = notes.load(content, _WAIT, ())
+    note = notes.load(content, _WAIT_FORMAT, ())
     if not note:
         return None
     try:
@@ -82,12 +82,12 @@ def _read_start(content: bytes) -> datetime.datetime | None:
 
 def start(vault: Vault, decision_id: str) -> None:
     """Start the waiting period of a decision to destroy obsolete shares, unless it has already started."""
-    vault.create({paths.retirement_wait(decision_id): notes.dump(_WAIT)})
+    vault.create({paths.retirement_wait(decision_id): notes.dump(_WAIT_FORMAT)})
 
 
 def add_objection(vault: Vault, decision_id: str, agent: str, reason: str) -> None:
     """Store an agent's objection, which extends the decision's waiting period. Only the first objection is kept."""
-    vault.create({paths.retirement_objection(decision_id): notes.dump(_OBJECTION, agent=agent, reason=reason)})
+    vault.create({paths.retirement_objection(decision_id): notes.dump(_OBJECTION_FORMAT, agent=agent, reason=reason)})
 
 
 def close_others(vault: Vault, decision_ids: Collection[str | None]) -> bool:
@@ -104,7 +104,7 @@ def close_others(vault: Vault, decision_ids: Collection[str | None]) -> bool:
     missing = closing_paths - vault.exists(closing_paths)
     if not missing:
         return False
-    content = notes.dump(_CLOSED)
+    content = notes.dump(_CLOSED_FORMAT)
     created = vault.create(dict.fromkeys(missing, content))
     return bool(created)
 

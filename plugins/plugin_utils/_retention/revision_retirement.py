@@ -33,16 +33,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
     Decision,
     Target,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, could_agree, has_voted
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import (
+    Poll,
+    has_voted,
+    would_reach_quorum,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, retired_revisions, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import handed_messages, retirement_waits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits, share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import (
     ObsoleteArchive,
     list_current_agents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.retirement_waits import Wait
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.retirement_waits import WaitingPeriod
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -65,7 +69,7 @@ class RevisionRetirement:
     verifiers: tuple[RecordedAgent, ...] = ()
     unanswered: tuple[RecordedAgent, ...] = ()
     is_unanimous: bool = False
-    wait: Wait = field(default_factory=Wait)
+    wait: WaitingPeriod = field(default_factory=WaitingPeriod)
 
     @property
     def key_ids(self) -> list[str]:
@@ -98,7 +102,7 @@ class RevisionRetirement:
                     names.add(agent.name)
         return sorted(names)
 
-    def make_targets(self) -> list[Target]:
+    def build_targets(self) -> list[Target]:
         """Return what the decision names for each key: the obsolete sealed keys, and the shares that replace them.
 
         The number of legal holds is given as 0. Holds do not apply, because the keys stay archived.
@@ -120,11 +124,11 @@ class RevisionRetirement:
 
 @dataclass(frozen=True)
 class _OpenDecision:
-    """A decision that is neither expired nor closed. ``named`` has the digests that it names, by key ID."""
+    """A decision that is neither expired nor closed. ``named_digests`` has the digests that it names, by key ID."""
 
     decision_id: str
     decision: Decision
-    named: Mapping[str, Set[str]]
+    named_digests: Mapping[str, Set[str]]
 
 
 def read(vault: Vault, archives: Sequence[ObsoleteArchive], roster: Roster) -> list[RevisionRetirement]:
@@ -174,7 +178,7 @@ def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
         # Objects that are only a page of targets, and expired decisions, are skipped.
         with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):
             decision = decision_statement.verify(content, decision_id)
-            decision_statement.require_open(decision)
+            decision_statement.require_unexpired(decision)
             if decision.purpose != RETIRE_REVISION or retirement_waits.is_closed(vault, decision_id):
                 continue
             named = {}
@@ -187,13 +191,18 @@ def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
 
 def _covers(decision: _OpenDecision, archive: ObsoleteArchive, roster: Roster) -> bool:
     """Return whether a decision names the obsolete sealed key, and a quorum of current agents' shares in each group."""
-    named = decision.named.get(archive.key_id, frozenset())
+    named = decision.named_digests.get(archive.key_id, frozenset())
     if archive.sealed_key not in named:
         return False
-    return all(could_agree(group, _list_named(group, named, roster)) for group in archive.replacement.groups)
+    return all(
+        would_reach_quorum(group, _list_agents_with_named_shares(group, named, roster))
+        for group in archive.replacement.groups
+    )
 
 
-def _list_named(group: RecordedGroup, named_digests: Set[str], roster: Roster) -> list[RecordedAgent]:
+def _list_agents_with_named_shares(
+    group: RecordedGroup, named_digests: Set[str], roster: Roster
+) -> list[RecordedAgent]:
     """Return the group's current agents whose shares are among the digests that a decision names."""
     return [agent for agent in list_current_agents(group, roster) if agent.share in named_digests]
 
@@ -214,9 +223,9 @@ def _read_progress(
     unanswered: dict[tuple[str, bytes], RecordedAgent] = {}
     for archive in archives:
         for group in archive.replacement.groups:  # 2
-            named = _list_named(group, decision.named[archive.key_id], roster)
+            named = _list_agents_with_named_shares(group, decision.named_digests[archive.key_id], roster)
             voted = [agent for agent in named if has_voted(agent, poll)]
-            if could_agree(group, voted):
+            if would_reach_quorum(group, voted):
                 continue
             for agent in named:
                 if agent not in voted:
@@ -255,7 +264,7 @@ def list_revisions(retirement: RevisionRetirement) -> list[Record]:
     return revisions
 
 
-def find_objects(vault: Vault, retirement: RevisionRetirement, all_revisions: Iterable[Record]) -> list[str]:
+def find_objects_to_destroy(vault: Vault, retirement: RevisionRetirement, all_revisions: Iterable[Record]) -> list[str]:
     """Return the vault paths of the obsolete shares, and of the handover statements that have only copies of them.
 
     A share that any other revision refers to is left out.
@@ -263,8 +272,8 @@ def find_objects(vault: Vault, retirement: RevisionRetirement, all_revisions: It
     retiring = list_revisions(retirement)
     numbers = {(revision.key_id, revision.number) for revision in retiring}
     others = (revision for revision in all_revisions if (revision.key_id, revision.number) not in numbers)
-    shares = retired_revisions.list_shares(retiring) - retired_revisions.list_shares(others)
+    shares = retired_revisions.list_share_paths(retiring) - retired_revisions.list_share_paths(others)
 
-    statement_paths = handed_messages.list_obsolete(vault, retiring)
-    share_paths = vault.exists(stored_shares.list_names(shares))
+    statement_paths = share_statements.list_obsolete(vault, retiring)
+    share_paths = vault.exists(stored_shares.include_layered_paths(shares))
     return statement_paths + sorted(share_paths)

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
@@ -23,24 +23,24 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 _FORMAT = "keyops-alarm/1"
 #: The actions whose alarm events are about signing. The alarm event of a compromise is about theft.
-_ACTIONS = ("archive", "freeze", "audit")
-_LONGEST_REASON = 300
+_SIGNING_ALARM_ACTIONS = ("archive", "freeze", "audit")
+_MAX_REASON_LENGTH = 300
 #: An alarm object for this ID, which no key has, marks that every alarm in the event log also has its own object.
-_COMPLETE = "0"
-_PAGE = 200
+_COMPLETE_MARKER_ID = "0"
+_PAGE_SIZE = 200
 
 
-def make_objects(reasons: Mapping[str, str]) -> dict[str, bytes]:
+def build_objects(reasons: Mapping[str, str]) -> dict[str, bytes]:
     """Return, by path, the vault objects that record evidence of signing; ``reasons`` is by key ID."""
     objects = {}
     for key_id, reason in reasons.items():
-        objects[paths.alarm(key_id)] = notes.dump(_FORMAT, key_id=key_id, reason=reason[:_LONGEST_REASON])
+        objects[paths.alarm(key_id)] = notes.dump(_FORMAT, key_id=key_id, reason=reason[:_MAX_REASON_LENGTH])
     return objects
 
 
 def add(vault: Vault, reasons: Mapping[str, str]) -> bool:
     """Store an alarm (evidence of signing) for each key ID that has none yet, and return whether any was new."""
-    objects = make_objects(reasons)
+    objects = build_objects(reasons)
     existing = vault.exists(objects)
     new_objects = {path: content for path, content in objects.items() if path not in existing}
     if not new_objects:
@@ -56,7 +56,7 @@ def read(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     for path, content in vault.read(key_ids_by_path).items():
         note = notes.load(content, _FORMAT, ("key_id", "reason"))
         key_id = key_ids_by_path[path]
-        reasons[key_id] = show(note["reason"]) if note else "the note of its alarm is damaged"
+        reasons[key_id] = escape_controls(note["reason"]) if note else "the note of its alarm is damaged"
     return reasons
 
 
@@ -66,7 +66,7 @@ def add_logged(vault: Vault, reasons: Mapping[str, str]) -> bool:
     A marker object then shows readers that they need not search the log.
     """
     changed = add(vault, reasons)
-    add(vault, {_COMPLETE: ""})
+    add(vault, {_COMPLETE_MARKER_ID: ""})
     return changed
 
 
@@ -75,12 +75,12 @@ def read_with_log(vault: Vault, key_ids: Collection[str]) -> dict[str, str]:
 
     The event log is searched only until the playbook agents has stored its alarms as vault objects.
     """
-    stored = read(vault, [*key_ids, _COMPLETE])
-    if _COMPLETE in stored:
-        del stored[_COMPLETE]
+    stored = read(vault, [*key_ids, _COMPLETE_MARKER_ID])
+    if _COMPLETE_MARKER_ID in stored:
+        del stored[_COMPLETE_MARKER_ID]
         return stored
 
-    events = paging.walk_objects(vault, paths.EVENTS, _PAGE)
+    events = paging.walk_objects(vault, paths.EVENTS, _PAGE_SIZE)
     candidates = (content for _path, content in events if may_be_alarm(content))
     logged = find_in_events(event_statement.parse_all(candidates))
     reasons = {key_id: logged[key_id] for key_id in key_ids if key_id in logged}
@@ -113,11 +113,11 @@ def find_in_events(events: Iterable[Event]) -> dict[str, str]:
     """
     reasons: dict[str, str] = {}
     for event in events:
-        if event.outcome != "alarm" or event.action not in _ACTIONS:
+        if event.outcome != "alarm" or event.action not in _SIGNING_ALARM_ACTIONS:
             continue
         for key_id, detail in event.keys:
             if key_id:
-                reasons.setdefault(key_id, show(f"{event.host}: {detail}"))
+                reasons.setdefault(key_id, escape_controls(f"{event.host}: {detail}"))
     return reasons
 
 

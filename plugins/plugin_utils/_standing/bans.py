@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -35,7 +35,7 @@ def list_all(vault: Vault) -> frozenset[str]:
     return frozenset(path.rpartition("/")[2] for path in ban_paths)
 
 
-def list_of_host(vault: Vault, host: str) -> set[str]:
+def list_for_host(vault: Vault, host: str) -> set[str]:
     """Return the IDs of the keys that were banned because this host was compromised."""
     ban_paths = map(paths.ban, list_all(vault))
     ban_notes = notes.read(vault, ban_paths, _FORMAT, ("key_id", "reason", "host"))
@@ -54,13 +54,13 @@ def add(vault: Vault, hosts: Mapping[str, str], reason: str) -> None:
     vault.create(objects)
 
 
-def refuse(vault: Vault | None, keys: Mapping[str, str | None]) -> None:
+def require_not_banned(vault: Vault | None, keys: Mapping[str, str | None]) -> None:
     """Raise BannedRefused if one of the keys is banned as compromised; ``keys`` has the key IDs by key location."""
     banned = find(vault, keys.values())
     descriptions = []
     for location, key_id in keys.items():
         if key_id and key_id in banned:
-            descriptions.append(f"{show(location)} (key {key_id[:16]}...)")
+            descriptions.append(f"{escape_controls(location)} (key {key_id[:16]}...)")
     if descriptions:
         raise BannedRefused(
             f"{', '.join(descriptions)}: reported as compromised, and permanently banned. Replace it: for keys in "

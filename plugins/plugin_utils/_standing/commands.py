@@ -10,7 +10,7 @@ import shlex
 from collections.abc import Iterable
 
 
-def write_command(inventory: Iterable[str], playbook: str, *variables: str) -> str:
+def format_command(inventory: Iterable[str], playbook: str, *variables: str) -> str:
     """Return the shell command that runs a playbook of this collection.
 
     Args:

@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -25,10 +25,10 @@ RETIRED = "retired"
 REBUILT = "rebuilt"
 _FORMAT = "keyops-host-state/1"
 _MEMBERS = ("host", "state", "reason")
-_REBUILT = "-e keyops_rebuilt=true -e keyops_reason=REASON"
+_REBUILT_ARGUMENTS = "-e keyops_rebuilt=true -e keyops_reason=REASON"
 _REMEDIES = {
-    COMPROMISED: "Once it is rebuilt, run compromise with -e keyops_compromised_host={0} " + _REBUILT,
-    RETIRED: "To use the name again, run retire_host with -e keyops_host={0} " + _REBUILT,
+    COMPROMISED: "Once it is rebuilt, run compromise with -e keyops_compromised_host={0} " + _REBUILT_ARGUMENTS,
+    RETIRED: "To use the name again, run retire_host with -e keyops_host={0} " + _REBUILT_ARGUMENTS,
 }
 
 
@@ -48,23 +48,23 @@ class HostState:
     is_compromised: bool = False
 
     @property
-    def is_out(self) -> bool:
+    def is_out_of_service(self) -> bool:
         """Whether the host is compromised or retired."""
         return self.state not in ("", REBUILT)
 
-    def voids(self, created: str) -> bool:
+    def voids_request(self, created: str) -> bool:
         """Return whether the host's compromise or retirement invalidates a recovery request created at this time."""
-        return self.is_out or created <= self.created
+        return self.is_out_of_service or created <= self.created
 
 
 def read_all(vault: Vault, hosts: Iterable[str]) -> dict[str, HostState]:
     """Return, by host, whether it is reported as compromised, retired or rebuilt."""
     hosts_by_digest = {notes.hash_host(host): host for host in hosts}
     reports = numbered.read(vault, paths.host_state, hosts_by_digest)
-    return {hosts_by_digest[digest]: _fold(contents) for digest, contents in reports.items()}
+    return {hosts_by_digest[digest]: _compute_current_state(contents) for digest, contents in reports.items()}
 
 
-def _fold(contents: Iterable[bytes]) -> HostState:
+def _compute_current_state(contents: Iterable[bytes]) -> HostState:
     """Return a host's current state from its stored reports of compromise, retirement and rebuilding, oldest first."""
     current = HostState()
     for content in contents:
@@ -96,9 +96,10 @@ def add(vault: Vault, host: str, state: str, reason: str) -> None:
 def require_in_service(vault: Vault | None, host: str) -> HostState:
     """Return the host's state, or raise HostRefused if the host is compromised or retired."""
     current = read(vault, host) if vault else HostState()
-    if current.is_out:
-        remedy = _REMEDIES[current.state].format(show(host))
+    if current.is_out_of_service:
+        remedy = _REMEDIES[current.state].format(escape_controls(host))
         raise HostRefused(
-            f"{show(host)} is {current.state} since {current.created[:10]} ({show(current.reason)}). {remedy}"
+            f"{escape_controls(host)} is {current.state} since {current.created[:10]} "
+            f"({escape_controls(current.reason)}). {remedy}"
         )
     return current

@@ -21,13 +21,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-_CERTIFICATE = "keyops-certificate/1"
-_REPLACED = "keyops-replacement/1"
-_REVOKED = "keyops-revocation/1"
+_CERTIFICATE_FORMAT = "keyops-certificate/1"
+_REPLACEMENT_FORMAT = "keyops-replacement/1"
+_REVOCATION_FORMAT = "keyops-revocation/1"
 #: The digits of the key ID and of the host's digest in object names, so that a listing selects objects without reads.
-_KEY = 24
-_HOST = 16
-_LARGEST = 64 * 1024
+_KEY_DIGITS = 24
+_HOST_DIGITS = 16
+_MAX_CERTIFICATE_SIZE = 64 * 1024
 
 
 @dataclass(frozen=True)
@@ -39,24 +39,24 @@ class KnownCertificate:
     der: bytes = field(repr=False)
 
 
-def _name(key_id: str, host: str) -> str:
+def _build_object_name(key_id: str, host: str) -> str:
     """Return the vault object name for a key on a host: prefixes of the key ID and of the host name's digest."""
-    return key_id[:_KEY] + notes.hash_host(host)[:_HOST]
+    return key_id[:_KEY_DIGITS] + notes.hash_host(host)[:_HOST_DIGITS]
 
 
-def _select(vault: Vault, prefix: str, key_ids: Iterable[str], host: str | None) -> Iterator[str]:
+def _find_paths(vault: Vault, prefix: str, key_ids: Iterable[str], host: str | None) -> Iterator[str]:
     """Yield the vault paths under a prefix whose names match one of the key IDs or the host."""
-    key_parts = {key_id[:_KEY] for key_id in key_ids}
-    host_part = notes.hash_host(host)[:_HOST] if host else None
+    key_parts = {key_id[:_KEY_DIGITS] for key_id in key_ids}
+    host_part = notes.hash_host(host)[:_HOST_DIGITS] if host else None
     for path in paging.walk_paths(vault, prefix):
         name = path.removeprefix(prefix)
-        if name[:_KEY] in key_parts or name[_KEY : _KEY + _HOST] == host_part:
+        if name[:_KEY_DIGITS] in key_parts or name[_KEY_DIGITS : _KEY_DIGITS + _HOST_DIGITS] == host_part:
             yield path
 
 
 def parse_certificate(host: str, der: bytes) -> KnownCertificate | None:
     """Return a host's DER certificate with its key ID, or None if it is malformed or too large."""
-    if len(der) > _LARGEST:
+    if len(der) > _MAX_CERTIFICATE_SIZE:
         return None
     try:
         return KnownCertificate(key_id_of_certificate(der), host, der)
@@ -67,7 +67,7 @@ def parse_certificate(host: str, der: bytes) -> KnownCertificate | None:
 def _decode_certificate(host: str, text: str) -> KnownCertificate | None:
     """Return a host's base64 certificate with its key ID, or None if it is malformed or too large."""
     try:
-        der = canonical.decode(text)
+        der = canonical.decode_base64(text)
     except FormatError:
         return None
     return parse_certificate(host, der)
@@ -91,31 +91,36 @@ def add_certificates(vault: Vault, certificates: Iterable[KnownCertificate]) -> 
     """Store certificates that were observed on hosts, unless the vault already has them."""
     certificates_by_path = {}
     for certificate in certificates:
-        name = _name(certificate.key_id, certificate.host) + canonical.hash_bytes(certificate.der)[:_KEY]
+        name = (
+            _build_object_name(certificate.key_id, certificate.host)
+            + canonical.hash_bytes(certificate.der)[:_KEY_DIGITS]
+        )
         certificates_by_path[paths.KNOWN_CERTIFICATES + name] = certificate
 
     new_paths = certificates_by_path.keys() - vault.exists(certificates_by_path)
     objects = {}
     for path in new_paths:
         certificate = certificates_by_path[path]
-        objects[path] = notes.dump(_CERTIFICATE, host=certificate.host, certificate=canonical.encode(certificate.der))
+        objects[path] = notes.dump(
+            _CERTIFICATE_FORMAT, host=certificate.host, certificate=canonical.encode_base64(certificate.der)
+        )
     vault.create(objects)
 
 
 def read_certificates(vault: Vault, key_ids: Collection[str], host: str | None = None) -> list[KnownCertificate]:
     """Return the stored certificates of these keys, and all certificates that were ever observed on ``host``."""
-    note_paths = _select(vault, paths.KNOWN_CERTIFICATES, key_ids, host)
+    note_paths = _find_paths(vault, paths.KNOWN_CERTIFICATES, key_ids, host)
     certificates = []
-    for note in notes.read(vault, note_paths, _CERTIFICATE, ("host", "certificate")):
+    for note in notes.read(vault, note_paths, _CERTIFICATE_FORMAT, ("host", "certificate")):
         certificate = _decode_certificate(note["host"], note["certificate"])
         if certificate and (certificate.key_id in key_ids or certificate.host == host):
             certificates.append(certificate)
     return certificates
 
 
-def locate_replacement(key_id: str, host: str) -> str:
+def build_replacement_path(key_id: str, host: str) -> str:
     """Return the path of the vault object that exists once a rotation on this host has replaced the key."""
-    return paths.REPLACED_KEYS + _name(key_id, host)
+    return paths.REPLACED_KEYS + _build_object_name(key_id, host)
 
 
 def add_replacements(vault: Vault, host: str, rows: Iterable[key_rotation.Row]) -> None:
@@ -123,8 +128,10 @@ def add_replacements(vault: Vault, host: str, rows: Iterable[key_rotation.Row]) 
     objects = {}
     for row in rows:
         old_key_id = str(row["old_key_id"])
-        content = notes.dump(_REPLACED, key_id=old_key_id, host=host, key=row["key"], successor=str(row["key_id"]))
-        objects[locate_replacement(old_key_id, host)] = content
+        content = notes.dump(
+            _REPLACEMENT_FORMAT, key_id=old_key_id, host=host, key=row["key"], successor=str(row["key_id"])
+        )
+        objects[build_replacement_path(old_key_id, host)] = content
     vault.create(objects)
 
 
@@ -133,17 +140,17 @@ def read_replacements(vault: Vault, key_ids: Collection[str], host: str | None =
 
     Each has ``key_id``, ``host``, ``key`` (the key location) and ``successor`` (the new key's ID).
     """
-    note_paths = _select(vault, paths.REPLACED_KEYS, key_ids, host)
-    rotations = notes.read(vault, note_paths, _REPLACED, ("key_id", "host", "key", "successor"))
+    note_paths = _find_paths(vault, paths.REPLACED_KEYS, key_ids, host)
+    rotations = notes.read(vault, note_paths, _REPLACEMENT_FORMAT, ("key_id", "host", "key", "successor"))
     return [rotation for rotation in rotations if rotation["key_id"] in key_ids or rotation["host"] == host]
 
 
-def is_kept_for_reading(key: str, key_id: str) -> bool:
+def is_kept_for_decryption(key: str, key_id: str) -> bool:
     """Return whether a key's location contains its key ID, as for an old key that is kept to decrypt old data."""
     return key_id[:16] in key
 
 
-def warn_of_returned(vault: Vault, host: str, keys: Mapping[str, str]) -> list[str]:
+def warn_of_reappeared_keys(vault: Vault, host: str, keys: Mapping[str, str]) -> list[str]:
     """Return a warning for each key that is in use again after a rotation on this host replaced it.
 
     Args:
@@ -151,8 +158,8 @@ def warn_of_returned(vault: Vault, host: str, keys: Mapping[str, str]) -> list[s
     """
     locations_by_path = {}
     for location, key_id in keys.items():
-        if not is_kept_for_reading(location, key_id):
-            locations_by_path[locate_replacement(key_id, host)] = location
+        if not is_kept_for_decryption(location, key_id):
+            locations_by_path[build_replacement_path(key_id, host)] = location
 
     warnings = []
     for path in sorted(vault.exists(locations_by_path)):
@@ -172,5 +179,7 @@ def find_revoked(vault: Vault, digests: Iterable[str]) -> set[str]:
 
 def add_revocations(vault: Vault, revokers: Mapping[str, str]) -> None:
     """Record certificates as revoked; ``revokers`` has ``issuer`` or ``operator`` by certificate digest."""
-    objects = {paths.REVOKED + digest: notes.dump(_REVOKED, by=revoker) for digest, revoker in revokers.items()}
+    objects = {
+        paths.REVOKED + digest: notes.dump(_REVOCATION_FORMAT, by=revoker) for digest, revoker in revokers.items()
+    }
     vault.create(objects)

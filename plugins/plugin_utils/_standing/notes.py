@@ -13,12 +13,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-_PAGE = 1000
+_PAGE_SIZE = 1000
 
 
 def dump(version: str, **members: str) -> bytes:
     """Encode string members as a canonical JSON object, with the format ``version`` and the current time."""
-    return canonical.dumps({"format": version, "created": times.write_time(times.now()), **members})
+    return canonical.dumps({"format": version, "created": times.format_time(times.now()), **members})
 
 
 def load(content: bytes, version: str, members: Iterable[str]) -> dict[str, str] | None:
@@ -32,7 +32,7 @@ def load(content: bytes, version: str, members: Iterable[str]) -> dict[str, str]
 
 def read(vault: Vault, paths: Iterable[str], version: str, members: Iterable[str]) -> Iterator[dict[str, str]]:
     """Yield the vault objects at these paths that are valid JSON of the format ``version`` with these members."""
-    for _path, content in paging.read_each(vault, paths, _PAGE):
+    for _path, content in paging.read_each(vault, paths, _PAGE_SIZE):
         note = load(content, version, members)
         if note:
             yield note

@@ -16,7 +16,7 @@ from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
@@ -31,14 +31,14 @@ def add(vault: Vault, keys: Mapping[str, Sequence[Record]], reason: str) -> None
     Args:
         keys: The valid revisions of the archive records, by key ID.
     """
-    contents = {key_id: partial(_dump, key_id, reason) for key_id in keys}
-    numbered.add(vault, partial(_locate, keys), contents)
+    contents = {key_id: partial(_encode_write_off, key_id, reason) for key_id in keys}
+    numbered.add(vault, partial(_build_path, keys), contents)
 
 
 def read(vault: Vault, keys: Mapping[str, Sequence[Record]]) -> dict[str, str]:
     """Return, by key ID, the operator's reason for each given key that is written off as unrecoverable."""
     try:
-        notes_by_key_id = numbered.read(vault, partial(_locate, keys), keys)
+        notes_by_key_id = numbered.read(vault, partial(_build_path, keys), keys)
     except VaultForbidden:  # the server policies of the first release do not cover write-offs
         return {}
 
@@ -48,16 +48,16 @@ def read(vault: Vault, keys: Mapping[str, Sequence[Record]]) -> dict[str, str]:
             continue
         note = notes.load(contents[-1], _FORMAT, ("key_id", "reason"))
         if note and note["reason"]:
-            reasons[key_id] = show(note["reason"])
+            reasons[key_id] = escape_controls(note["reason"])
     return reasons
 
 
-def _dump(key_id: str, reason: str, _number: int) -> bytes:
+def _encode_write_off(key_id: str, reason: str, _number: int) -> bytes:
     """Encode the vault object that records a key as given up, with the operator's reason."""
     return notes.dump(_FORMAT, key_id=key_id, reason=reason)
 
 
-def _locate(keys: Mapping[str, Sequence[Record]], key_id: str, number: int) -> str:
+def _build_path(keys: Mapping[str, Sequence[Record]], key_id: str, number: int) -> str:
     """Return the vault path of a numbered write-off, which includes the digest of the latest archived copy."""
     revisions = keys[key_id]
     sealed_key = revisions[-1].sealed_key if revisions else "0"

@@ -55,12 +55,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: The actions of the events that ``read_activity`` needs.
 ACTIONS = ("recover", "recover_data", "protect", "retire", "lift_hold", "deposit")
-_SUBJECT = re.compile(r"(?:request|decision) ([0-9a-f]{64})")
-_DEPOSIT = re.compile(r"group (.+): \d+ keys, digest ([0-9a-f]{64})")
-_DRILL_OWNER = "drill-"
-_LETTERS = ("requests/letter/", "requests/mailbox/")
+_SUBJECT_PATTERN = re.compile(r"(?:request|decision) ([0-9a-f]{64})")
+_DEPOSIT_PATTERN = re.compile(r"group (.+): \d+ keys, digest ([0-9a-f]{64})")
+_DRILL_OWNER_PREFIX = "drill-"
+_LETTER_PREFIXES = ("requests/letter/", "requests/mailbox/")
 _SIGNED_PREFIX = b'{"payload":'
-_PAGE = 200
+_PAGE_SIZE = 200
 
 
 @dataclass(frozen=True)
@@ -90,28 +90,28 @@ def _walk_event_contents(vault: Vault, include_all: bool) -> Iterator[bytes]:
     # JSON members are sorted, so an unsigned event begins with its action. Parsing all events would double the time.
     action_prefixes = [f'{{"action":"{action}"'.encode() for action in ACTIONS]
     prefixes = (_SIGNED_PREFIX, *action_prefixes)
-    for _path, content in paging.walk_objects(vault, "events/", _PAGE):
+    for _path, content in paging.walk_objects(vault, "events/", _PAGE_SIZE):
         if include_all or content.startswith(prefixes) or alarms.may_be_alarm(content):
             yield content
 
 
 def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:
     """Return the open recovery requests and decisions, the escrow deposits without a receipt, and the last drill."""
-    now = times.write_time(times.now())
-    completed = _list_completed(events)
+    now = times.format_time(times.now())
+    completed = _find_completion_times(events)
     request_rows: list[RequestRow] = []
     decision_rows: list[DecisionRow] = []
     drills = []
     invalid = []
-    for path, content in paging.read_each(vault, _walk_request_and_decision_paths(vault), _PAGE):
+    for path, content in paging.read_each(vault, _walk_request_and_decision_paths(vault), _PAGE_SIZE):
         prefix, name = path.split("/", 1)
         completion_times = completed.get(name, {})
         try:
             if prefix == "requests":
                 request = request_statement.verify(content, name)
-                if request.key_owner.startswith(_DRILL_OWNER) and name in completed:
+                if request.key_owner.startswith(_DRILL_OWNER_PREFIX) and name in completed:
                     drills.append(_describe_drill(request, max(completion_times.values())))
-                if request.expires > now and not _is_void(vault, content):
+                if request.expires > now and not _is_request_blocked(vault, content):
                     request_rows += _describe_request(vault, survey, name, request, completion_times)
             elif content.startswith(_SIGNED_PREFIX):  # the other objects are pages that list a decision's keys
                 decision = decision_statement.verify(content, name)
@@ -124,7 +124,7 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
         requests=sorted(request_rows, key=lambda row: row["expires"]),
         decisions=sorted(decision_rows, key=lambda row: row["expires"]),
         drill=max(drills, key=lambda row: row["completed"], default=None),
-        unreceipted=_find_unreceipted(survey, events),
+        unreceipted=_find_deposits_without_receipt(survey, events),
         invalid=invalid,
     )
 
@@ -133,26 +133,26 @@ def _walk_request_and_decision_paths(vault: Vault) -> Iterator[str]:
     """Yield the vault paths of recovery requests and decisions, skipping the letters that are stored among them."""
     for prefix in ("requests/", "decisions/"):
         for path in paging.walk_paths(vault, prefix):
-            if not path.startswith(_LETTERS):
+            if not path.startswith(_LETTER_PREFIXES):
                 yield path
 
 
-def _is_void(vault: Vault, envelope: bytes) -> bool:
+def _is_request_blocked(vault: Vault, envelope: bytes) -> bool:
     """Return whether a recovery request's host is out of service or was rebuilt, or a banned key signed the request."""
     try:
-        stored_requests.require_standing(vault, envelope)
+        stored_requests.require_eligible_requester(vault, envelope)
     except (BannedRefused, HostRefused):
         return True
     return False
 
 
-def _list_completed(events: Iterable[Event]) -> dict[str, dict[str, str]]:
+def _find_completion_times(events: Iterable[Event]) -> dict[str, dict[str, str]]:
     """Return when each recovery request or decision was first carried out, by its ID and then by key ID."""
     completed: dict[str, dict[str, str]] = {}
     for event in events:
         if event.action not in ACTIONS or event.outcome != "success":
             continue
-        subject = _SUBJECT.search(event.detail)
+        subject = _SUBJECT_PATTERN.search(event.detail)
         if not subject:
             continue
 
@@ -163,13 +163,13 @@ def _list_completed(events: Iterable[Event]) -> dict[str, dict[str, str]]:
     return completed
 
 
-def _find_unreceipted(survey: Survey, events: Iterable[Event]) -> dict[str, str]:
+def _find_deposits_without_receipt(survey: Survey, events: Iterable[Event]) -> dict[str, str]:
     """Return, by current escrow group, the time of its last deposit if the group has sent no receipt for it."""
     last_deposits = {}
     for event in events:
         if event.action != "deposit":
             continue
-        match = _DEPOSIT.fullmatch(event.detail)
+        match = _DEPOSIT_PATTERN.fullmatch(event.detail)
         if match:
             group, digest = match.groups()
             last_deposits[group] = (digest, event.time)
@@ -190,7 +190,7 @@ def _describe_drill(request: RecoveryRequest, completed: str) -> DrillRow:
     return {"host": request.host, "completed": completed, "seconds": seconds}
 
 
-def _list_remaining(survey: Survey, key_ids: Iterable[str], completed: Collection[str]) -> list[Recoverability]:
+def _list_remaining_keys(survey: Survey, key_ids: Iterable[str], completed: Collection[str]) -> list[Recoverability]:
     """Return the archived keys for which a recovery request or decision has yet to be carried out.
 
     Keys that are destroyed, approved for destruction or written off are omitted.
@@ -200,7 +200,7 @@ def _list_remaining(survey: Survey, key_ids: Iterable[str], completed: Collectio
         if key_id not in survey.keys or key_id in completed:
             continue
         assessed = survey.keys[key_id]
-        if not (assessed.key.is_destroyed or assessed.key.condemned_by or assessed.is_written_off):
+        if not (assessed.key.is_destroyed or assessed.key.destruction_decision_id or assessed.is_written_off):
             remaining.append(assessed)
     return remaining
 
@@ -209,15 +209,15 @@ def _describe_request(
     vault: Vault, survey: Survey, request_id: str, request: RecoveryRequest, completed: Collection[str]
 ) -> Iterator[RequestRow]:
     """Yield the status row of a recovery request, or nothing if none of its keys remains to be recovered."""
-    remaining = _list_remaining(survey, request.key_ids, completed)
+    remaining = _list_remaining_keys(survey, request.key_ids, completed)
     if not remaining:
         return
 
     approvals = _read_approvals(vault, request_id)
-    votes = _Votes(survey.roster)
+    votes = _ApprovalProgress(survey.roster)
     for assessed in remaining:
         key_id = assessed.key.key_id
-        poll = approval_statement.make_poll(request_id, request, key_id, approvals.get(key_id, {}))
+        poll = approval_statement.build_poll(request_id, request, key_id, approvals.get(key_id, {}))
         votes.count([route.revision for route in assessed.routes], poll)
 
     yield {
@@ -225,7 +225,7 @@ def _describe_request(
         "host": request.host,
         "key_owner": request.key_owner,
         "reason": request.reason,
-        "drill": request.key_owner.startswith(_DRILL_OWNER),
+        "drill": request.key_owner.startswith(_DRILL_OWNER_PREFIX),
         "expires": request.expires,
         "key_count": len(remaining),
         **votes.describe(),
@@ -235,7 +235,7 @@ def _describe_request(
 def _read_approvals(vault: Vault, request_id: str) -> dict[str, dict[str, list[bytes]]]:
     """Return the unverified approvals of a recovery request, by key ID and then by agent ID."""
     approvals: dict[str, dict[str, list[bytes]]] = {}
-    for path, content in paging.walk_objects(vault, f"approvals/{request_id}/", _PAGE):
+    for path, content in paging.walk_objects(vault, f"approvals/{request_id}/", _PAGE_SIZE):
         relative_path = path.split("/", 2)[2]
         key_id, _separator, rest = relative_path.partition("/")
         agent_id = rest.partition("/")[0]
@@ -253,15 +253,15 @@ def _describe_decision(
         for target in page:
             hold_counts[target.key_id] = target.holds
 
-    remaining = _list_remaining(survey, hold_counts, completed)
+    remaining = _list_remaining_keys(survey, hold_counts, completed)
     if decision.purpose == "lift_hold":
         remaining = [assessed for assessed in remaining if assessed.key.holds]
     if not remaining:
         return
 
-    present = current_revisions.read_present(vault, [assessed.key.key_id for assessed in remaining])
+    present = current_revisions.read_current(vault, [assessed.key.key_id for assessed in remaining])
     poll = decisions.read_poll(vault, decision_id, decision, present)
-    votes = _Votes(survey.roster)
+    votes = _ApprovalProgress(survey.roster)
     for revisions in present.values():
         for revision in revisions:
             votes.count([revision], poll)  # a decision needs a quorum for every revision
@@ -293,7 +293,7 @@ class _GroupProgress(NamedTuple):
     awaited: list[str]
 
 
-class _Votes:
+class _ApprovalProgress:
     """The agents who have approved one recovery request or decision, and those whose approval is awaited.
 
     This is only for display, and authorizes nothing.

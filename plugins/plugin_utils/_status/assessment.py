@@ -20,13 +20,13 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Frozen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import FrozenKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow.deposits import Deposit
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
 
 # The reasons why a key is not recoverable.
 DESTROYED = "destroyed"
-CONDEMNED = "condemned"  # its destruction was approved and has begun
+APPROVED_FOR_DESTRUCTION = "condemned"  # its destruction was approved and has begun
 FROZEN = "frozen"
 DAMAGED = "damaged"
 NO_QUORUM = "no_quorum"
@@ -50,7 +50,8 @@ class ArchivedKey:
         revisions: The valid revisions, oldest first. There may be none.
         missing: The paths of the revisions' sealed keys and shares that are absent or damaged.
         holds: The reasons of the holds that are in force.
-        condemned_by: The ID of the decision under which the key's destruction has begun, if that is unfinished.
+        destruction_decision_id: The ID of the decision under which the key's destruction has begun, if that is
+            unfinished.
         new_host: The host that has the key now, if the host in its records was renamed.
         write_off: The reason of the key's write-off, which counts only while the key cannot be recovered.
     """
@@ -58,10 +59,10 @@ class ArchivedKey:
     key_id: str
     revisions: tuple[Record, ...]
     missing: frozenset[str] = frozenset()
-    freeze: Frozen | None = None
+    freeze: FrozenKey | None = None
     holds: tuple[str, ...] = ()
     is_destroyed: bool = False
-    condemned_by: str | None = None
+    destruction_decision_id: str | None = None
     new_host: str | None = None
     write_off: str | None = None
 
@@ -81,7 +82,7 @@ class Route:
         proven: The holders who have a current proof.
         former: The names of agents who are no longer in the inventory, and whose shares are in the vault.
         reachable: The former agents who are not reported lost, and so could still hand over their shares.
-        stored: The number of the group's shares in the vault.
+        stored_share_count: The number of the group's shares in the vault.
     """
 
     revision: Record = field(repr=False)
@@ -90,7 +91,7 @@ class Route:
     proven: tuple[Agent, ...]
     former: tuple[str, ...]
     reachable: tuple[str, ...]
-    stored: int
+    stored_share_count: int
 
     @property
     def margin(self) -> int:
@@ -152,13 +153,13 @@ def assess(key: ArchivedKey, roster: Roster, deposits: Sequence[Deposit] = ()) -
     """Evaluate whether the current recovery agents can recover an archived key, and its state in escrow deposits."""
     if key.is_destroyed:
         return Recoverability(key, DESTROYED, (), (), {})
-    if key.condemned_by:
-        return Recoverability(key, CONDEMNED, (), (), {})
+    if key.destruction_decision_id:
+        return Recoverability(key, APPROVED_FOR_DESTRUCTION, (), (), {})
 
     routes = list(_list_routes(key, roster))
     usable = [route for route in routes if key.freeze is None or route.revision.number in key.freeze.lifted_for]
     if len(usable) > 1:
-        usable.sort(key=_rank, reverse=True)
+        usable.sort(key=_rank_route, reverse=True)
 
     # Frozen routes count here, because a freeze does not stop people who have a copy of the vault.
     former_quorum: set[str] = set()
@@ -170,7 +171,7 @@ def assess(key: ArchivedKey, roster: Roster, deposits: Sequence[Deposit] = ()) -
     for deposit in deposits:
         escrow_routes = [route for route in routes if route.group.name == deposit.group]
         if escrow_routes:
-            deposit_states[deposit.group] = _compare_deposit(deposit, escrow_routes, roster)
+            deposit_states[deposit.group] = _evaluate_deposit_state(deposit, escrow_routes, roster)
 
     obstacle = _find_obstacle(key, routes, usable)
     is_written_off = key.write_off is not None and is_beyond_recovery(key, roster)
@@ -182,7 +183,7 @@ def is_beyond_recovery(key: ArchivedKey, roster: Roster) -> bool:
 
     A key that is destroyed or approved for destruction does not count.
     """
-    if key.is_destroyed or key.condemned_by:
+    if key.is_destroyed or key.destruction_decision_id:
         return False
     return not any(route.can_reach_quorum for route in _list_routes(key, roster))
 
@@ -215,10 +216,10 @@ def _list_routes(key: ArchivedKey, roster: Roster) -> Iterator[Route]:
             yield Route(revision, group, tuple(holders.values()), proven, tuple(former), tuple(reachable), stored)
 
 
-def _rank(route: Route) -> tuple[int, ...]:
+def _rank_route(route: Route) -> tuple[int, ...]:
     """Return a sort key that is greatest for the most reliable way to recover a key."""
     has_quorum = route.margin >= 0
-    has_enough_shares = route.stored >= route.group.threshold
+    has_enough_shares = route.stored_share_count >= route.group.threshold
     return (
         has_quorum,
         has_enough_shares,
@@ -233,12 +234,12 @@ def _find_obstacle(key: ArchivedKey, routes: Sequence[Route], usable: Sequence[R
     """Return why a key is not recoverable, or None. ``usable`` are the ``routes`` that are not frozen, best first."""
     if usable and usable[0].margin >= 0:
         return None
-    if all(route.stored < route.group.threshold for route in routes):
+    if all(route.stored_share_count < route.group.threshold for route in routes):
         return DAMAGED
     return FROZEN if key.freeze else NO_QUORUM
 
 
-def _compare_deposit(deposit: Deposit, routes: Sequence[Route], roster: Roster) -> str:
+def _evaluate_deposit_state(deposit: Deposit, routes: Sequence[Route], roster: Roster) -> str:
     """Return whether a key is current, outdated, unusable or absent in an escrow deposit.
 
     Args:

@@ -16,7 +16,7 @@ from contextlib import contextmanager
 
 
 @contextmanager
-def pause_collector() -> Iterator[None]:
+def pause_garbage_collector() -> Iterator[None]:
     """Disable the garbage collector temporarily. Use this as a context manager or as a decorator."""
     was_enabled = gc.isenabled()
     gc.disable()

@@ -19,8 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessmen
     Route,
 )
 
-_REARCHIVE = "For keys that are still on their hosts, run the playbook archive."
-_WRITE_OFF = "Write off the others: run the playbook agents with keyops_write_off and keyops_reason."
+_REARCHIVE_ADVICE = "For keys that are still on their hosts, run the playbook archive."
+_WRITE_OFF_ADVICE = "Write off the others: run the playbook agents with keyops_write_off and keyops_reason."
 _DEPOSIT_STATES = {
     assessment.UNUSABLE: "that today's escrow agents cannot decrypt",
     assessment.OUTDATED: "changed since",
@@ -32,13 +32,13 @@ class Cause(NamedTuple):
     """The reason why a key is not recoverable, and the next step.
 
     Attributes:
-        leaving: The former agents who can make the key recoverable by handing over their shares.
+        handover_agents: The former agents who can make the key recoverable by handing over their shares.
         is_final: Whether only a backup, or a copy of the key on a host, can help.
     """
 
     text: str
     remedy: str
-    leaving: tuple[str, ...] = ()
+    handover_agents: tuple[str, ...] = ()
     is_final: bool = False
 
 
@@ -47,12 +47,14 @@ def explain_obstacle(assessed: Recoverability, roster: Roster) -> Cause:
     key = assessed.key
     if assessed.obstacle == assessment.DESTROYED:
         return Cause("destroyed by a decision of its agents", "")
-    if assessed.obstacle == assessment.CONDEMNED:
-        remedy = f"Run the playbook decide with keyops_purpose=destroy keyops_decision_id={key.condemned_by}."
+    if assessed.obstacle == assessment.APPROVED_FOR_DESTRUCTION:
+        remedy = (
+            f"Run the playbook decide with keyops_purpose=destroy keyops_decision_id={key.destruction_decision_id}."
+        )
         return Cause("marked as destroyed, but the ciphertext is still in the vault", remedy)
     if assessed.obstacle == assessment.DAMAGED:
         text = "the sealed key or too many shares are missing or damaged" if key.revisions else "no valid record"
-        return Cause(text, f"Restore the vault from a backup. {_REARCHIVE} {_WRITE_OFF}", is_final=True)
+        return Cause(text, f"Restore the vault from a backup. {_REARCHIVE_ADVICE} {_WRITE_OFF_ADVICE}", is_final=True)
 
     if key.freeze and assessment.is_beyond_recovery(key, roster):
         remedy = (
@@ -79,13 +81,13 @@ def _explain_missing_quorum(route: Route, key: ArchivedKey, roster: Roster) -> C
     text = f"group {route.group.name} needs {route.group.threshold} agents and has {len(route.holders)}"
     reasons = "; ".join(f"{reason}: {', '.join(names)}" for reason, names in names_by_reason.items())
     if route.can_reach_quorum:
-        return Cause(f"{text} ({reasons})", f"{explain_handover(route.reachable)} {_REARCHIVE}", route.reachable)
+        return Cause(f"{text} ({reasons})", f"{explain_handover(route.reachable)} {_REARCHIVE_ADVICE}", route.reachable)
 
     remedy = (
         "Have the missing agents restore their keys and prove them. If they cannot, enrol new agents, and replace any "
         "lost ones that the inventory still lists."
     )
-    return Cause(f"{text} ({reasons})", f"{remedy} {_REARCHIVE} {_WRITE_OFF}", is_final=True)
+    return Cause(f"{text} ({reasons})", f"{remedy} {_REARCHIVE_ADVICE} {_WRITE_OFF_ADVICE}", is_final=True)
 
 
 def _explain_absence(group_name: str, recorded: RecordedAgent, key: ArchivedKey, roster: Roster) -> str:
@@ -125,17 +127,17 @@ def explain_deposit(key_counts: Mapping[str, int]) -> str:
     parts = []
     for state, description in _DEPOSIT_STATES.items():
         if key_counts.get(state):
-            parts.append(f"{count_keys(key_counts[state])} {description}")
+            parts.append(f"{format_key_count(key_counts[state])} {description}")
     return ", ".join(parts)
 
 
-def count_keys(number: int) -> str:
+def format_key_count(number: int) -> str:
     """Return a number of keys as text, such as "1 key" or "2 keys"."""
     suffix = "" if number == 1 else "s"
     return f"{number} key{suffix}"
 
 
-def name_key(key: ArchivedKey) -> str:
+def format_key_name(key: ArchivedKey) -> str:
     """Return a key's current host and location for display, or the start of its key ID if it has no valid record."""
     if not key.revisions:
         return key.key_id[:16]

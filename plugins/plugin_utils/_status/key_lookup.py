@@ -11,7 +11,7 @@ import re
 import unicodedata
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
     CertificateRow,
@@ -28,10 +28,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: The minimum number of digits in a key ID prefix. A shorter prefix would match many keys by chance.
-_PREFIX = 6
+_MIN_PREFIX_LENGTH = 6
 #: What may surround pasted hexadecimal digits: openssl's label, separators, and Windows' invisible direction marks.
 _DECORATION = re.compile(r"^[a-z0-9 ]*=|^0x|[\s:\u200e\u200f.-]")
 
@@ -42,7 +42,7 @@ def find_keys(survey: Survey, text: str) -> list[Recoverability]:
     Raises:
         ObjectNotFound: No archived key matches.
     """
-    query = _fold(text)
+    query = _normalize(text)
     digits = _DECORATION.sub("", query)
     matches = []
     all_names: set[str] = set()
@@ -50,18 +50,18 @@ def find_keys(survey: Survey, text: str) -> list[Recoverability]:
         certificates = describe_certificates(assessed.key)
         names = _collect_names(assessed.key, certificates)
         all_names |= names
-        has_name = any(_fold(name) == query for name in names)
-        if has_name or _has_number(assessed.key, certificates, digits):
+        has_name = any(_normalize(name) == query for name in names)
+        if has_name or _matches_digits(assessed.key, certificates, digits):
             matches.append(assessed)
 
     if not matches:
         suggestion = suggest(text, all_names)
         if not suggestion:
-            length = max(len(digits), _PREFIX)
+            length = max(len(digits), _MIN_PREFIX_LENGTH)
             suggestion = suggest(digits, {key_id[:length] for key_id in survey.keys})
         raise ObjectNotFound(
             f"find: no archived key matches {text!r}{suggestion}. Give an owner, host, e-mail address, serial number, "
-            f"thumbprint, or at least {_PREFIX} digits of a key ID. Signing keys are never archived"
+            f"thumbprint, or at least {_MIN_PREFIX_LENGTH} digits of a key ID. Signing keys are never archived"
         )
     return sorted(matches, key=_get_archive_time)
 
@@ -85,15 +85,15 @@ def _collect_names(key: ArchivedKey, certificates: Sequence[CertificateRow]) -> 
     return names
 
 
-def _fold(text: str) -> str:
+def _normalize(text: str) -> str:
     """Normalize text for a comparison that ignores case, Unicode composition and surrounding white space."""
     return unicodedata.normalize("NFC", text).casefold().strip()
 
 
-def _has_number(key: ArchivedKey, certificates: Sequence[CertificateRow], digits: str) -> bool:
+def _matches_digits(key: ArchivedKey, certificates: Sequence[CertificateRow], digits: str) -> bool:
     """Return whether the digits are a key ID prefix, or a certificate's thumbprint or hexadecimal or decimal serial."""
     serials = [int(row["serial"], 16) for row in certificates if row["serial"]]
-    if len(digits) >= _PREFIX and key.key_id.startswith(digits):
+    if len(digits) >= _MIN_PREFIX_LENGTH and key.key_id.startswith(digits):
         return True
     if any(digits in (row["sha1"], row["sha256"]) for row in certificates):
         return True
@@ -134,7 +134,7 @@ def _describe_certificate(der: bytes) -> CertificateRow:
         "subject": subject,
         "serial": f"{certificate.serial_number:x}",
         "email": sorted(set(email)),
-        "expires": times.write_time(read_not_after(der)),
+        "expires": times.format_time(read_not_after(der)),
     }
 
 

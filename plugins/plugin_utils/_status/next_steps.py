@@ -17,12 +17,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     OpenRow,
     Status,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import write_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 #: How long before an agent's certificate expires its renewal is due.
-_RENEWAL = datetime.timedelta(days=30)
+_RENEWAL_PERIOD = datetime.timedelta(days=30)
 
 
 class _Step(NamedTuple):
@@ -43,13 +43,13 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
     if status["stale"]:  # any other advice would rest on data that may be incomplete
         return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
 
-    steps = list(_for_keys(survey))
-    steps += _for_alarms(status)
-    steps += _for_former_quorums(status, survey, waiting)
-    steps += _for_approvals(status)
-    steps += _for_decisions(status)
-    steps += _for_agents(status)
-    steps += _for_deposits(status)
+    steps = list(_recommend_for_keys(survey))
+    steps += _recommend_for_alarms(status)
+    steps += _recommend_for_former_quorums(status, survey, waiting)
+    steps += _recommend_for_requests(status)
+    steps += _recommend_for_decisions(status)
+    steps += _recommend_for_agents(status)
+    steps += _recommend_for_deposits(status)
     if status["counts"]["recoverable"] and not status["drill"] and not any(row["drill"] for row in status["requests"]):
         steps.append(_Step("Test a complete recovery with the real agents.", "drill", ("keyops_host=HOST",)))
 
@@ -57,12 +57,12 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
     for step in dict.fromkeys(steps):  # without duplicates, in order
         command = None
         if step.playbook:
-            command = write_command(inventory, step.playbook, *step.variables)
+            command = format_command(inventory, step.playbook, *step.variables)
         rows.append({"text": step.text, "command": command})
     return rows
 
 
-def _for_keys(survey: Survey) -> Iterator[_Step]:
+def _recommend_for_keys(survey: Survey) -> Iterator[_Step]:
     """Recommend actions for unrecoverable keys, and for shares that still belong to former agents."""
     reachable_agents: set[str] = set()
     lost_agents: set[str] = set()
@@ -74,8 +74,8 @@ def _for_keys(survey: Survey) -> Iterator[_Step]:
             lost_agents.update(set(best.former) - set(best.reachable))
         elif assessed.needs_attention:
             cause = explanations.explain_obstacle(assessed, survey.roster)
-            mentioned_agents.update(cause.leaving)
-            yield _Step(cause.remedy, "agents" if cause.leaving else None)
+            mentioned_agents.update(cause.handover_agents)
+            yield _Step(cause.remedy, "agents" if cause.handover_agents else None)
             if cause.is_final:
                 yield _Step("Archive the keys that are still on their hosts again.", "archive")
                 yield _Step(
@@ -92,7 +92,7 @@ def _for_keys(survey: Survey) -> Iterator[_Step]:
         yield _Step(f"Have the other agents restore the shares of {names} for the successors.", "agents")
 
 
-def _for_alarms(status: Status) -> Iterator[_Step]:
+def _recommend_for_alarms(status: Status) -> Iterator[_Step]:
     """Recommend an investigation if there is evidence that an archived key signs."""
     if status["alarms"]:
         yield _Step(
@@ -101,7 +101,7 @@ def _for_alarms(status: Status) -> Iterator[_Step]:
         )
 
 
-def _for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:
+def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:
     """Recommend retiring former agents who still form a quorum, with a command only if that is possible now."""
     for row in status["retirements"]:
         if row["not_before"]:
@@ -120,7 +120,7 @@ def _for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]
             yield _Step("Retire the former agents.", "agents")
 
 
-def _for_approvals(status: Status) -> Iterator[_Step]:
+def _recommend_for_requests(status: Status) -> Iterator[_Step]:
     """Recommend the next action for each open recovery request that can still be completed."""
     for row in status["requests"]:
         if not row["possible"]:
@@ -129,7 +129,7 @@ def _for_approvals(status: Status) -> Iterator[_Step]:
         request_variable = f"keyops_request_id={row['id']}"
         host_variable = f"keyops_host={row['host']}"
         if row["needed"]:
-            yield _Step(_ask(row, "request"), "agents")
+            yield _Step(_format_review_instruction(row, "request"), "agents")
         elif row["drill"]:
             yield _Step("Complete the drill.", "drill", (host_variable,))
         else:
@@ -137,14 +137,14 @@ def _for_approvals(status: Status) -> Iterator[_Step]:
             yield _Step(text, "recover", (host_variable, request_variable))
 
 
-def _for_decisions(status: Status) -> Iterator[_Step]:
+def _recommend_for_decisions(status: Status) -> Iterator[_Step]:
     """Recommend the next action for each open quorum decision that can still be carried out."""
     for row in status["decisions"]:
         if not row["possible"]:
             continue
 
         if row["needed"]:
-            yield _Step(_ask(row, "decision"), "agents")
+            yield _Step(_format_review_instruction(row, "decision"), "agents")
         elif row["purpose"] == "retire":
             yield _Step("Retire the former agents.", "agents")
         else:
@@ -152,7 +152,7 @@ def _for_decisions(status: Status) -> Iterator[_Step]:
             yield _Step(f"Carry out decision {row['id'][:8]}.", "decide", variables)
 
 
-def _ask(row: OpenRow, kind: str) -> str:
+def _format_review_instruction(row: OpenRow, kind: str) -> str:
     """Return the instruction to have the awaited agents review a recovery request or decision.
 
     Agents must get its authentication code from the requester, because any holder of a credential can store a request.
@@ -161,10 +161,10 @@ def _ask(row: OpenRow, kind: str) -> str:
     return f"Have {agents} review {kind} {row['id'][:8]}, with the code that the requester gives them."
 
 
-def _for_agents(status: Status) -> Iterator[_Step]:
+def _recommend_for_agents(status: Status) -> Iterator[_Step]:
     """Recommend replacing lost agents, collecting overdue proofs and replies, and renewing agents' certificates."""
     agents = status["agents"]
-    renewal_limit = times.write_time(times.parse(status["time"]) + _RENEWAL)
+    renewal_limit = times.format_time(times.parse(status["time"]) + _RENEWAL_PERIOD)
 
     lost = [row["name"] for row in agents if row["state"] in ("lost", "failed")]
     if status["counts"]["recoverable"] and lost:
@@ -185,7 +185,7 @@ def _for_agents(status: Status) -> Iterator[_Step]:
         yield _Step("Collect the agents' replies.", "agents")
 
 
-def _for_deposits(status: Status) -> Iterator[_Step]:
+def _recommend_for_deposits(status: Status) -> Iterator[_Step]:
     """Recommend collecting the missing receipts of escrow deposits, and replacing deposits that are not current."""
     for row in status["deposits"]:
         if row["awaiting_receipt"]:

@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultMoved,
     VaultRolledBack,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives, destroyed_archives
@@ -41,11 +41,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessmen
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
-_WAIVER = "set destroy_unarchived: true in its item to lose it permanently"
-_ARCHIVE = "run the playbook archive (or key_archive) with an item for this key, or for its successor, that is present"
+_WAIVER_ADVICE = "set destroy_unarchived: true in its item to lose it permanently"
+_ARCHIVE_ADVICE = (
+    "run the playbook archive (or key_archive) with an item for this key, or for its successor, that is present"
+)
 _ABSENCES = {absences.LOST: "lost", absences.LEFT: "no longer an agent", absences.FAILED: "having failed a proof"}
 #: The maximum number of keys that one error describes.
-_SHOWN = 10
+_MAX_REFUSALS_SHOWN = 10
 
 
 def confirm(
@@ -67,9 +69,9 @@ def confirm(
 
 def join_refusals(refusals: Sequence[KeyopsError]) -> str:
     """Combine the errors for several keys that may not be removed into one message of limited length."""
-    messages = [str(refusal) for refusal in refusals[:_SHOWN]]
-    if len(refusals) > _SHOWN:
-        messages.append(f"{len(refusals) - _SHOWN} more keys are kept")
+    messages = [str(refusal) for refusal in refusals[:_MAX_REFUSALS_SHOWN]]
+    if len(refusals) > _MAX_REFUSALS_SHOWN:
+        messages.append(f"{len(refusals) - _MAX_REFUSALS_SHOWN} more keys are kept")
     return ". ".join(messages)
 
 
@@ -85,31 +87,31 @@ def find_refusals(
     if not removals:
         return {}
     if vault is None or isinstance(vault, EmptyVault):
-        return {removal.key: _refuse_unarchived(removal, has_vault=False) for removal in removals}
+        return {removal.key: _build_unarchived_refusal(removal, has_vault=False) for removal in removals}
 
-    stale = _find_staleness(vault)  # 1
+    stale = _find_stale_vault_error(vault)  # 1
     if stale:
-        return {removal.key: _refuse(type(stale), removal, str(stale), "") for removal in removals}
+        return {removal.key: _build_refusal(type(stale), removal, str(stale), "") for removal in removals}
 
     key_ids = {removal.key_id for removal in removals}
     archives = confirmed_archives.read(vault, key_ids)
     marked = destroyed_archives.find_marked(vault, key_ids)
     destroyed = _find_destroyed(vault, marked) if marked else frozenset()
-    rosters = _Rosters(vault, recovery_groups)
+    rosters = _RosterCache(vault, recovery_groups)
 
     refusals = {}
     for removal in removals:
-        refusal = _check_archive(removal, archives, removal.key_id in destroyed)  # 2
+        refusal = _find_archive_refusal(removal, archives, removal.key_id in destroyed)  # 2
         if not refusal:
-            refusal = _check_agents(removal, archives, rosters)  # 3
+            refusal = _find_quorum_refusal(removal, archives, rosters)  # 3
         if refusal:
             refusals[removal.key] = refusal
     return refusals
 
 
-def _find_staleness(vault: Vault) -> KeyopsError | None:
+def _find_stale_vault_error(vault: Vault) -> KeyopsError | None:
     """Return an error if the vault was migrated or rolled back, or else None."""
-    migration = event_log.find_move(vault)
+    migration = event_log.find_migration(vault)
     if migration:
         return VaultMoved(f"the vault was migrated to {migration.destination}; set keyops_vault to that one")
 
@@ -123,12 +125,12 @@ def _find_destroyed(vault: Vault, marked: frozenset[str]) -> frozenset[str]:
     """Return which of the keys that are marked as destroyed really are destroyed, or are approved for destruction."""
     try:
         destroyed = destroyed_archives.find(vault, marked)
-        return destroyed.union(decisions.find_condemned(vault, marked))
+        return destroyed.union(decisions.find_approved_for_destruction(vault, marked))
     except VaultForbidden:  # an archiver cannot read the approvals that would show whether a destruction mark is valid
         return marked
 
 
-class _Rosters:
+class _RosterCache:
     """A cache of the current recovery agents of each archived key, which reads each distinct set of agents once."""
 
     def __init__(self, vault: Vault, recovery_groups: Sequence[Mapping[str, Any]]) -> None:
@@ -150,30 +152,30 @@ class _Rosters:
         return self._known[cache_key]
 
 
-def _check_archive(removal: Removal, archives: ConfirmedArchives, is_destroyed: bool) -> KeyopsError | None:
+def _find_archive_refusal(removal: Removal, archives: ConfirmedArchives, is_destroyed: bool) -> KeyopsError | None:
     """Return an error if the archive of a key to be removed is destroyed, frozen or incomplete, or else None."""
     if is_destroyed:
         cause = "the vault has no recoverable archive of it: its agents decided to destroy that"
-        return _refuse(NotArchivedRefused, removal, cause, f"To remove this copy too, {_WAIVER}")
+        return _build_refusal(NotArchivedRefused, removal, cause, f"To remove this copy too, {_WAIVER_ADVICE}")
     freeze = archives.frozen.get(removal.key_id)
     if freeze and not freeze.lifted_for:
         remedy = (
             f"Have its agents unfreeze it (playbook agents with keyops_unfreeze={removal.key_id} and keyops_reason), "
-            f"or {_WAIVER}"
+            f"or {_WAIVER_ADVICE}"
         )
-        return _refuse(FrozenRefused, removal, f"it is frozen ({freeze.reason})", remedy)
-    if not archives.include(removal.key_id, removal.sealed_key):
-        return _refuse_unarchived(removal, has_vault=True)
+        return _build_refusal(FrozenRefused, removal, f"it is frozen ({freeze.reason})", remedy)
+    if not archives.is_confirmed(removal.key_id, removal.sealed_key):
+        return _build_unarchived_refusal(removal, has_vault=True)
     return None
 
 
-def _check_agents(removal: Removal, archives: ConfirmedArchives, rosters: _Rosters) -> KeyopsError | None:
+def _find_quorum_refusal(removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache) -> KeyopsError | None:
     """Return an error if the available recovery agents cannot recover a key to be removed, or else None."""
     # Any writer of records can name the current agents in one, so only the archive that the host sealed counts.
     revisions = archives.revisions[removal.key_id, removal.sealed_key]
     key = ArchivedKey(removal.key_id, tuple(revisions))
     roster = rosters.read(key)
-    available = roster.exclude_absent()
+    available = roster.treat_absent_as_lost()
     assessed = assessment.assess(key, available)
     if assessed.is_recoverable:
         return None
@@ -186,27 +188,30 @@ def _check_agents(removal: Removal, archives: ConfirmedArchives, rosters: _Roste
     else:
         cause = f"today's agents cannot recover it: {explanations.explain_obstacle(assessed, available).text}"
         remedy = "Replace"
-    remedy += f" lost agents in the inventory, if it still lists any, and {_ARCHIVE}; or {_WAIVER}"
-    return _refuse(NotArchivedRefused, removal, cause, remedy)
+    remedy += f" lost agents in the inventory, if it still lists any, and {_ARCHIVE_ADVICE}; or {_WAIVER_ADVICE}"
+    return _build_refusal(NotArchivedRefused, removal, cause, remedy)
 
 
-def _refuse_unarchived(removal: Removal, has_vault: bool) -> KeyopsError:
+def _build_unarchived_refusal(removal: Removal, has_vault: bool) -> KeyopsError:
     """Return the error that refuses to remove a key for which no archive can be confirmed."""
     if removal.is_signing_key and removal.sealed_key is None:
-        remedy = f"Keep it until its data is decrypted, then {_WAIVER}"
-        return _refuse(NotArchivedRefused, removal, "a signing key is never archived", remedy)
+        remedy = f"Keep it until its data is decrypted, then {_WAIVER_ADVICE}"
+        return _build_refusal(NotArchivedRefused, removal, "a signing key is never archived", remedy)
     if not has_vault:
-        remedy = f"Set vault: (keyops_vault) and archive it, or {_WAIVER}"
-        return _refuse(NotArchivedRefused, removal, "without a vault, its archive cannot be confirmed", remedy)
+        remedy = f"Set vault: (keyops_vault) and archive it, or {_WAIVER_ADVICE}"
+        return _build_refusal(NotArchivedRefused, removal, "without a vault, its archive cannot be confirmed", remedy)
     why = "the vault has no recoverable archive of it" if removal.sealed_key else "this host has no receipt for it"
-    return _refuse(NotArchivedRefused, removal, f"it is not archived ({why})", f"First {_ARCHIVE}, or {_WAIVER}")
+    return _build_refusal(
+        NotArchivedRefused, removal, f"it is not archived ({why})", f"First {_ARCHIVE_ADVICE}, or {_WAIVER_ADVICE}"
+    )
 
 
-def _refuse(error_class: type[KeyopsError], removal: Removal, cause: str, remedy: str) -> KeyopsError:
+def _build_refusal(error_class: type[KeyopsError], removal: Removal, cause: str, remedy: str) -> KeyopsError:
     """Return the error that refuses to remove a key, with the cause and an optional remedy."""
     message = (
-        f"{show(removal.key)}: the key {removal.key_id[:16]}... is neither removed nor replaced, because this may be "
-        f"its only usable copy. It may have encrypted data ({show(str(removal.reason))}), and {cause}"
+        f"{escape_controls(removal.key)}: the key {removal.key_id[:16]}... is neither removed nor replaced, because "
+        f"this may be its only usable copy. It may have encrypted data ({escape_controls(str(removal.reason))}), and "
+        f"{cause}"
     )
     if remedy:
         message += f". {remedy}"

@@ -10,7 +10,7 @@ import re
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
     AgentRow,
     DecisionRow,
@@ -25,23 +25,26 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     TallyRow,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys, explain_deposit
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import (
+    explain_deposit,
+    format_key_count,
+)
 
 #: A label and its lines.
 Section = tuple[str, list[str]]
 #: The lines by label, before empty lines and None are removed.
 _RawSections = Mapping[str, Sequence[str | None]]
 
-_ROWS = 4
-_AGENTS = 12
-_STEPS = 6
-_KEYS = 20
-_EVENTS = 20
-_LABEL = 17
-_WIDTH = 100
-_COMMAND = "  ansible-playbook "
+_MAX_ROWS = 4
+_MAX_AGENTS = 12
+_MAX_STEPS = 6
+_MAX_KEYS = 20
+_MAX_EVENTS = 20
+_LABEL_WIDTH = 17
+_TEXT_WIDTH = 100
+_COMMAND_PREFIX = "  ansible-playbook "
 _LONG_ID = re.compile(r"\b([0-9a-f]{8})[0-9a-f]{56}\b")
-_PROOFS = {"proven": "proof {}", "unproven": "proof {} is too old", "failed": "proof FAILED {}", "lost": "LOST"}
+_PROOF_TEXTS = {"proven": "proof {}", "unproven": "proof {} is too old", "failed": "proof FAILED {}", "lost": "LOST"}
 _AGENT_STATE_ORDER = ("lost", "failed", "unproven", "proven")
 
 
@@ -53,25 +56,26 @@ def list_sections(status: Status) -> list[Section]:
     sections: _RawSections = {
         "Vault": [status["vault"], status["stale"]],
         "Archived keys": [_format_key_counts(status["counts"])],
-        "NOT RECOVERABLE": _write_tally(status["not_recoverable"], "{keys}: {text}: {examples}"),
-        "ALARMS": _write_tally(status.get("alarms", ()), "evidence of signing for {examples}: {text}"),
-        "Written off": _write_tally(status.get("written_off", ()), "{keys}: {text}: {examples}"),
-        "At risk": _write_tally(status["at_risk"], "{keys}: {text}"),
-        "Without a host": _write_tally(status["without_host"], "{keys}: {examples}"),
-        "Former agents": _write_tally(status["former_agents"], "{text} still form a quorum for {keys}"),
-        "Old revisions": _cut([_write_retirement(row) for row in status.get("retirements", ())]),
-        "Agents": _cut([_write_agent(row, status["time"]) for row in agents], _AGENTS),
-        "Requests": _cut([_write_open(row, f"for {row['host']}") for row in status["requests"]]) or ["none open"],
-        "Decisions": _cut([_write_decision(row) for row in status["decisions"]]) or ["none open"],
-        "Letters": _cut([mailbox.write_line(row) for row in letters], _AGENTS),
-        "Holds": _write_tally(status["holds"], "{keys}: {text}") or ["none"],
-        "Freezes": _write_tally(status["freezes"], "{keys}: {text}") or ["none"],
-        "Deposits": _cut([_write_deposit(row) for row in status["deposits"]]) or ["none"],
-        "Last drill": [_write_drill(drill) if drill else "never"],
-        "Problems": _cut(status["problems"]),
+        "NOT RECOVERABLE": _format_tally(status["not_recoverable"], "{keys}: {text}: {examples}"),
+        "ALARMS": _format_tally(status.get("alarms", ()), "evidence of signing for {examples}: {text}"),
+        "Written off": _format_tally(status.get("written_off", ()), "{keys}: {text}: {examples}"),
+        "At risk": _format_tally(status["at_risk"], "{keys}: {text}"),
+        "Without a host": _format_tally(status["without_host"], "{keys}: {examples}"),
+        "Former agents": _format_tally(status["former_agents"], "{text} still form a quorum for {keys}"),
+        "Old revisions": _truncate([_format_retirement(row) for row in status.get("retirements", ())]),
+        "Agents": _truncate([_format_agent(row, status["time"]) for row in agents], _MAX_AGENTS),
+        "Requests": _truncate([_format_approval_progress(row, f"for {row['host']}") for row in status["requests"]])
+        or ["none open"],
+        "Decisions": _truncate([_format_decision(row) for row in status["decisions"]]) or ["none open"],
+        "Letters": _truncate([mailbox.format_status_line(row) for row in letters], _MAX_AGENTS),
+        "Holds": _format_tally(status["holds"], "{keys}: {text}") or ["none"],
+        "Freezes": _format_tally(status["freezes"], "{keys}: {text}") or ["none"],
+        "Deposits": _truncate([_format_deposit(row) for row in status["deposits"]]) or ["none"],
+        "Last drill": [_format_drill(drill) if drill else "never"],
+        "Problems": _truncate(status["problems"]),
         "Next": _format_next_steps(status["next"]),
     }
-    return _clean(sections)
+    return _clean_sections(sections)
 
 
 def _format_key_counts(counts: KeyCounts) -> str:
@@ -88,26 +92,26 @@ def _format_next_steps(steps: Sequence[NextStepRow]) -> list[str]:
         return ["nothing to do"]
 
     lines = []
-    for step in steps[:_STEPS]:
+    for step in steps[:_MAX_STEPS]:
         lines.append(step["text"])
         if step["command"]:
             lines.append(f"  {step['command']}")
-    return lines + _count_rest(steps, _STEPS)
+    return lines + _format_omitted_count(steps, _MAX_STEPS)
 
 
-def write_summary(status: Status) -> list[str]:
+def format_summary(status: Status) -> list[str]:
     """Return the summary of a vault's status as lines for a terminal."""
     return list(_lay_out(list_sections(status)))
 
 
-def write_keys(rows: Sequence[Row]) -> list[str]:
+def format_keys(rows: Sequence[Row]) -> list[str]:
     """Return the details of the archived keys that a search found, as lines for a terminal."""
     lines: list[str] = []
-    for index, row in enumerate(rows[:_KEYS]):
+    for index, row in enumerate(rows[:_MAX_KEYS]):
         if index > 0:
             lines.append("")
         lines.extend(_lay_out(_describe_key(row)))
-    return lines + _count_rest(rows, _KEYS)
+    return lines + _format_omitted_count(rows, _MAX_KEYS)
 
 
 def _describe_key(row: Row) -> list[Section]:
@@ -149,7 +153,7 @@ def _describe_key(row: Row) -> list[Section]:
         "Certificates": certificates,
         "History": _format_history(row),
     }
-    return _clean(sections)
+    return _clean_sections(sections)
 
 
 def _format_share_holders(row: Row) -> str | None:
@@ -173,14 +177,14 @@ def _format_history(row: Row) -> list[str]:
     for event in row["history"]:
         line = "{time} {action} ({outcome}, {actor}) {detail}".format(**event)
         lines.append(_LONG_ID.sub(r"\1", line))
-    return _count_rest(lines, _EVENTS) + lines[-_EVENTS:]
+    return _format_omitted_count(lines, _MAX_EVENTS) + lines[-_MAX_EVENTS:]
 
 
-def _clean(sections: _RawSections) -> list[Section]:
+def _clean_sections(sections: _RawSections) -> list[Section]:
     """Drop empty lines and sections, and escape control characters so that vault data cannot affect a terminal."""
     cleaned = []
     for label, lines in sections.items():
-        escaped = [show(line) for line in lines if line]
+        escaped = [escape_controls(line) for line in lines if line]
         if escaped:
             cleaned.append((label, escaped))
     return cleaned
@@ -188,58 +192,61 @@ def _clean(sections: _RawSections) -> list[Section]:
 
 def _lay_out(sections: Iterable[Section]) -> Iterator[str]:
     """Yield lines in two columns: each section's label, and its wrapped text. Commands are never wrapped."""
-    wrapper = textwrap.TextWrapper(_WIDTH, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False)
+    wrapper = textwrap.TextWrapper(_TEXT_WIDTH, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False)
     for label, lines in sections:
         parts = []
         for line in lines:
-            if line.startswith(_COMMAND):
+            if line.startswith(_COMMAND_PREFIX):
                 parts.append(line)
             else:
                 parts.extend(wrapper.wrap(line))
 
         left_column = label
         for part in parts:
-            yield f"{left_column:<{_LABEL}}{part}"
+            yield f"{left_column:<{_LABEL_WIDTH}}{part}"
             left_column = ""
 
 
-def _cut(lines: Sequence[str], limit: int = _ROWS) -> list[str]:
+def _truncate(lines: Sequence[str], limit: int = _MAX_ROWS) -> list[str]:
     """Return the first ``limit`` lines, followed by a count of any omitted lines."""
-    return list(lines[:limit]) + _count_rest(lines, limit)
+    return list(lines[:limit]) + _format_omitted_count(lines, limit)
 
 
-def _count_rest(rows: Sized, shown: int) -> list[str]:
+def _format_omitted_count(rows: Sized, shown: int) -> list[str]:
     """Return a line that states how many rows are not shown, or no line if all are shown."""
     if len(rows) <= shown:
         return []
     return [f"({len(rows) - shown} more; keyops_status_file lists all)"]
 
 
-def _write_tally(rows: Sequence[TallyRow], pattern: str) -> list[str]:
+def _format_tally(rows: Sequence[TallyRow], pattern: str) -> list[str]:
     """Format the first rows of key counts with a pattern that may contain {keys}, {text} and {examples}."""
     lines = []
     for row in rows:
         examples = ", ".join(row["examples"])
         if row["key_count"] > len(row["examples"]):
             examples += ", ..."
-        lines.append(pattern.format(keys=count_keys(row["key_count"]), text=row["text"], examples=examples))
-    return _cut(lines)
+        lines.append(pattern.format(keys=format_key_count(row["key_count"]), text=row["text"], examples=examples))
+    return _truncate(lines)
 
 
-def _write_agent(row: AgentRow, now: str) -> str:
+def _format_agent(row: AgentRow, now: str) -> str:
     """Return a line with a recovery agent's groups, last proof, certificate expiry and number of keys."""
     if row["state"] == "unproven" and not row["last_proof"]:
         proof = "no proof yet"
     else:
         proof_time = row["last_proof"] or ""
-        proof = _PROOFS[row["state"]].format(proof_time[:10])
+        proof = _PROOF_TEXTS[row["state"]].format(proof_time[:10])
 
     verb = "expires" if row["expires"] > now else "EXPIRED"
     expiry = f"certificate {verb} {row['expires'][:10]}"
-    return f"{row['name']} ({', '.join(row['groups'])}): {proof}, {expiry}, can approve {count_keys(row['key_count'])}"
+    return (
+        f"{row['name']} ({', '.join(row['groups'])}): {proof}, {expiry}, can approve "
+        f"{format_key_count(row['key_count'])}"
+    )
 
 
-def _write_open(row: OpenRow, subject: str, held: int = 0) -> str:
+def _format_approval_progress(row: OpenRow, subject: str, held: int = 0) -> str:
     """Return a line with the progress of an open recovery request or decision.
 
     Args:
@@ -257,28 +264,28 @@ def _write_open(row: OpenRow, subject: str, held: int = 0) -> str:
     if row["approved"]:
         approved = f"approved by {', '.join(row['approved'])}; "
 
-    keys = count_keys(row["key_count"])
+    keys = format_key_count(row["key_count"])
     if held:
         keys += f", {held} held since"
     return f"{row['id'][:8]} {subject}, {keys} ({row['reason']}): {approved}{state}; expires {row['expires']}"
 
 
-def _write_decision(row: DecisionRow) -> str:
+def _format_decision(row: DecisionRow) -> str:
     """Return a line with the progress of a decision that awaits a quorum or has yet to be carried out."""
-    return _write_open(row, f"to {row['purpose']}", row.get("held", 0))
+    return _format_approval_progress(row, f"to {row['purpose']}", row.get("held", 0))
 
 
-def _write_retirement(row: RetirementRow) -> str:
+def _format_retirement(row: RetirementRow) -> str:
     """Return a line that states when the old record revisions of former agents will be retired."""
     when = f"after {row['not_before']}" if row["not_before"] else "by the playbook agents"
     names = ", ".join(row["former_agents"])
-    line = f"{count_keys(row['key_count'])}: the revision of {names} is to be retired {when}"
+    line = f"{format_key_count(row['key_count'])}: the revision of {names} is to be retired {when}"
     if row["objection"]:
         line += f"; OBJECTION by {row['objection']}"
     return line
 
 
-def _write_deposit(row: DepositRow) -> str:
+def _format_deposit(row: DepositRow) -> str:
     """Return a line that states which deposit an escrow group has, and whether a receipt is outstanding."""
     parts = []
     if row["received"]:
@@ -289,7 +296,7 @@ def _write_deposit(row: DepositRow) -> str:
     return f"{row['group']} {'; '.join(parts)}"
 
 
-def _write_drill(drill: DrillRow) -> str:
+def _format_drill(drill: DrillRow) -> str:
     """Return a line with the date, host and duration of a recovery drill."""
     minutes, seconds = divmod(drill["seconds"], 60)
     if minutes >= 60:

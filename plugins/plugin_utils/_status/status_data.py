@@ -40,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 FORMAT = "keyops-status/1"
 #: The maximum number of keys that are named for each cause.
-_EXAMPLES = 3
+_MAX_EXAMPLES = 3
 
 
 def read_status(
@@ -59,7 +59,7 @@ def read_status(
     archived = [item for item in survey.keys.values() if not item.key.is_destroyed]
     keys_per_agent: Counter[str] = Counter()
     for item in archived:
-        keys_per_agent.update(_list_holders(item))
+        keys_per_agent.update(_collect_holder_ids(item))
 
     unrecoverable = [item for item in archived if item.needs_attention]
     at_risk = [item for item in archived if item.risks]
@@ -70,18 +70,18 @@ def read_status(
 
     status: Status = {
         "format": FORMAT,
-        "time": times.write_time(times.now()),
-        "vault": vault.place,
-        "stale": _explain_stale(vault),
-        "counts": _count(archived, len(survey.keys)),
-        "not_recoverable": _tally(_pair_with_causes(unrecoverable, roster)),
-        "written_off": _tally((str(item.key.write_off), item) for item in archived if item.is_written_off),
-        "alarms": _tally((reason, survey.keys[key_id]) for key_id, reason in alarm_reasons.items()),
-        "at_risk": _tally(_pair_with_causes(at_risk, roster)),
-        "without_host": _tally((item.key.revisions[-1].host, item) for item in hostless),
-        "former_agents": _tally((", ".join(item.former_quorum), item) for item in archived if item.former_quorum),
-        "holds": _tally(_pair_with_hold_reasons(archived)),
-        "freezes": _tally((item.key.freeze.reason, item) for item in archived if item.key.freeze),
+        "time": times.format_time(times.now()),
+        "vault": vault.address,
+        "stale": _explain_stale_vault(vault),
+        "counts": _count_keys_by_state(archived, len(survey.keys)),
+        "not_recoverable": _tally_keys(_pair_with_causes(unrecoverable, roster)),
+        "written_off": _tally_keys((str(item.key.write_off), item) for item in archived if item.is_written_off),
+        "alarms": _tally_keys((reason, survey.keys[key_id]) for key_id, reason in alarm_reasons.items()),
+        "at_risk": _tally_keys(_pair_with_causes(at_risk, roster)),
+        "without_host": _tally_keys((item.key.revisions[-1].host, item) for item in hostless),
+        "former_agents": _tally_keys((", ".join(item.former_quorum), item) for item in archived if item.former_quorum),
+        "holds": _tally_keys(_pair_with_hold_reasons(archived)),
+        "freezes": _tally_keys((item.key.freeze.reason, item) for item in archived if item.key.freeze),
         "agents": [_describe_agent(agent, keys_per_agent[agent.agent_id]) for agent in roster.agents],
         "requests": activity.requests,
         "decisions": activity.decisions,
@@ -89,7 +89,7 @@ def read_status(
         "letters": _describe_letters(vault, waiting),
         "deposits": list(_describe_deposits(survey, activity)),
         "drill": activity.drill,
-        "problems": [*roster.problems, *_describe_invalid(survey, activity)],
+        "problems": [*roster.problems, *_describe_invalid_objects(survey, activity)],
         "next": [],
     }
 
@@ -133,7 +133,7 @@ def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> Reti
         "id": retirement.decision_id,
         "key_count": len(retirement.key_ids),
         "former_agents": retirement.list_former_names(roster),
-        "not_before": times.write_time(end) if end else None,
+        "not_before": times.format_time(end) if end else None,
         "objection": retirement.wait.objection,
     }
 
@@ -142,7 +142,7 @@ def _describe_letters(vault: Vault, waiting: Iterable[RevisionRetirement]) -> li
     """Return a status row for each open letter to an agent. Letters about the ``waiting`` retirements are optional."""
     decision_ids = {retirement.decision_id for retirement in waiting}
     rows: list[LetterRow] = []
-    for sent in mailbox.read_open(vault):
+    for sent in mailbox.read_outstanding(vault):
         is_optional = sent.letter.step.subject_id in decision_ids
         rows.append({**sent.describe(), "optional": is_optional})
     return rows
@@ -155,9 +155,9 @@ def list_causes(assessed: Recoverability, roster: Roster) -> list[str]:
     return [explanations.explain_risk(assessed.routes[0], risk) for risk in assessed.risks]
 
 
-def _explain_stale(vault: Vault) -> str | None:
+def _explain_stale_vault(vault: Vault) -> str | None:
     """Return a warning if the vault was migrated or rolled back, or if a rollback cannot be detected."""
-    migration = event_log.find_move(vault)
+    migration = event_log.find_migration(vault)
     if migration:
         return f"the vault was migrated to {migration.destination}; set keyops_vault to that one"
 
@@ -165,7 +165,7 @@ def _explain_stale(vault: Vault) -> str | None:
     return warnings[0] if warnings else None
 
 
-def _list_holders(assessed: Recoverability) -> set[str]:
+def _collect_holder_ids(assessed: Recoverability) -> set[str]:
     """Return the IDs of the agents who can approve the recovery of an archived key."""
     agent_ids = set()
     for route in assessed.routes:
@@ -174,7 +174,7 @@ def _list_holders(assessed: Recoverability) -> set[str]:
     return agent_ids
 
 
-def _count(archived: Sequence[Recoverability], total: int) -> KeyCounts:
+def _count_keys_by_state(archived: Sequence[Recoverability], total: int) -> KeyCounts:
     """Count the keys in each state. ``total`` includes the destroyed keys, which ``archived`` omits."""
     return {
         "recoverable": sum(item.is_recoverable for item in archived),
@@ -185,7 +185,7 @@ def _count(archived: Sequence[Recoverability], total: int) -> KeyCounts:
     }
 
 
-def _tally(pairs: Iterable[tuple[str, Recoverability]]) -> list[TallyRow]:
+def _tally_keys(pairs: Iterable[tuple[str, Recoverability]]) -> list[TallyRow]:
     """Group keys by their text, and return each text with its number of keys and some examples, most frequent first."""
     rows: dict[str, TallyRow] = {}
     for text, assessed in pairs:
@@ -193,8 +193,8 @@ def _tally(pairs: Iterable[tuple[str, Recoverability]]) -> list[TallyRow]:
             rows[text] = {"text": text, "key_count": 0, "examples": []}
         row = rows[text]
         row["key_count"] += 1
-        if len(row["examples"]) < _EXAMPLES:
-            row["examples"].append(explanations.name_key(assessed.key))
+        if len(row["examples"]) < _MAX_EXAMPLES:
+            row["examples"].append(explanations.format_key_name(assessed.key))
     return sorted(rows.values(), key=lambda row: (-row["key_count"], row["text"]))
 
 
@@ -210,7 +210,7 @@ def _describe_agent(agent: Agent, key_count: int) -> AgentRow:
         "groups": list(agent.groups),
         "state": state,
         "last_proof": agent.proof.created if agent.proof else None,
-        "expires": times.write_time(agent.expires),
+        "expires": times.format_time(agent.expires),
         "key_count": key_count,
     }
 
@@ -228,7 +228,7 @@ def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRo
         }
 
 
-def _describe_invalid(survey: Survey, activity: Activity) -> Iterator[str]:
+def _describe_invalid_objects(survey: Survey, activity: Activity) -> Iterator[str]:
     """Yield one message about the invalid records, recovery requests and decisions in the vault, if there are any."""
     paths = [problem.path for problem in survey.invalid]
     paths += [problem.path for problem in survey.hidden]

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     current_revisions,
     destroyed_archives,
     freezes,
-    places,
+    location_notes,
     records,
     stored_shares,
 )
@@ -29,17 +29,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import ObsoleteArchive
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
-    CONDEMNED,
+    APPROVED_FOR_DESTRUCTION,
     DESTROYED,
     ArchivedKey,
     Recoverability,
     assess,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The number of keys that are read at once.
-_KEYS = 500
+_KEYS_PER_BATCH = 500
 
 
 @dataclass(frozen=True)
@@ -61,7 +61,7 @@ class Survey:
     hidden: Sequence[records.RecordProblem] = ()
 
 
-@pause_collector()
+@pause_garbage_collector()
 def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], hosts: Collection[str] = ()) -> Survey:
     """Assess whether the agents in the option ``recovery_groups`` can recover each key in the vault.
 
@@ -71,7 +71,7 @@ def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], host
     Raises:
         RecoveryGroupError: ``read_roster`` rejects the recovery groups.
     """
-    reader = _Reader(vault)
+    reader = _ArchiveReader(vault)
     keys = list(reader.read_all())
     if hosts and any(key.is_without_host(hosts) for key in keys):
         keys = _resolve_renamed_hosts(vault, keys, hosts)
@@ -85,7 +85,7 @@ def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], host
 
 def _resolve_renamed_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Collection[str]) -> list[ArchivedKey]:
     """Return the keys, with ``new_host`` set where the recorded host is unknown but one of ``hosts`` has the key."""
-    locations_by_host = places.find_everywhere(vault, hosts)
+    locations_by_host = location_notes.find_expected_by_host(vault, hosts)
     host_by_key_id = {}
     for host in sorted(hosts):
         for key_id in locations_by_host.get(host, {}).values():
@@ -106,7 +106,7 @@ def find_obsolete(vault: Vault, survey: Survey) -> list[ObsoleteArchive]:
     for key_id, assessed in survey.keys.items():
         revisions = assessed.key.revisions
         is_archived_again = any(revision.sealed_key != revisions[0].sealed_key for revision in revisions[1:])
-        if is_archived_again and assessed.obstacle not in (DESTROYED, CONDEMNED):
+        if is_archived_again and assessed.obstacle not in (DESTROYED, APPROVED_FOR_DESTRUCTION):
             rearchived[key_id] = revisions
 
     superseded = current_revisions.find_superseded(vault, rearchived)
@@ -117,19 +117,19 @@ def find_obsolete(vault: Vault, survey: Survey) -> list[ObsoleteArchive]:
     return archives
 
 
-class _Reader:
+class _ArchiveReader:
     """One pass over all archive records, which also collects the invalid objects among them."""
 
     def __init__(self, vault: Vault) -> None:
         self._vault = vault
-        self._frozen = self._list_keys("freezes/")
-        self._held = self._list_keys("holds/")
-        self._marked = self._list_keys("destroyed/")
-        self._written_off = self._list_keys(paths.WRITE_OFFS)
+        self._filter_frozen = self._build_key_filter("freezes/")
+        self._filter_held = self._build_key_filter("holds/")
+        self._filter_marked_destroyed = self._build_key_filter("destroyed/")
+        self._filter_written_off = self._build_key_filter(paths.WRITE_OFFS)
         self.invalid: list[records.RecordProblem] = []
         self.hidden: list[records.RecordProblem] = []
 
-    def _list_keys(self, prefix: str) -> Callable[[Collection[str]], Collection[str]]:
+    def _build_key_filter(self, prefix: str) -> Callable[[Collection[str]], Collection[str]]:
         """Return a function that filters key IDs down to the few that have vault objects under a prefix.
 
         One listing saves a look-up for each key. If the credential may not list the prefix, the filter keeps all IDs.
@@ -143,19 +143,21 @@ class _Reader:
     def read_all(self) -> Iterator[ArchivedKey]:
         """Yield the state of every key that has an object, valid or not, among the vault's archive records."""
         listed = records.list_objects(self._vault)
-        while names_by_key_id := dict(islice(listed, _KEYS)):
-            entries = records.walk_listed(self._vault, names_by_key_id)
-            for key in self._describe(entries):
-                self._note_problems(key, entries[key.key_id], names_by_key_id[key.key_id])
+        while names_by_key_id := dict(islice(listed, _KEYS_PER_BATCH)):
+            entries = records.read_listed_revisions(self._vault, names_by_key_id)
+            for key in self._read_key_states(entries):
+                self._collect_problems(key, entries[key.key_id], names_by_key_id[key.key_id])
                 yield key
 
-    def _note_problems(self, key: ArchivedKey, series: Sequence[records.RevisionOrProblem], names: list[str]) -> None:
+    def _collect_problems(
+        self, key: ArchivedKey, series: Sequence[records.RevisionOrProblem], names: list[str]
+    ) -> None:
         """Collect the invalid and unreachable objects of a key that has fewer valid revisions than record objects."""
         if len(key.revisions) < len(names):
             self.invalid += [item for item in series if not isinstance(item, Record)]
-            self.hidden += records.find_problems_of_names(names, len(series))
+            self.hidden += records.find_path_problems(names, len(series))
 
-    def _describe(self, entries: Mapping[str, Sequence[records.RevisionOrProblem]]) -> Iterator[ArchivedKey]:
+    def _read_key_states(self, entries: Mapping[str, Sequence[records.RevisionOrProblem]]) -> Iterator[ArchivedKey]:
         """Yield each key with its valid revisions, missing objects, freeze, holds, destruction state and write-off."""
         revisions = {}
         parts = {}
@@ -163,17 +165,17 @@ class _Reader:
             revisions[key_id] = tuple(item for item in series if isinstance(item, Record))
             key_parts: set[str] = set()
             for revision in revisions[key_id]:
-                key_parts.update(records.parts_of(revision))
+                key_parts.update(records.list_object_paths(revision))
             parts[key_id] = frozenset(key_parts)
 
         all_parts = frozenset().union(*parts.values())
         intact = self._find_intact(all_parts)
-        frozen = freezes.find_frozen(self._vault, self._frozen(entries), entries)
-        held = self._find_held(self._held(entries))
-        marked = self._marked(entries)
+        frozen = freezes.find_frozen(self._vault, self._filter_frozen(entries), entries)
+        held = self._find_held(self._filter_held(entries))
+        marked = self._filter_marked_destroyed(entries)
         destroyed = destroyed_archives.find(self._vault, marked)
-        destruction_decisions = decisions.find_condemned(self._vault, set(marked) - destroyed)
-        write_off_candidates = {key_id: revisions[key_id] for key_id in self._written_off(entries)}
+        destruction_decisions = decisions.find_approved_for_destruction(self._vault, set(marked) - destroyed)
+        write_off_candidates = {key_id: revisions[key_id] for key_id in self._filter_written_off(entries)}
         written_off = write_offs.read(self._vault, write_off_candidates)
 
         for key_id in entries:
@@ -184,7 +186,7 @@ class _Reader:
                 freeze=frozen.get(key_id),
                 holds=tuple(held.get(key_id, ())),
                 is_destroyed=key_id in destroyed,
-                condemned_by=destruction_decisions.get(key_id),
+                destruction_decision_id=destruction_decisions.get(key_id),
                 write_off=written_off.get(key_id),
             )
 
@@ -201,7 +203,7 @@ class _Reader:
         A file does not detect damage by itself, and a server does not let an auditor read ciphertext. A share with a
         post-quantum layer can be verified only by its agent.
         """
-        if not self._vault.place.startswith("sqlite "):
+        if not self._vault.address.startswith("sqlite "):
             return stored_shares.find(self._vault, parts)
         contents = self._vault.read(parts)
         intact = {path for path, content in contents.items() if path.endswith(canonical.hash_bytes(content))}

@@ -14,4 +14,4 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acm
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Create an ACME order for each CSR, and return the challenges to publish."""
-    return acme_steps.place_orders(task.params["acme"], task.params["orders"], task.check_mode)
+    return acme_steps.create_orders(task.params["acme"], task.params["orders"], task.check_mode)

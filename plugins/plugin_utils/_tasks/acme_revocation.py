@@ -11,7 +11,7 @@ offers renewal information and has none for it.
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import acme_revocation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
     Account,
-    encode,
+    encode_base64url,
     open_account,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
@@ -28,10 +28,10 @@ try:
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: RFC 5280 section 5.3.1.
-_REASONS = {"keyCompromise": 1, "cessationOfOperation": 5}
+_REASON_CODES = {"keyCompromise": 1, "cessationOfOperation": 5}
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -40,7 +40,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
         def revoke(certificate: x509.Certificate) -> Outcome:
             account.server.restart_timeout()
-            if not _may_be_own(account, certificate):
+            if not _may_be_issued_by_server(account, certificate):
                 return Outcome("unknown")
             if not account.find():
                 return Outcome("unknown", problem=f"{account.server.url} has no account for acme.account_key")
@@ -51,7 +51,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         return revocation_outcomes.revoke_each(task.params["certificates"], revoke)
 
 
-def _may_be_own(account: Account, certificate: x509.Certificate) -> bool:
+def _may_be_issued_by_server(account: Account, certificate: x509.Certificate) -> bool:
     """Return whether the ACME server may have issued the certificate, by its names and any renewal information."""
     try:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -62,12 +62,12 @@ def _may_be_own(account: Account, certificate: x509.Certificate) -> bool:
 
     if "renewalInfo" not in account.server.directory:
         return True
-    return renewal_information.look_up(account.server, certificate) is not None
+    return renewal_information.fetch(account.server, certificate) is not None
 
 
 def _revoke(account: Account, certificate: x509.Certificate, reason: str) -> Outcome:
     """Send an ACME revocation request for one certificate. Raise IssuerRefused for an unexpected error."""
-    payload = {"certificate": encode(certificate.public_bytes(Encoding.DER)), "reason": _REASONS[reason]}
+    payload = {"certificate": encode_base64url(certificate.public_bytes(Encoding.DER)), "reason": _REASON_CODES[reason]}
     response = account.post(account.server.directory.get("revokeCert"), payload)
     if response.ok or response.error_type == "alreadyRevoked":
         return Outcome("revoked", changed=response.ok)

@@ -22,18 +22,19 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound, list_agents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 #: Errors that show that one of the agent's keys is missing, damaged or replaced.
-_KEY_LOSSES = ("KeyNotFound", "KeyUnreadable", "HalvesDiffer", "FileMissing", "FileError", "AgentUnknown")
+_KEY_LOSS_ERRORS = ("KeyNotFound", "KeyUnreadable", "HalvesDiffer", "FileMissing", "FileError", "AgentUnknown")
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Have a recovery agent decrypt a sample of their shares, and store the signed result in the vault."""
-    warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
+    # Read first, so that an error here cannot fail work that is already done.
+    warnings = task.vault.credential_warnings()
     with task.log.refusals_recorded("prove", []):
         task.require_own_machine("agent_proof")
         result = _prove(task)
@@ -46,18 +47,18 @@ def _prove(task: ControllerTask[protocol.Options]) -> TaskResult:
     size = task.params["sample"]
     if size < 1:
         raise OptionError("sample: must be 1 or more")
-    sample = _draw(task.vault, name, size)
+    sample = _draw_sample(task.vault, name, size)
 
     challenges = {}
     expected_answers = {}
     for agent in sample.agents.values():
-        public_key = identity.make_canonical(identity.public_key_of_certificate(agent.encryption_certificate))
-        challenge, expected_answer = possession.make_challenge(public_key, agent.agent_id)
+        public_key = identity.canonicalize(identity.public_key_of_certificate(agent.encryption_certificate))
+        challenge, expected_answer = possession.generate_challenge(public_key, agent.agent_id)
         challenges[agent.agent_id] = challenge
         expected_answers[agent.agent_id] = expected_answer
 
-    fail_request = protocol.FailRequest(shares=sample.shares, signers=sample.list_signers())
-    sampled_keys = _fetch(task.vault, sample, name)
+    fail_request = protocol.FailRequest(shares=sample.share_count, signers=sample.list_signers())
+    sampled_keys = _read_sampled_shares(task.vault, sample, name)
     request = protocol.ProveRequest(**fail_request, challenges=challenges, keys=sampled_keys)
     try:
         reply = task.call(protocol.PROVE, request)
@@ -86,13 +87,15 @@ def _prove(task: ControllerTask[protocol.Options]) -> TaskResult:
     decrypted = len(reply.results) - len(warnings)
 
     if not task.check_mode:
-        detail = f"{name} ({agent_id[:16]}) opened {decrypted} of {len(reply.results)} shares, and has {sample.shares}"
+        detail = (
+            f"{name} ({agent_id[:16]}) opened {decrypted} of {len(reply.results)} shares, and has {sample.share_count}"
+        )
         task.log.write("prove", "failed" if warnings else "success", detail=detail)
-        _store(task.vault, agent_id, proof["proof"])
+        _store_proof(task.vault, agent_id, proof["proof"])
     result = {
         "changed": True,
         "agent_id": agent_id,
-        "shares": sample.shares,
+        "shares": sample.share_count,
         "opened": decrypted,
         "results": reply.results,
     }
@@ -104,7 +107,7 @@ def _is_key_loss(error: HostFailed) -> bool:
 
     A wrong passphrase or PIN does not count: it may be a typing error, and a second attempt could lock a smart card.
     """
-    return error.result.get("error_class") in _KEY_LOSSES
+    return error.result.get("error_class") in _KEY_LOSS_ERRORS
 
 
 def _record_failure(task: ControllerTask[protocol.Options], request: protocol.FailRequest) -> str:
@@ -114,7 +117,7 @@ def _record_failure(task: ControllerTask[protocol.Options], request: protocol.Fa
     except HostFailed:
         signed = {}  # the signing key is lost too, which the message below reports
     for agent_id, proof in signed.items():
-        _store(task.vault, agent_id, proof)
+        _store_proof(task.vault, agent_id, proof)
 
     if signed:
         outcome = (
@@ -128,14 +131,14 @@ def _record_failure(task: ControllerTask[protocol.Options], request: protocol.Fa
     )
 
 
-def _store(vault: Vault, agent_id: str, proof: str) -> None:
+def _store_proof(vault: Vault, agent_id: str, proof: str) -> None:
     """Append a signed proof statement, given in base64, to the agent's proofs in the vault."""
-    numbered.add(vault, paths.proof, {agent_id: lambda _number: canonical.decode(proof)})
+    numbered.add(vault, paths.proof, {agent_id: lambda _number: canonical.decode_base64(proof)})
 
 
-def _fetch(vault: Vault, sample: _Sample, name: str) -> dict[str, RecordsAndShares]:
+def _read_sampled_shares(vault: Vault, sample: _Sample, name: str) -> dict[str, RecordsAndShares]:
     """Return the sampled records and the agent's encrypted shares of them, by key ID."""
-    revisions_by_key: Sound = {}
+    revisions_by_key: ValidRevisions = {}
     for revision in sample.list_revisions():
         revisions_by_key.setdefault(revision.key_id, []).append(revision)
     return vault_contents.read_for_agent(vault, revisions_by_key, name)
@@ -148,12 +151,12 @@ class _Sample:
     need the agent's post-quantum key and wrapping key.
 
     Attributes:
-        shares: The number of all revisions that list the agent.
+        share_count: The number of all revisions that list the agent.
         agents: The agent's entries in the records, by agent ID and signing certificate.
     """
 
     def __init__(self, size: int) -> None:
-        self.shares = 0
+        self.share_count = 0
         self.agents: dict[tuple[str, bytes], RecordedAgent] = {}
         self._size = size
         self._drawn: list[Record] = []
@@ -161,11 +164,11 @@ class _Sample:
 
     def offer(self, revision: Record, own_entries: list[RecordedAgent]) -> None:
         """Consider a revision for the sample. Reservoir sampling gives all the same chance, with bounded memory."""
-        self.shares += 1
+        self.share_count += 1
         if len(self._drawn) < self._size:
             self._drawn.append(revision)
         else:
-            index = secrets.randbelow(self.shares)
+            index = secrets.randbelow(self.share_count)
             if index < self._size:
                 self._drawn[index] = revision
 
@@ -190,11 +193,11 @@ class _Sample:
         return signers
 
 
-def _draw(vault: Vault, name: str, size: int) -> _Sample:
+def _draw_sample(vault: Vault, name: str, size: int) -> _Sample:
     """Draw a random sample of the revisions in use that list this agent, or raise AgentUnknown if there are none."""
     sample = _Sample(size)
     names: set[str] = set()
-    for _valid, in_use in current_revisions.walk_present(vault):
+    for _valid, in_use in current_revisions.iterate_valid_and_current(vault):
         for revisions in in_use.values():
             for revision in revisions:
                 agents = list(list_agents([revision]))
@@ -203,6 +206,6 @@ def _draw(vault: Vault, name: str, size: int) -> _Sample:
                 if own_entries:
                     sample.offer(revision, own_entries)
 
-    if not sample.shares:
+    if not sample.share_count:
         raise AgentUnknown(f"agent: no record in this vault names an agent {name!r}{suggest(name, names)}")
     return sample

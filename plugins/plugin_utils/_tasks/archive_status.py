@@ -20,13 +20,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, key_lookup, screen, status_data
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
 
-_BEGINNING = f'{{"format": "{status_data.FORMAT}"'.encode()
+_STATUS_FILE_PREFIX = f'{{"format": "{status_data.FORMAT}"'.encode()
 
 
-@pause_collector()
+@pause_garbage_collector()
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Report which archived keys are recoverable and what to do next, or describe the keys that match ``find``.
 
@@ -67,7 +67,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "not_recoverable": sum(assessed.needs_attention for assessed in reported_keys),
         "status": status,
         "results": rows,
-        "lines": screen.write_keys(rows) if rows else screen.write_summary(status),
+        "lines": screen.format_keys(rows) if rows else screen.format_summary(status),
     }
 
 
@@ -100,7 +100,7 @@ def _write(path: str, status: Mapping[str, object], check_mode: bool) -> None:
     """
     try:
         with open(path, "rb") as existing:
-            is_replaceable = existing.read(len(_BEGINNING)) in (b"", _BEGINNING)
+            is_replaceable = existing.read(len(_STATUS_FILE_PREFIX)) in (b"", _STATUS_FILE_PREFIX)
     except FileNotFoundError:
         is_replaceable = True
     except OSError as error:

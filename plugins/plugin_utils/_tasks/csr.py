@@ -38,26 +38,26 @@ def run(
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
         items = task.params["keys"]
-        policy_enforcement.check_requests(task.policy, items, items)  # 1
+        policy_enforcement.check_csrs(task.policy, items, items)  # 1
         if predicted is None:
             predicted = task.call(protocol.WRITE, None, predicting=True)
-        warnings = policy_enforcement.check_requests(task.policy, items, predicted.results)
+        warnings = policy_enforcement.check_csrs(task.policy, items, predicted.results)
 
     only_predicts = task.check_mode and task.vault is None
-    if predicted and (only_predicts or _is_settled(predicted)):
+    if predicted and (only_predicts or _is_prediction_final(predicted)):
         return add_warnings(predicted.raw, warnings)
-    reply = _write_requests(task, confirmed)  # 2
+    reply = _write_csrs(task, confirmed)  # 2
     return add_warnings(reply.raw, warnings)
 
 
-def _is_settled(predicted: HostReply[None, protocol.Row]) -> bool:
+def _is_prediction_final(predicted: HostReply[None, protocol.Row]) -> bool:
     """Return whether a real run would give the same reply as check mode, which only warns where a real run fails."""
     return not (predicted.changed or predicted.warnings)
 
 
-def _write_requests(
+def _write_csrs(
     task: ControllerTask[protocol.Options], confirmed: Mapping[str, str] | None
-) -> HostReply[None, protocol.Row] | HostReply[protocol.AskReply | None, protocol.Row]:
+) -> HostReply[None, protocol.Row] | HostReply[protocol.WriteIfConfirmedReply | None, protocol.Row]:
     """Have the host write the CSRs once the vault has confirmed the archives of their nonsigning keys.
 
     Raises:
@@ -66,15 +66,15 @@ def _write_requests(
     if task.vault is None:
         return task.call(protocol.WRITE, None)
 
-    request = protocol.AskRequest(confirmed=confirmed) if confirmed else None
-    first_reply = task.call(protocol.ASK, request)
+    request = protocol.WriteIfConfirmedRequest(confirmed=confirmed) if confirmed else None
+    first_reply = task.call(protocol.WRITE_IF_CONFIRMED, request)
     unconfirmed = first_reply.relay.get("unconfirmed", []) if first_reply.relay else []
     if not unconfirmed:
         return first_reply
 
     archives = confirmed_archives.read(task.vault, [key["key_id"] for key in unconfirmed])
-    missing = [key for key in unconfirmed if not archives.include(key["key_id"], key["sealed_key"])]
-    messages = [_make_message(key) for key in missing]
+    missing = [key for key in unconfirmed if not archives.is_confirmed(key["key_id"], key["sealed_key"])]
+    messages = [_describe_missing_archive(key) for key in missing]
     if missing and not task.check_mode:
         with task.log.refusals_recorded("provision", [key["key_id"] for key in missing]):
             raise NotArchivedRefused("; ".join(messages))
@@ -85,7 +85,7 @@ def _write_requests(
     return reply
 
 
-def _make_message(key: protocol.UnconfirmedKey) -> str:
+def _describe_missing_archive(key: protocol.UnconfirmedKey) -> str:
     """Return the message for a key that has an archive receipt on the host, but no usable archive in the vault."""
     return (
         f"{key['key']}: this host has a receipt for {key['key_id'][:16]}..., but the vault has no recoverable "

@@ -41,9 +41,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The number of events that are read at once doubles from the first to the second of these values.
-_FIRST_LOOK = 64
-_LONGEST_LOOK = 1024
-_OUTCOME = {"unclosed": bool, "summary": str, "other_signer": str, "keys": list, "failed": int}
+_FIRST_BATCH_SIZE = 64
+_MAX_BATCH_SIZE = 1024
+_REPLY_FIELDS = {"unclosed": bool, "summary": str, "other_signer": str, "keys": list, "failed": int}
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -58,15 +58,15 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise OptionError("keys: is required, unless request_id selects the keys of a recovery request")
     if request_id is None:
         reply = task.call(protocol.DECRYPT_WITH_KEYS, None)
-        return _fail_if_wanted(task, dict(reply.raw))
+        return _apply_on_failure(task, dict(reply.raw))
 
     if task.vault is None or task.params["seal"] is None:
         raise OptionError("request_id: requires vault, and seal with the directory for the decrypted data")
-    result = _decrypt_requested(task, request_id)
-    return _fail_if_wanted(task, result)
+    result = _decrypt_with_recovery_request(task, request_id)
+    return _apply_on_failure(task, result)
 
 
-def _fail_if_wanted(task: ControllerTask[protocol.Options], result: TaskResult) -> TaskResult:
+def _apply_on_failure(task: ControllerTask[protocol.Options], result: TaskResult) -> TaskResult:
     """Return the result, marked as failed if an item was not decrypted and the option ``on_failure`` is ``fail``."""
     rows: list[protocol.Row] = result["results"]
     failed = sum(row["failed"] for row in rows)
@@ -90,7 +90,7 @@ def _describe_first_failure(rows: list[protocol.Row]) -> str:
     return f"{location}: {failure['detail']}"
 
 
-def _decrypt_requested(task: ControllerTask[protocol.Options], request_id: str) -> TaskResult:
+def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], request_id: str) -> TaskResult:
     """Have the host decrypt its data with the keys of a recovery request, log the event, and close the request.
 
     The host receives the archive records, sealed keys and approvals. Its result is returned with added warnings.
@@ -98,20 +98,20 @@ def _decrypt_requested(task: ControllerTask[protocol.Options], request_id: str) 
     request_id = check_id(request_id, "request_id")
     with task.log.refusals_recorded("recover_data", []):
         key_ids = list(stored_requests.read_verified(task.vault, request_id).key_ids)
-    task, unreadable_files = key_recovery.take_approval_files(task, request_id)
+    task, unreadable_files = key_recovery.import_approval_files(task, request_id)
 
-    with task.log.refusals_recorded("recover_data", key_ids), key_recovery.naming_damaged(unreadable_files):
+    with task.log.refusals_recorded("recover_data", key_ids), key_recovery.report_damaged_files(unreadable_files):
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
-        relayed_keys = key_recovery.remove_layers(task, contents.keys)
+        relayed_keys = key_recovery.remove_post_quantum_layers(task, contents.keys)
         reply = task.call(protocol.DECRYPT, KeysRequest(keys=relayed_keys))
-        outcome = _check(task, reply.relay)
+        outcome = _validate_reply(task, reply.relay)
         warnings = _compare_with_log(task.vault, request_id, outcome)
 
         event_keys = []
         if outcome["unclosed"]:
             event_keys = approving_agents.list_event_keys(outcome["keys"], contents)
         validated_rows = outcome["keys"] if event_keys else []
-        warnings += approving_agents.warn_of_former(task.vault, validated_rows, contents)
+        warnings += approving_agents.list_former_quorum_warnings(task.vault, validated_rows, contents)
 
         recovered_ids = {key_id for key_id, _text in event_keys}
         for key_id in key_ids:
@@ -119,7 +119,7 @@ def _decrypt_requested(task: ControllerTask[protocol.Options], request_id: str) 
                 event_keys.append((key_id, "not recovered"))
 
     if outcome["unclosed"] and not task.check_mode:
-        detail = f"{_write_detail(request_id, outcome['summary'])}, {outcome['failed']} failed"
+        detail = f"{_format_event_detail(request_id, outcome['summary'])}, {outcome['failed']} failed"
         task.log.write("recover_data", "success", event_keys, detail)
         # The ephemeral key is removed last. After an earlier kill the request is pending, and the next run gets here.
         task.call(CLOSE, None)
@@ -165,8 +165,8 @@ def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
     The log is searched backwards, and only as far as the event that created the request.
     """
     newest_number = event_log.read_head(vault).number
-    batch_size = _FIRST_LOOK
-    recovery_prefix = _write_detail(request_id, "")
+    batch_size = _FIRST_BATCH_SIZE
+    recovery_prefix = _format_event_detail(request_id, "")
     request_prefix = f"request {request_id}:"
     while newest_number > 0:
         numbers = range(newest_number, max(0, newest_number - batch_size), -1)
@@ -182,16 +182,16 @@ def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
                 return None
 
         newest_number -= batch_size
-        batch_size = min(2 * batch_size, _LONGEST_LOOK)
+        batch_size = min(2 * batch_size, _MAX_BATCH_SIZE)
     return None
 
 
-def _write_detail(request_id: str, summary_digest: str) -> str:
+def _format_event_detail(request_id: str, summary_digest: str) -> str:
     """Format the start of the event log text for a data recovery, which ``_find_summary_in_log`` parses."""
     return f"request {request_id}: summary {summary_digest}"
 
 
-def _check(task: ControllerTask[protocol.Options], outcome: object) -> protocol.DecryptReply:
+def _validate_reply(task: ControllerTask[protocol.Options], outcome: object) -> protocol.DecryptReply:
     """Validate and return the host's reply about a data recovery, because it is written to the shared event log.
 
     Raises:
@@ -199,7 +199,7 @@ def _check(task: ControllerTask[protocol.Options], outcome: object) -> protocol.
     """
     if isinstance(outcome, dict):
         outcome = {"other_signer": "", **outcome}  # the host sends this member only for an already sealed directory
-    canonical.check_fields(outcome, _OUTCOME, "the host's reply")
+    canonical.check_fields(outcome, _REPLY_FIELDS, "the host's reply")
 
     checked = cast(protocol.DecryptReply, outcome)
     if checked["other_signer"]:

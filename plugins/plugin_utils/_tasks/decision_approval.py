@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, RecordMismatch
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import decision_approval as protocol
@@ -35,43 +35,44 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     destroyed_archives,
     records,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import require_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Approve a decision about archived keys as one agent."""
-    vault_warnings = task.vault.remarks()  # read first, so that an error here cannot fail a completed approval
+    # Read first, so that an error here cannot fail a completed approval.
+    vault_warnings = task.vault.credential_warnings()
     decision_id = check_id(task.params["decision_id"], "decision_id")
     with task.log.refusals_recorded("decide", []):
         task.require_own_machine("decision_approval")
         return add_warnings(_approve(task, decision_id), vault_warnings)
 
 
-class About:
+class DecisionSummary:
     """A summary of the keys, owners, holds and agents that a decision affects, for the approving agent to review.
 
     Attributes:
-        agents: For each agent ID that the records have for the approving agent, the key ID of the signing key.
-        names: The names of all agents of these keys.
+        signer_ids: For each agent ID that the records have for the approving agent, the key ID of the signing key.
+        agent_names: The names of all agents of these keys.
     """
 
     def __init__(self, agent_name: str) -> None:
-        self._name = agent_name
-        self.agents: dict[str, str] = {}
-        self.names: set[str] = set()
+        self._agent_name = agent_name
+        self.signer_ids: dict[str, str] = {}
+        self.agent_names: set[str] = set()
         self._owners: Counter[str] = Counter()
         self._holds: Counter[str] = Counter()
-        self._former: Counter[str] = Counter()
+        self._former_agents: Counter[str] = Counter()
 
-    def add(self, vault: Vault, page: Sequence[Target], purpose: str) -> Sound:
+    def add_targets(self, vault: Vault, page: Sequence[Target], purpose: str) -> ValidRevisions:
         """Check some of the decision's target keys against the vault, count them, and return their current revisions.
 
         Raises:
             RecordMismatch: The archive records contradict the decision.
         """
-        valid, current = current_revisions.read_revisions(vault, [target.key_id for target in page])
+        valid, current = current_revisions.read_valid_and_current(vault, [target.key_id for target in page])
         for reasons in decisions.find_held(vault, current).values():
             self._holds.update(set(reasons))
 
@@ -83,27 +84,27 @@ class About:
                 )
 
         if purpose in SHARE_PURPOSES:
-            self._former.update(_count_former(page, valid, current))
+            self._former_agents.update(_count_keys_by_former_agent(page, valid, current))
         if purpose == RETIRE_REVISION:
-            self._former.update(_count_retiring(page, valid))
+            self._former_agents.update(_count_keys_by_retiring_agent(page, valid))
         self._owners.update(target.key_owner for target in page)
 
         for _key_id, agent in _list_agents(current):
-            self.names.add(agent.name)
-            if agent.name == self._name:
-                self.agents[agent.agent_id] = key_id_of_certificate(agent.signing_certificate)
+            self.agent_names.add(agent.name)
+            if agent.name == self._agent_name:
+                self.signer_ids[agent.agent_id] = key_id_of_certificate(agent.signing_certificate)
         return current
 
-    def show(self) -> protocol.DecisionScope:
+    def describe_scope(self) -> protocol.DecisionScope:
         """Return the number of affected keys: in total, and by key owner, legal hold and former agent."""
         holds = sorted(self._holds.items())
-        former = sorted(self._former.items())
+        former = sorted(self._former_agents.items())
         owners = sorted(self._owners.items())
         return {
             "key_count": sum(self._owners.values()),
-            "key_owners": [{"key_owner": show(owner), "key_count": count} for owner, count in owners],
-            "holds": [{"reason": show(reason), "key_count": count} for reason, count in holds],
-            "former_agents": [{"name": show(name), "key_count": count} for name, count in former],
+            "key_owners": [{"key_owner": escape_controls(owner), "key_count": count} for owner, count in owners],
+            "holds": [{"reason": escape_controls(reason), "key_count": count} for reason, count in holds],
+            "former_agents": [{"name": escape_controls(name), "key_count": count} for name, count in former],
         }
 
 
@@ -112,37 +113,39 @@ def _approve(task: ControllerTask[protocol.Options], decision_id: str) -> TaskRe
     envelope = decisions.read_envelope(task.vault, decision_id)
     decision = decisions.read(task.vault, decision_id)
 
-    summary = About(task.params["agent"])
+    summary = DecisionSummary(task.params["agent"])
     covered_keys: list[protocol.CoveredKey] = []
     unverified_ids: set[str] = set()
     for page in decisions.read_targets(task.vault, decision):
-        current = summary.add(task.vault, page, decision.purpose)
+        current = summary.add_targets(task.vault, page, decision.purpose)
         for target in page:
             covered_keys.append(_describe_key(target, current[target.key_id][-1]))
         if decision.purpose in SHARE_PURPOSES:
             _check_layers(task, current, _collect_digests(page), decision.purpose)
         if decision.purpose == RETIRE_REVISION:
             unverified_ids |= _decrypt_new_shares(task, page)
-    require_agent(task.params["agent"], summary.names)
+    require_agent(task.params["agent"], summary.agent_names)
     for agent_id in unverified_ids:
-        summary.agents.pop(agent_id, None)
+        summary.signer_ids.pop(agent_id, None)
 
-    approvals = _read_first_approvals(task.vault, decision_id, summary.agents)
-    relay = protocol.ApproveRequest(envelope=canonical.encode(envelope), agents=summary.agents, approvals=approvals)
+    approvals = _read_first_approvals(task.vault, decision_id, summary.signer_ids)
+    relay = protocol.ApproveRequest(
+        envelope=canonical.encode_base64(envelope), agents=summary.signer_ids, approvals=approvals
+    )
     reply = task.call(protocol.APPROVE, relay)
     if reply.relay["approvals"] and not task.check_mode:
         # The event comes first: an interruption leaves one event too many, never an approval without its event.
         detail = f"decision {decision_id}, {decision.purpose}: agent {task.params['agent']}"
         task.log.write("decide", "success", detail=detail)
         for agent_id, encoded_approval in reply.relay["approvals"].items():
-            decisions.add_approval(task.vault, decision_id, agent_id, canonical.decode(encoded_approval))
+            decisions.add_approval(task.vault, decision_id, agent_id, canonical.decode_base64(encoded_approval))
 
     return {
         "changed": reply.changed,
         "decision_id": decision_id,
         "purpose": decision.purpose,
         "reason": decision.reason,
-        **summary.show(),
+        **summary.describe_scope(),
         "covered_keys": covered_keys,
         "requester": describe_requester(decision.requester_certificate),
     }
@@ -162,7 +165,7 @@ def _read_first_approvals(vault: Vault, decision_id: str, agent_ids: Iterable[st
     approvals = {}
     for path, content in vault.read(approval_paths).items():
         agent_id = path.split("/")[3]
-        approvals[agent_id] = [canonical.encode(content)]
+        approvals[agent_id] = [canonical.encode_base64(content)]
     return approvals
 
 
@@ -170,13 +173,13 @@ def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:
     """Return the ID, owner, host and location of a key that the decision covers, sanitized for display."""
     return {
         "key_id": target.key_id,
-        "key_owner": show(target.key_owner),
-        "host": show(revision.host),
-        "key": show(revision.place),
+        "key_owner": escape_controls(target.key_owner),
+        "host": escape_controls(revision.host),
+        "key": escape_controls(revision.place),
     }
 
 
-def _count_former(page: Iterable[Target], valid: Sound, current: Sound) -> Counter[str]:
+def _count_keys_by_former_agent(page: Iterable[Target], valid: ValidRevisions, current: ValidRevisions) -> Counter[str]:
     """Count the keys of which the decision destroys a former agent's share, by the agent's name.
 
     Raises:
@@ -185,19 +188,19 @@ def _count_former(page: Iterable[Target], valid: Sound, current: Sound) -> Count
     """
     key_counts: Counter[str] = Counter()
     for target in page:
-        names_by_digest = _name_shares(valid[target.key_id])
+        names_by_digest = _map_shares_to_agent_names(valid[target.key_id])
         listed_digests = set(target.sealed_keys)
         if not listed_digests.issubset(names_by_digest):
             raise RecordMismatch(
                 f"key {target.key_id} does not have the shares that the decision lists; ask for a new decision"
             )
-        former_digests = listed_digests.difference(_name_shares(current[target.key_id]))
+        former_digests = listed_digests.difference(_map_shares_to_agent_names(current[target.key_id]))
         former_names = {names_by_digest[digest] for digest in former_digests}
         key_counts.update(former_names)
     return key_counts
 
 
-def _count_retiring(page: Iterable[Target], valid: Sound) -> Counter[str]:
+def _count_keys_by_retiring_agent(page: Iterable[Target], valid: ValidRevisions) -> Counter[str]:
     """Count the keys of which each agent loses a share when the decision retires old revisions, by the agent's name.
 
     Raises:
@@ -206,14 +209,14 @@ def _count_retiring(page: Iterable[Target], valid: Sound) -> Counter[str]:
     key_counts: Counter[str] = Counter()
     for target in page:
         revisions = valid[target.key_id]
-        known_digests = set(_name_shares(revisions))
+        known_digests = set(_map_shares_to_agent_names(revisions))
         known_digests.update(revision.sealed_key for revision in revisions)
         if not known_digests.issuperset(target.sealed_keys):
             raise RecordMismatch(
                 f"key {target.key_id} does not have the revisions that the decision lists; ask for a new decision"
             )
         old_revisions = [revision for revision in revisions if revision.sealed_key in target.sealed_keys]
-        old_names = set(_name_shares(old_revisions).values())
+        old_names = set(_map_shares_to_agent_names(old_revisions).values())
         key_counts.update(old_names)
     return key_counts
 
@@ -229,7 +232,7 @@ def _decrypt_new_shares(task: ControllerTask[protocol.Options], page: Sequence[T
     """
     name = task.params["agent"]
     valid = records.read_valid(task.vault, [target.key_id for target in page])
-    revisions_to_check: Sound = {}
+    revisions_to_check: ValidRevisions = {}
     agent_ids = set()
     for target in page:
         for revision in valid[target.key_id]:
@@ -246,7 +249,7 @@ def _decrypt_new_shares(task: ControllerTask[protocol.Options], page: Sequence[T
     return agent_ids - {reply.relay["agent_id"]}
 
 
-def _name_shares(revisions: Iterable[Record]) -> dict[str, str]:
+def _map_shares_to_agent_names(revisions: Iterable[Record]) -> dict[str, str]:
     """Return the name of each share's agent, by the share's digest."""
     return {agent.share: agent.name for agent in records.list_agents(revisions)}
 
@@ -273,7 +276,7 @@ def _check_layers(
     layered_shares = {}
     for path, content in task.vault.read(key_ids_by_path).items():
         digest = path.rsplit("/", 1)[1]
-        layered_shares[digest] = canonical.encode(content)
+        layered_shares[digest] = canonical.encode_base64(content)
 
     incomplete_keys = set()
     for path, key_id in key_ids_by_path.items():

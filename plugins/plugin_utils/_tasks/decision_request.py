@@ -29,12 +29,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     records,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import NamedShares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import DecisionShares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How many keys' records are read at once.
-_KEYS = 500
+_KEYS_PER_BATCH = 500
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -42,7 +42,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     params = task.params
     purpose = params["purpose"]
     key_ids, warnings = _choose_keys(task)
-    targets = _make_targets(task.vault, key_ids, purpose)
+    targets = _build_targets(task.vault, key_ids, purpose)
     if not any(target.sealed_keys for target in targets):
         raise OptionError(
             "purpose: no share of these keys can be destroyed yet; run the playbook protect first, which adds the "
@@ -52,12 +52,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     try:
         certificate = read_certificate(params["signing_certificate"], "signing_certificate", times.now())
         lifetime = times.parse_duration(params["expires_in"], "expires_in")
-        expires = times.write_time(times.now() + lifetime)
-        decision = decision_statement.make(purpose, targets, params["reason"], expires, certificate)
+        expires = times.format_time(times.now() + lifetime)
+        decision = decision_statement.build(purpose, targets, params["reason"], expires, certificate)
     except FormatError as error:
         raise OptionError(str(error)) from error
     signing_key = read_private_key(params["signing_key"], params["signing_key_passphrase"], "signing_key")
-    decision_id = decision.make_id()
+    decision_id = decision.compute_id()
     envelope = decision.sign(signing_key)
     decision_statement.verify(envelope, decision_id)  # fails unless the certificate belongs to the signing key
 
@@ -78,12 +78,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     }
 
 
-def _make_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[Target]:
+def _build_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[Target]:
     """Return the decision's entry for each key: its owner, the affected sealed keys or shares, and its hold count."""
     targets: list[Target] = []
-    share_finder = NamedShares(vault) if purpose == "protect" else None
-    for start in range(0, len(key_ids), _KEYS):
-        valid, current = current_revisions.read_revisions(vault, key_ids[start : start + _KEYS])
+    share_finder = DecisionShares(vault) if purpose == "protect" else None
+    for start in range(0, len(key_ids), _KEYS_PER_BATCH):
+        valid, current = current_revisions.read_valid_and_current(vault, key_ids[start : start + _KEYS_PER_BATCH])
         holds = decisions.read_holds(vault, current)
         share_digests = share_finder.find(valid, current) if share_finder else {}
 
@@ -107,10 +107,10 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
     listed_ids = task.params["keys"]
     owner = task.params["key_owner"]
     if task.params["purpose"] == "protect" and not listed_ids and not owner:
-        return _list_open(task.vault), []
+        return _list_keys_to_protect(task.vault), []
 
-    key_ids = sorted(key_history.choose_keys(task.vault, listed_ids, owner))
-    reasons = _find_reasons_against(task, key_ids)
+    key_ids = sorted(key_history.read_selected_keys(task.vault, listed_ids, owner))
+    reasons = _find_exclusion_reasons(task, key_ids)
     if not listed_ids:
         for key_id in write_offs.read(task.vault, records.read_valid(task.vault, key_ids)):
             reasons[key_id] = "written off, so no quorum can decide about it"
@@ -125,7 +125,7 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
     return chosen, [f"{len(left_out)} keys are left out: {', '.join(left_out[:20])}"]
 
 
-def _find_reasons_against(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> dict[str, str]:
+def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> dict[str, str]:
     """Return, by key ID, why the decision cannot cover a key: it is destroyed, is held, or has no hold to release."""
     purpose = task.params["purpose"]
     held = decisions.find_held(task.vault, key_ids)
@@ -141,7 +141,7 @@ def _find_reasons_against(task: ControllerTask[protocol.Options], key_ids: Seque
     return reasons
 
 
-def _list_open(vault: Vault) -> list[str]:
+def _list_keys_to_protect(vault: Vault) -> list[str]:
     """Return the IDs of the keys that can be recovered without a post-quantum key, or have shares left to destroy.
 
     The latter are included because one stored statement may contain shares of both kinds of key.
@@ -150,12 +150,12 @@ def _list_open(vault: Vault) -> list[str]:
         ObjectNotFound: No key can be recovered without a post-quantum key.
     """
     coverage = layer_coverage.Coverage(vault)
-    share_finder = NamedShares(vault)
+    share_finder = DecisionShares(vault)
     unprotected: set[str] = set()
     with_obsolete_shares: set[str] = set()
-    for all_valid, current in current_revisions.walk_present(vault):
+    for all_valid, current in current_revisions.iterate_valid_and_current(vault):
         valid = {key_id: all_valid[key_id] for key_id in current}
-        unprotected.update(coverage.find_open(valid))
+        unprotected.update(coverage.find_unprotected_keys(valid))
         for key_id, share_digests in share_finder.find(valid, current).items():
             if share_digests:
                 with_obsolete_shares.add(key_id)

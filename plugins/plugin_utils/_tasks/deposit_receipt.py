@@ -16,13 +16,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import CURRENT, assess
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.deposit_verification import read_depositor
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.deposit_verification import (
+    parse_signer_certificate,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Verify and store an escrow agency's receipt, and list the group's keys that are not current in its deposit."""
-    certificate = read_depositor(task.params["certificate"], "certificate")
+    certificate = parse_signer_certificate(task.params["certificate"], "certificate")
     content = safe_files.read_file(task.params["receipt"], 1024 * 1024)
     receipt = DepositReceipt.verify(content, certificate)
 
@@ -45,11 +47,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "group": receipt.group,
         "deposited": receipt.deposited,
         "key_count": receipt.keys,
-        "results": list_lacking(survey, deposit),
+        "results": list_keys_not_current(survey, deposit),
     }
 
 
-def list_lacking(survey: Survey, deposit: deposits.Deposit) -> list[protocol.Row]:
+def list_keys_not_current(survey: Survey, deposit: deposits.Deposit) -> list[protocol.Row]:
     """Return a result row for each key of the escrow group that is absent, outdated or unusable in this deposit."""
     rows = []
     for key_id, assessed in survey.keys.items():

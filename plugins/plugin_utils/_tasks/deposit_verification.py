@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import de
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Verify the escrow deposit that the option ``vault`` names, and write a signed receipt for it."""
-    certificate = read_depositor(task.params["depositor_certificate"], "depositor_certificate")
+    certificate = parse_signer_certificate(task.params["depositor_certificate"], "depositor_certificate")
     envelope = task.vault.read([paths.MANIFEST]).get(paths.MANIFEST)
     if envelope is None:
         raise ObjectNotFound(
@@ -44,7 +44,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         )
 
     manifest = Manifest.verify(envelope, certificate)  # 1
-    if deposits.digest_of(task.vault) != (manifest.objects, manifest.digest):  # 2
+    if deposits.compute_digest(task.vault) != (manifest.objects, manifest.digest):  # 2
         raise DigestMismatch(
             "vault: the deposit does not match its manifest: something was changed, added or lost in transit. Have "
             "the owner send it again"
@@ -63,7 +63,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     }
 
 
-def read_depositor(pem: str, option: str) -> bytes:
+def parse_signer_certificate(pem: str, option: str) -> bytes:
     """Convert the PEM certificate in an option to DER. It may have expired, because deposits outlive certificates.
 
     Raises:
@@ -82,7 +82,7 @@ def _check_keys(task: ControllerTask[protocol.Options], manifest: Manifest) -> s
         ObjectNotFound: A key could not be recovered from this deposit.
     """
     owners: set[str] = set()
-    for _valid, present in current_revisions.walk_present(task.vault):
+    for _valid, present in current_revisions.iterate_valid_and_current(task.vault):
         for key_id, revisions in present.items():
             group_revisions = []
             for revision in revisions:
@@ -110,13 +110,13 @@ def _write_receipt(task: ControllerTask[protocol.Options], manifest: Manifest) -
 
     existing = safe_files.read_existing(dest, 1024 * 1024)
     if existing:
-        for earlier in DepositReceipt.list_unverified([existing.content]):
+        for earlier in DepositReceipt.iter_unverified([existing.content]):
             if earlier.digest == manifest.digest and earlier.deposited == manifest.created:
                 return False
         raise OptionError(f"receipt: {dest} exists and is not the receipt for this deposit; choose another path")
 
     if not task.check_mode:
-        now = times.write_time(times.now())
+        now = times.format_time(times.now())
         receipt = DepositReceipt(manifest.group, now, manifest.created, manifest.keys, manifest.digest)
         safe_files.replace_all([safe_files.NewFile(dest, receipt.sign(signing_key), mode=0o644)])
     return True

@@ -39,20 +39,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
-    CONDEMNED,
+    APPROVED_FOR_DESTRUCTION,
     DESTROYED,
     ArchivedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import name_key
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_name
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.deposit_receipt import list_lacking
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.deposit_receipt import list_keys_not_current
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
 #: The number of keys that are copied at once.
-_KEYS = 100
+_KEYS_PER_BATCH = 100
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -63,7 +63,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise OptionError("dest: is not an absolute path")
 
     signing_key = read_private_key(task.params["signing_key"], task.params["signing_key_passphrase"], "signing_key")
-    previous = _read_deposit(dest, group)
+    previous = _read_existing_manifest(dest, group)
     head = event_log.read_head(task.vault)
     survey = read_survey(task.vault, task.params["recovery_groups"])
     keys, warnings = _choose_keys(survey, group)
@@ -72,16 +72,16 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     _remove(unfinished)
     try:
         with open_vault({"backend": "sqlite", "path": unfinished}) as deposit:
-            for start in range(0, len(keys), _KEYS):
-                _copy(task.vault, deposit, keys[start : start + _KEYS], group)
-            manifest = _make_manifest(deposit, group, len(keys), head)
+            for start in range(0, len(keys), _KEYS_PER_BATCH):
+                _copy_keys(task.vault, deposit, keys[start : start + _KEYS_PER_BATCH], group)
+            manifest = _build_manifest(deposit, group, len(keys), head)
             is_new = True
             if previous and previous.digest == manifest.digest:
-                is_new = not _has_statements(dest, deposit)
-            _sign(task, deposit, manifest, signing_key)
+                is_new = not _has_all_approvals(dest, deposit)
+            _sign_deposit(task, deposit, manifest, signing_key)
 
         index = {key.key_id: key.revisions[-1].number for key in keys}
-        pages = deposits.write_index(manifest.digest, index)
+        pages = deposits.encode_index(manifest.digest, index)
         changed = is_new or len(task.vault.exists(pages)) < len(pages)
         if changed and not task.check_mode:
             task.vault.create(pages)
@@ -101,17 +101,17 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "objects": manifest.objects,
         "digest": manifest.digest,
         "dest": dest,
-        "results": list_lacking(survey, written),
+        "results": list_keys_not_current(survey, written),
         "warnings": warnings,
     }
 
 
-def _make_manifest(deposit: Vault, group: str, key_count: int, head: Head) -> Manifest:
+def _build_manifest(deposit: Vault, group: str, key_count: int, head: Head) -> Manifest:
     """Build the unsigned manifest of an escrow deposit. ``head`` identifies the last event in the owner's log."""
-    object_count, digest = deposits.digest_of(deposit)
+    object_count, digest = deposits.compute_digest(deposit)
     return Manifest(
         group=group,
-        created=times.write_time(times.now()),
+        created=times.format_time(times.now()),
         keys=key_count,
         objects=object_count,
         digest=digest,
@@ -120,7 +120,9 @@ def _make_manifest(deposit: Vault, group: str, key_count: int, head: Head) -> Ma
     )
 
 
-def _sign(task: ControllerTask[protocol.Options], deposit: Vault, manifest: Manifest, signing_key: object) -> None:
+def _sign_deposit(
+    task: ControllerTask[protocol.Options], deposit: Vault, manifest: Manifest, signing_key: object
+) -> None:
     """Add the signed manifest to an escrow deposit, and write the first event of the deposit's own log."""
     deposit.create({paths.MANIFEST: manifest.sign(signing_key)})
 
@@ -129,7 +131,7 @@ def _sign(task: ControllerTask[protocol.Options], deposit: Vault, manifest: Mani
     event_log.append(deposit, action="deposit", outcome="success", actor=task.actor, host=task.host, detail=detail)
 
 
-def _read_deposit(dest: str, group: str) -> Manifest | None:
+def _read_existing_manifest(dest: str, group: str) -> Manifest | None:
     """Return the unverified manifest of the escrow deposit at ``dest``, or None if the path does not exist.
 
     Raises:
@@ -149,7 +151,7 @@ def _read_deposit(dest: str, group: str) -> Manifest | None:
     return manifest
 
 
-def _has_statements(dest: str, deposit: Vault) -> bool:
+def _has_all_approvals(dest: str, deposit: Vault) -> bool:
     """Return whether the deposit at ``dest`` has all agents' approvals in the new ``deposit``.
 
     The manifest's digest does not cover approvals, including those to unfreeze a key.
@@ -185,11 +187,11 @@ def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[st
     other_keys = []
     for assessed in survey.keys.values():
         key = assessed.key
-        if not key.revisions or assessed.obstacle in (DESTROYED, CONDEMNED):
+        if not key.revisions or assessed.obstacle in (DESTROYED, APPROVED_FOR_DESTRUCTION):
             continue
         if assessed.is_written_off and key.missing:
             continue
-        if _list_revisions(key, group):
+        if _list_group_revisions(key, group):
             keys.append(key)
         else:
             other_keys.append(key)
@@ -200,7 +202,7 @@ def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[st
     if not other_keys:
         return keys, []
 
-    examples = ", ".join(name_key(key) for key in other_keys[:20])
+    examples = ", ".join(format_key_name(key) for key in other_keys[:20])
     warning = (
         f"the group {group!r} cannot decrypt {len(other_keys)} keys, so they are not in the deposit: "
         f"{examples}. Run archive on their hosts with this group in keyops_recovery_groups"
@@ -218,7 +220,7 @@ def _collect_group_names(keys: Sequence[ArchivedKey]) -> set[str]:
     return names
 
 
-def _list_revisions(key: ArchivedKey, group: str) -> list[Record]:
+def _list_group_revisions(key: ArchivedKey, group: str) -> list[Record]:
     """Return the revisions of a key's archive record that include this recovery group."""
     revisions = []
     for revision in key.revisions:
@@ -227,19 +229,19 @@ def _list_revisions(key: ArchivedKey, group: str) -> list[Record]:
     return revisions
 
 
-def _copy(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group: str) -> None:
+def _copy_keys(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group: str) -> None:
     """Copy everything that a recovery group needs to recover these keys from the owner's vault into the deposit.
 
     Raises:
         VaultError: A sealed key or share that the group needs is missing or damaged.
     """
-    group_revisions = {key.key_id: _list_revisions(key, group) for key in keys}
+    group_revisions = {key.key_id: _list_group_revisions(key, group) for key in keys}
     objects = _read_key_material(source, group_revisions, group)
 
     pairs: set[tuple[str, str]] = set()
     for revisions in group_revisions.values():
-        pairs.update(successions.list_pairs(revisions))
-    statements = current_revisions.read_statements(source, pairs)
+        pairs.update(successions.list_statement_keys(revisions))
+    statements = current_revisions.read_succession_statements(source, pairs)
     for pair, envelopes in statements.items():
         for number, envelope in enumerate(envelopes, start=1):
             objects[paths.succession(*pair, number)] = envelope
@@ -266,10 +268,10 @@ def _copy(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group: str
         unfreeze_paths.extend(source.list(f"lifts/{key_id}/"))
     objects.update(source.read(unfreeze_paths))
 
-    intact = {stored_shares.name_plainly(path) for path in objects}
+    intact = {stored_shares.convert_to_plain_path(path) for path in objects}
     for key in keys:
         intact -= key.missing
-    lost = sorted(_list_needed(group_revisions, group, statements) - intact)
+    lost = sorted(_collect_required_paths(group_revisions, group, statements) - intact)
     if lost:
         raise VaultError(
             f"the vault lacks {lost[0]} and {len(lost) - 1} more object(s), so the deposit would be incomplete; run "
@@ -286,14 +288,14 @@ def _read_key_material(source: Vault, group_revisions: Mapping[str, Sequence[Rec
     parts: set[str] = set()
     for revisions in group_revisions.values():
         for revision in revisions:
-            parts.update(records.parts_of(revision, group))
+            parts.update(records.list_object_paths(revision, group))
 
-    object_paths = set(stored_shares.list_names(parts))
+    object_paths = set(stored_shares.include_layered_paths(parts))
     object_paths.update(paths.signing_key(key_id) for key_id in group_revisions)
     return source.read(object_paths)
 
 
-def _list_needed(
+def _collect_required_paths(
     group_revisions: Mapping[str, Sequence[Record]], group: str, statements: successions.Statements
 ) -> set[str]:
     """Return the paths of the sealed keys and shares that a recovery group needs for these revisions.
@@ -305,5 +307,5 @@ def _list_needed(
         superseded = successions.find_superseded(revisions, statements)
         for revision in revisions:
             if revision.number not in superseded:
-                needed.update(records.parts_of(revision, group))
+                needed.update(records.list_object_paths(revision, group))
     return needed

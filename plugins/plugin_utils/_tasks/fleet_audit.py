@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes, places
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     accepted_findings,
     all_findings,
@@ -43,10 +43,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_ki
     PLACE_NOT_AUDITED,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
+    AuditTime,
     Finding,
-    HostSeen,
-    Moment,
-    VaultSeen,
+    ObservedHost,
+    ObservedVault,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import Evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.vault_facts import ACTION
@@ -55,26 +55,26 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import po
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import status_data
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
 
 #: The most findings in the module's result if all are stored in a file. Ansible takes minutes to pass on many.
-_SHOWN = 100
+_MAX_RETURNED_FINDINGS = 100
 
 
-@pause_collector()
+@pause_garbage_collector()
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Audit the fleet's keys and the vault, and store the results in ``outcome_dir`` if that option is set.
 
     Raises:
         FileError: A file from the last audit is damaged, which is detected before any check runs, or the results cannot
             be written.
-        KeyopsError: See ``make_result``.
+        KeyopsError: See ``perform_audit``.
     """
-    acknowledged = read_known_lost(task.params["known_lost_heads"])
+    acknowledged = read_known_lost_heads(task.params["known_lost_heads"])
     directory = task.params["outcome_dir"]
     if directory is None:
-        result = make_result(task)
+        result = perform_audit(task)
         return dict(_mark_limited(task, result))
 
     directory = audit_files.require_absolute(directory, "outcome_dir")
@@ -88,14 +88,14 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     for head in expected_heads:
         params["expected_heads"].append(protocol.LogHead(number=head.number, digest=head.digest))
 
-    result = make_result(replace(task, params=params))
+    result = perform_audit(replace(task, params=params))
     result = _mark_limited(task, result)
     if not task.check_mode:
-        _keep(task, directory, result["audit"], expected_heads)
-    return {**result, "changed": True, "audit": _choose_shown(result["audit"])}
+        _store_outcome(task, directory, result["audit"], expected_heads)
+    return {**result, "changed": True, "audit": _shorten_outcome(result["audit"])}
 
 
-def read_known_lost(digests: Iterable[str]) -> frozenset[str]:
+def read_known_lost_heads(digests: Iterable[str]) -> frozenset[str]:
     """Validate the option ``known_lost_heads``: the digests of logged events whose loss the operator has acknowledged.
 
     Raises:
@@ -109,19 +109,19 @@ def read_known_lost(digests: Iterable[str]) -> frozenset[str]:
         ) from error
 
 
-def _keep(
+def _store_outcome(
     task: ControllerTask[protocol.Options], directory: str, outcome: protocol.Outcome, expected_heads: list[Head]
 ) -> None:
     """Write audit.json, the history entry, and the event log heads with which the next audit detects a rollback."""
     heads = None
     if outcome["vault"] is not None:
         current_head = Head(**outcome["vault"]["head"])
-        lost_heads = event_log.find_lost(task.vault, expected_heads)
-        heads = audit_files.KeptHeads(current_head, tuple(lost_heads))
+        lost_heads = event_log.find_missing_heads(task.vault, expected_heads)
+        heads = audit_files.StoredHeads(current_head, tuple(lost_heads))
 
-    audit_files.make_folder(directory)
-    audit_files.make_folder(f"{directory}/{audit_files.HISTORY}")
-    files = audit_files.make_outcome_files(directory, outcome, heads)
+    audit_files.create_private_directory(directory)
+    audit_files.create_private_directory(f"{directory}/{audit_files.HISTORY}")
+    files = audit_files.build_outcome_files(directory, outcome, heads)
     audit_files.write_files(files)
 
 
@@ -137,13 +137,13 @@ def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Resul
     return {**result, "audit": outcome}
 
 
-def _choose_shown(outcome: protocol.Outcome) -> protocol.Outcome:
+def _shorten_outcome(outcome: protocol.Outcome) -> protocol.Outcome:
     """Shorten the audit's results for Ansible: omit the keys, and keep only the most severe unaccepted findings."""
     unaccepted = (row for row in outcome["findings"] if row["accepted"] is None)
-    return {**outcome, "keys": [], "findings": list(islice(unaccepted, _SHOWN))}
+    return {**outcome, "keys": [], "findings": list(islice(unaccepted, _MAX_RETURNED_FINDINGS))}
 
 
-def make_result(task: ControllerTask[protocol.Options]) -> protocol.Result:
+def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     """Run the audit and return its complete results, without writing report files.
 
     With the option ``respond``, this also writes freezes and alarms to the vault for archived keys that sign.
@@ -155,19 +155,19 @@ def make_result(task: ControllerTask[protocol.Options]) -> protocol.Result:
     """
     params = task.params
     settings = _read_settings(task)
-    acceptances = accepted_findings.read_acceptances(params["accepted"], settings.moment.now.date())
+    acceptances = accepted_findings.read_acceptances(params["accepted"], settings.audit_time.now.date())
     gathered = _read_mapping(params["gathered"], "gathered")
     declared = _read_mapping(params["declared"], "declared")
     hosts = gathered_facts.read_hosts(gathered, declared)
 
     observed_vault = None
     if task.vault:
-        observed_vault = _look(task, hosts)
-    evaluation = all_findings.judge_fleet(hosts, observed_vault, settings)
+        observed_vault = _inspect_vault(task, hosts)
+    evaluation = all_findings.evaluate_fleet(hosts, observed_vault, settings)
 
     responses: list[protocol.ResponseRow] = []
     if observed_vault and params["respond"]:
-        responses, new_head = respond(task, evaluation.signing, observed_vault)
+        responses, new_head = freeze_and_raise_alarms(task, evaluation.signing_evidence, observed_vault)
         if new_head:
             observed_vault = replace(observed_vault, head=(new_head.number, new_head.digest))
 
@@ -178,11 +178,11 @@ def make_result(task: ControllerTask[protocol.Options]) -> protocol.Result:
     outcome["status"] = status
     outcome["notes"] += status_notes
 
-    reached = params["fail_at"] != "never" and audit_outcome.is_reached(outcome, params["fail_at"])
+    reached = params["fail_at"] != "never" and audit_outcome.reaches_severity(outcome, params["fail_at"])
     return {"changed": bool(responses), "audit": outcome, "reached": reached}
 
 
-def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.Wanted:
+def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.AuditSettings:
     """Load the policy, and collect the options that the audit's checks need."""
     params = task.params
     policy = None
@@ -191,9 +191,9 @@ def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.Wante
 
     now = times.now()
     warning_period = times.parse_duration(params["expiring_within"], "expiring_within")
-    return all_findings.Wanted(
+    return all_findings.AuditSettings(
         policy=policy,
-        moment=Moment(now, warning_period),
+        audit_time=AuditTime(now, warning_period),
         recovery_groups=params["recovery_groups"],
         trust_anchors=params["trust_anchors"],
         weak_keys=params["weak_keys"],
@@ -204,8 +204,10 @@ def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.Wante
     )
 
 
-def respond(
-    task: ControllerTask[protocol.Options], evidence_by_key: Mapping[str, Sequence[Evidence]], observed_vault: VaultSeen
+def freeze_and_raise_alarms(
+    task: ControllerTask[protocol.Options],
+    evidence_by_key: Mapping[str, Sequence[Evidence]],
+    observed_vault: ObservedVault,
 ) -> tuple[list[protocol.ResponseRow], Head | None]:
     """Raise alarms for archived keys that sign, and block their recovery with a freeze if the evidence is verified.
 
@@ -234,7 +236,10 @@ def respond(
 
 
 def _read_status(
-    task: ControllerTask[protocol.Options], observed_vault: VaultSeen | None, hosts: frozenset[str], has_responded: bool
+    task: ControllerTask[protocol.Options],
+    observed_vault: ObservedVault | None,
+    hosts: frozenset[str],
+    has_responded: bool,
 ) -> tuple[Status | None, list[str]]:
     """Return the archive's recoverability as the playbook ``status`` reports it, or None and notes on the reason."""
     groups = task.params["recovery_groups"]
@@ -253,7 +258,7 @@ def _read_status(
     return status, []
 
 
-def _look(task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...]) -> VaultSeen:
+def _inspect_vault(task: ControllerTask[protocol.Options], hosts: tuple[ObservedHost, ...]) -> ObservedVault:
     """Read the vault for the audit, check its event log for a rollback, and remember the log's latest event."""
     params = task.params
     try:
@@ -287,13 +292,13 @@ def _look(task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...]) -
         observed_vault = replace(observed_vault, findings=observed_vault.findings + rollback_findings)
     task.log.remember_head(Head(*observed_vault.head))
 
-    expected_keys = _find_belonging(task, hosts, observed_vault)
-    return replace(observed_vault, belongs=expected_keys)
+    expected_keys = _find_expected_keys(task, hosts, observed_vault)
+    return replace(observed_vault, expected_keys=expected_keys)
 
 
-def _find_belonging(
-    task: ControllerTask[protocol.Options], hosts: tuple[HostSeen, ...], observed_vault: VaultSeen
-) -> dict[str, places.Expected]:
+def _find_expected_keys(
+    task: ControllerTask[protocol.Options], hosts: tuple[ObservedHost, ...], observed_vault: ObservedVault
+) -> dict[str, location_notes.KeyIdsByLocation]:
     """Return, by host and key location, the ID of the archived key that should be stored there.
 
     A host's receipts show which keys it archived under a former host name.
@@ -301,14 +306,14 @@ def _find_belonging(
     audited_names = {host.name for host in hosts}
     recorded_names = {revisions[-1].host for revisions in observed_vault.records.values()}
     former_names = recorded_names - audited_names - set(task.hosts)
-    recorded_by_host = places.find_everywhere(task.vault, audited_names | former_names)
+    recorded_by_host = location_notes.find_expected_by_host(task.vault, audited_names | former_names)
 
     former_locations = {}
     for name in sorted(former_names):
         for location, key_id in recorded_by_host.get(name, {}).items():
             former_locations[key_id] = location
 
-    expected_by_host: dict[str, places.Expected] = {}
+    expected_by_host: dict[str, location_notes.KeyIdsByLocation] = {}
     for host in hosts:
         expected = {}
         for receipt in host.receipts:
@@ -329,16 +334,16 @@ def _find_rollback(task: ControllerTask[protocol.Options], acknowledged: Set[str
         acknowledged: The digests of events whose loss the operator has acknowledged.
     """
     try:
-        lost = {head.digest for head in known_heads.find_lost(task.vault)}
+        lost = {head.digest for head in known_heads.find_missing_heads(task.vault)}
     except StateError as error:
-        return [Finding(PLACE_NOT_AUDITED, place="events/", detail=str(error))]
+        return [Finding(PLACE_NOT_AUDITED, location="events/", detail=str(error))]
     if not lost or lost & acknowledged:
         return []
 
     message = known_heads.explain_rollback(task.vault)
     if not message:
         return []
-    return [Finding(LOG_WENT_BACK, place="events/", detail=message, subject=min(lost))]
+    return [Finding(LOG_WENT_BACK, location="events/", detail=message, subject=min(lost))]
 
 
 def _read_mapping(value: object, option: str) -> Mapping[str, Any]:

@@ -16,12 +16,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import au
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_sarif import build_sarif
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_collector
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
 
 _METRICS_MODE = 0o644
 
 
-@pause_collector()
+@pause_garbage_collector()
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Write the HTML report, the SARIF log and the Prometheus metrics for the last stored audit.
 
@@ -43,15 +43,15 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     history = audit_files.read_history(audit_dir)
 
     files = [
-        audit_files.make_text_file(f"{report_dir}/report.html", render_page(outcome, history, params["title"])),
-        audit_files.make_streamed_json_file(f"{report_dir}/audit.sarif", lambda: build_sarif(outcome, iter)),
-        audit_files.make_text_file(metrics_file, render_metrics(outcome), _METRICS_MODE),
+        audit_files.build_text_file(f"{report_dir}/report.html", render_page(outcome, history, params["title"])),
+        audit_files.build_streamed_json_file(f"{report_dir}/audit.sarif", lambda: build_sarif(outcome, iter)),
+        audit_files.build_text_file(metrics_file, render_metrics(outcome), _METRICS_MODE),
     ]
     if os.path.realpath(report_dir) != os.path.realpath(audit_dir):
-        files.append(audit_files.make_streamed_json_file(f"{report_dir}/{audit_files.OUTCOME}", lambda: outcome))
+        files.append(audit_files.build_streamed_json_file(f"{report_dir}/{audit_files.OUTCOME}", lambda: outcome))
 
     changed_files = audit_files.list_differing(files)
     if changed_files and not task.check_mode:
-        audit_files.make_folder(report_dir)
+        audit_files.create_private_directory(report_dir)
         audit_files.write_files(changed_files)
     return {"changed": bool(changed_files), "files": [file.path for file in files]}

@@ -30,16 +30,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 
 #: The signed approvals to unfreeze a key, by agent ID.
-_Lifts = Mapping[str, Sequence[bytes]]
+_UnfreezeApprovals = Mapping[str, Sequence[bytes]]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Approve, as one agent, that a frozen key may be recovered again."""
-    vault_warnings = task.vault.remarks()  # read first, so that an error here cannot fail a completed approval
-    return add_warnings(_lift(task), vault_warnings)
+    # Read first, so that an error here cannot fail a completed approval.
+    vault_warnings = task.vault.credential_warnings()
+    return add_warnings(_approve_unfreezing(task), vault_warnings)
 
 
-def _lift(task: ControllerTask[protocol.Options]) -> TaskResult:
+def _approve_unfreezing(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Have the agent's approval to unfreeze a key signed, store it, and report which revisions are now unfrozen."""
     key_id = check_id(task.params["key_id"], "key_id")
     freeze_id = check_id(task.params["freeze_id"], "freeze_id")
@@ -50,52 +51,52 @@ def _lift(task: ControllerTask[protocol.Options]) -> TaskResult:
             raise ObjectNotFound(
                 f"key {key_id} is not frozen in this vault{suggest_stored(task.vault, 'records/', key_id)}"
             )
-        revisions = records.walk(task.vault, [key_id])[key_id]
+        revisions = records.read_revisions(task.vault, [key_id])[key_id]
         valid = records.list_valid(revisions)
         require_agent(task.params["agent"], {agent.name for agent in records.list_agents(valid)})
 
-        approvals = _read_lifts(task.vault, key_id, freeze_id, valid)
+        approvals = _read_approvals(task.vault, key_id, freeze_id, valid)
         head = event_log.read_head(task.vault)
-        relay: protocol.LiftRequest = {
-            "freezes": [canonical.encode(freeze) for freeze in stored_freezes],
-            "records": [canonical.encode(record.dump(revision)) for revision in valid],
+        relay: protocol.UnfreezeRequest = {
+            "freezes": [canonical.encode_base64(freeze) for freeze in stored_freezes],
+            "records": [canonical.encode_base64(record.dump(revision)) for revision in valid],
             "lifts": _encode_approvals(approvals),
             "head": {"number": head.number, "digest": head.digest},
         }
-        reply = task.call(protocol.LIFT, relay)
+        reply = task.call(protocol.UNFREEZE, relay)
 
     if not task.check_mode and reply.relay["lifts"]:
         # The event comes first: an interruption leaves one event too many, never an approval without its event.
         detail = f"freezes {freeze_id}: {task.params['reason']}"
         task.log.write("lift", "success", [(key_id, f"agent {task.params['agent']}")], detail)
-        _create(task.vault, key_id, freeze_id, reply.relay["lifts"])
-        approvals = _read_lifts(task.vault, key_id, freeze_id, valid)
+        _store_approvals(task.vault, key_id, freeze_id, reply.relay["lifts"])
+        approvals = _read_approvals(task.vault, key_id, freeze_id, valid)
         stored_freezes = freezes.read_contents(task.vault, [key_id])[key_id]  # a freeze may have been added meanwhile
 
-    current_freeze_id = freeze_format.freeze_id(key_id, stored_freezes)
+    current_freeze_id = freeze_format.compute_freeze_id(key_id, stored_freezes)
     superseded = current_revisions.find_superseded(task.vault, {key_id: valid})[key_id]
-    poll = lift_statement.make_poll(key_id, freeze_id, approvals)
+    poll = lift_statement.build_poll(key_id, freeze_id, approvals)
     unfrozen: frozenset[int] = frozenset()
     if current_freeze_id == freeze_id:
-        unfrozen = freezes.find_lifted_revisions(valid, poll, superseded)
+        unfrozen = freezes.find_unfrozen_revisions(valid, poll, superseded)
 
     signers = _list_signers(valid, poll)
-    host_rows: list[protocol.LiftRow] = reply.raw["results"]
+    host_rows: list[protocol.UnfreezeRow] = reply.raw["results"]
     rows: list[protocol.Row] = [{**row, "lifted_for": sorted(unfrozen), "signed_by": signers} for row in host_rows]
     return add_warnings({**reply.raw, "results": rows}, describe_problems([revisions]))
 
 
-def _read_lifts(vault: Vault, key_id: str, freeze_id: str, valid: Sequence[Record]) -> _Lifts:
+def _read_approvals(vault: Vault, key_id: str, freeze_id: str, valid: Sequence[Record]) -> _UnfreezeApprovals:
     """Return the stored, unverified approvals to unfreeze a key, for all agents in these revisions."""
-    agent_ids = freezes.agents_of(valid)
-    return freezes.read_lifts(vault, {key_id: freeze_id}, {key_id: agent_ids})[key_id]
+    agent_ids = freezes.collect_agent_ids(valid)
+    return freezes.read_unfreeze_approvals(vault, {key_id: freeze_id}, {key_id: agent_ids})[key_id]
 
 
-def _encode_approvals(approvals: _Lifts) -> dict[str, list[str]]:
+def _encode_approvals(approvals: _UnfreezeApprovals) -> dict[str, list[str]]:
     """Return each agent's signed approvals in base64."""
     encoded = {}
     for agent_id, envelopes in approvals.items():
-        encoded[agent_id] = [canonical.encode(envelope) for envelope in envelopes]
+        encoded[agent_id] = [canonical.encode_base64(envelope) for envelope in envelopes]
     return encoded
 
 
@@ -111,7 +112,7 @@ def _list_signers(valid: Sequence[Record], poll: Poll) -> list[protocol.GroupSig
     return signers
 
 
-def _create(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[str, str]) -> None:
+def _store_approvals(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[str, str]) -> None:
     """Store the approvals to unfreeze a key, under each of the agent's IDs that this credential may write for.
 
     Raises:
@@ -120,20 +121,20 @@ def _create(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[str, str]
     refusals: list[VaultForbidden] = []
     for agent_id, encoded_approval in signed.items():
         try:
-            _create_lift(vault, key_id, freeze_id, agent_id, canonical.decode(encoded_approval))
+            _store_approval(vault, key_id, freeze_id, agent_id, canonical.decode_base64(encoded_approval))
         except VaultForbidden as error:
             refusals.append(error)
     if len(refusals) == len(signed):
         raise refusals[0]
 
 
-def _create_lift(vault: Vault, key_id: str, freeze_id: str, agent_id: str, envelope: bytes) -> None:
+def _store_approval(vault: Vault, key_id: str, freeze_id: str, agent_id: str, envelope: bytes) -> None:
     """Store one approval to unfreeze a key under the agent's first unused sequence number."""
-    for number in range(1, freezes.MOST_LIFTS + 1):
-        created = vault.create({paths.lift(key_id, freeze_id, agent_id, number): envelope})
+    for number in range(1, freezes.MAX_APPROVALS_PER_AGENT + 1):
+        created = vault.create({paths.unfreeze_approval(key_id, freeze_id, agent_id, number): envelope})
         if created:
             return
     raise ApprovalMismatch(
-        f"the vault already has {freezes.MOST_LIFTS} unfreeze approvals under this agent's name, none of them valid; "
-        "find out who wrote them"
+        f"the vault already has {freezes.MAX_APPROVALS_PER_AGENT} unfreeze approvals under this agent's name, none of "
+        "them valid; find out who wrote them"
     )

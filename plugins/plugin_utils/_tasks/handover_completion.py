@@ -18,7 +18,7 @@ from itertools import chain
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import make_new_group
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import build_new_group
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import handover_completion as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
@@ -33,16 +33,19 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     records,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (
     handovers,
     missing_steps,
     new_revisions,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.agent_change import make_change, read_taken
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group_change import Reshared
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import Change
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import Members
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.agent_change import (
+    build_agent_change,
+    read_takeover,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group_change import Resharing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import MembershipChange
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import RecordedMembers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -68,25 +71,25 @@ def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskRe
         for agent in group.agents:
             successors[agent.agent_id] = agent
 
-    members = Members(task.vault)
+    members = RecordedMembers(task.vault)
     named_ids = members.resolve("agent", name)
     departing_ids = named_ids - successors.keys()  # the successor may have the same name
     takeovers = {}
     for departing_id in departing_ids:
         accepted = []
         for successor in successors.values():
-            takeover = read_taken(task.vault, successor, departing_id)
+            takeover = read_takeover(task.vault, successor, departing_id)
             if takeover:
                 accepted.append(takeover)
         takeovers[departing_id] = accepted
 
     results: list[protocol.Row] = []
-    for valid, in_use in current_revisions.walk_present(task.vault):
+    for valid, in_use in current_revisions.iterate_valid_and_current(task.vault):
         for departing_id, accepted in takeovers.items():
             for takeover in accepted:
-                takeover.add_signers(handovers.colleagues_of(valid, departing_id))
-        change = make_change(name, takeovers, valid, in_use)
-        results += _complete(task, valid, in_use, change, kem_recipients)
+                takeover.add_signers(handovers.list_group_member_ids(valid, departing_id))
+        change = build_agent_change(name, takeovers, valid, in_use)
+        results += _apply_change(task, valid, in_use, change, kem_recipients)
 
     still_listed = named_ids - departing_ids
     if not departing_ids or (not results and still_listed and missing_steps.has_successor(task.vault, still_listed)):
@@ -101,7 +104,7 @@ def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskRe
     def explain_missing(rows: list[protocol.Row]) -> str:
         return missing_steps.explain_agent(task.vault, members.names, name, departing_ids, successors, rows)
 
-    result = _conclude(task, results, has_departing_agent, explain_missing)
+    result = _build_result(task, results, has_departing_agent, explain_missing)
     return add_warnings(result, warnings)
 
 
@@ -112,22 +115,22 @@ def _replace_group(task: ControllerTask[protocol.Options]) -> TaskResult:
     groups = parse_groups(options, task.params["minimum_threshold"], None)
     kem_recipients, warnings = stored_shares.read_recipients(options, groups, None)
     desired = _get_group(groups, name)
-    members = Members(task.vault)
+    members = RecordedMembers(task.vault)
     members.require_group("group", name)
 
-    resharing = Reshared(task.vault, desired)
-    change = Change(
-        is_concerned=resharing.is_concerned,
-        replace=resharing.replace,
+    resharing = Resharing(task.vault, desired)
+    change = MembershipChange(
+        affects=resharing.affects,
+        replace_groups=resharing.replace_groups,
         key_detail=f"group {name}: {desired.threshold} of {len(desired.agents)} agents",
         detail=f"the group {name} has different agents or a different threshold",
     )
     results: list[protocol.Row] = []
-    for valid, in_use in current_revisions.walk_present(task.vault):
+    for valid, in_use in current_revisions.iterate_valid_and_current(task.vault):
         resharing.add_signers(chain.from_iterable(valid.values()))
-        results += _complete(task, valid, in_use, change, kem_recipients)
+        results += _apply_change(task, valid, in_use, change, kem_recipients)
 
-    result = _conclude_group(task, results, make_new_group(desired), members.names)
+    result = _build_resharing_result(task, results, build_new_group(desired), members.names)
     return add_warnings(result, warnings)
 
 
@@ -142,29 +145,33 @@ def _get_group(groups: Sequence[RecoveryGroup], name: str) -> RecoveryGroup:
     )
 
 
-def _conclude_group(
+def _build_resharing_result(
     task: ControllerTask[protocol.Options], results: list[protocol.Row], new_group: NewGroup, names: Mapping[str, str]
 ) -> TaskResult:
     """Return the task's result for a resharing. Check mode does not fail if no agent has started the resharing yet."""
 
     def is_old_group(group: RecordedGroup) -> bool:
-        return successions.is_concerned(group, "", new_group)
+        return successions.is_affected(group, "", new_group)
 
     def explain_missing(rows: list[protocol.Row]) -> str:
         return missing_steps.explain_group(task.vault, names, new_group.name, new_group.agent_id, rows)
 
-    result = _conclude(task, results, is_old_group, explain_missing)
-    if result.get("failed") and task.check_mode and not missing_steps.read_about(task.vault, names, new_group.agent_id):
+    result = _build_result(task, results, is_old_group, explain_missing)
+    if (
+        result.get("failed")
+        and task.check_mode
+        and not missing_steps.read_statements_about(task.vault, names, new_group.agent_id)
+    ):
         # This is the first step of a resharing, in which the administrator only wants to learn the group ID.
         result = {"changed": False, "results": results, "summary": [], "warnings": [result["msg"]]}
     return {**result, "group_id": new_group.agent_id}
 
 
-def _complete(
+def _apply_change(
     task: ControllerTask[protocol.Options],
-    valid: Sound,
-    in_use: Sound,
-    change: Change,
+    valid: ValidRevisions,
+    in_use: ValidRevisions,
+    change: MembershipChange,
     kem_recipients: Mapping[str, KemRecipient],
 ) -> list[protocol.Row]:
     """Apply a change of agents to a batch of keys: log it, store the new shares and revisions, and return the rows."""
@@ -173,11 +180,11 @@ def _complete(
         keys = [(revision.key_id, f"record {revision.number}: {change.key_detail}") for revision in revisions]
         task.log.write("hand_over", "success", keys, change.detail, new_keys=True)
         task.vault.create(stored_shares.add_layers(shares, kem_recipients))
-        _add(task.vault, revisions)
+        _store_revisions(task.vault, revisions)
     return rows
 
 
-def _add(vault: Vault, revisions: Iterable[Record]) -> None:
+def _store_revisions(vault: Vault, revisions: Iterable[Record]) -> None:
     """Store record revisions in batches: the first new revision of each key, then the second, and so on."""
     remaining = list(revisions)
     while remaining:
@@ -187,7 +194,7 @@ def _add(vault: Vault, revisions: Iterable[Record]) -> None:
         records.add_many(vault, list(batch.values()))
 
 
-def _conclude(
+def _build_result(
     task: ControllerTask[protocol.Options],
     rows: list[protocol.Row],
     is_old: Callable[[RecordedGroup], bool],
@@ -217,19 +224,21 @@ def _conclude(
 
     unfinished = {}
     for row in missing:
-        unfinished[row["key_id"]] = _describe(survey, row)
+        unfinished[row["key_id"]] = _describe_recoverability(survey, row)
         archived_again.pop(row["key_id"], None)  # a key can have several revisions, and thus several rows
     remedy = explain(missing) if missing else ""
-    result = key_summary.conclude(rows, "completed", unfinished, remedy, task.check_mode)
+    result = key_summary.build_handover_result(rows, "completed", unfinished, remedy, task.check_mode)
 
     # With several changes at once, a key may be recoverable only after the other ones are completed too.
     unrecoverable = {}
     for row in rows:
         if row["changed"] and not task.check_mode and not survey.keys[row["key_id"]].is_recoverable:
-            unrecoverable[row["key_id"]] = _describe(survey, row)
+            unrecoverable[row["key_id"]] = _describe_recoverability(survey, row)
 
-    summary = result["summary"] + key_summary.list_keys(archived_again) + key_summary.list_keys(written_off)
-    return {**result, "summary": summary, "warnings": key_summary.list_keys(unrecoverable)}
+    summary = (
+        result["summary"] + key_summary.format_key_lines(archived_again) + key_summary.format_key_lines(written_off)
+    )
+    return {**result, "summary": summary, "warnings": key_summary.format_key_lines(unrecoverable)}
 
 
 def _is_archived_again(survey: Survey, row: protocol.Row, is_old: Callable[[RecordedGroup], bool]) -> bool:
@@ -249,7 +258,7 @@ def _is_archived_again(survey: Survey, row: protocol.Row, is_old: Callable[[Reco
     return True
 
 
-def _describe(survey: Survey, row: protocol.Row) -> str:
+def _describe_recoverability(survey: Survey, row: protocol.Row) -> str:
     """Return a line with a key's owner and whether the key is recoverable, with the reason if it is not."""
     status = survey.keys[row["key_id"]]
     if status.is_recoverable:

@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     retiring_keys,
     revocations,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import Search
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
@@ -43,7 +43,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     params = task.params
     host = params["host"]
     check_reason(params["reason"])
-    event_log.require_open(task.vault)
+    event_log.require_not_migrated(task.vault)
     known_heads.require_current(task.vault, [])
     if task.check_mode:
         task = replace(task, vault=PredictedVault(task.vault, {}))
@@ -55,14 +55,14 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     survey = read_survey(task.vault, params["recovery_groups"])
     proven = host_keys.list_proven(task.vault, survey, host)
-    host_keys.require_known(host, task.hosts, bool(proven or state), "host")
+    host_keys.require_known_host(host, task.hosts, bool(proven or state), "host")
     search = _read_search(params, known_state)
     was_searched = params["found"] is not None
     if was_searched and task.host == host and not params["finish"]:
         # The first call of a task compares the vault with the host's receipts.
         task.call(protocol.CHECK_VAULT, None, found=None)
 
-    keys_to_remove = retiring_keys.select(search, proven, params["expendable"])  # 1
+    keys_to_remove = retiring_keys.find_keys_to_remove(search, proven, params["expendable"])  # 1
     keys_to_remove += retiring_keys.list_old_token_keys(task.vault, host, keys_to_remove)
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
     unrecoverable = retiring_keys.list_unrecoverable(survey, proven - present)
@@ -72,11 +72,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         retiring_keys.require_recoverable(task.vault, params["recovery_groups"], keys_to_remove, blocking)
 
     retiring = ending_keys.RetiringHost(host, proven, present, set(task.hosts) - {host})
-    keys = ending_keys.find(task.vault, survey, retiring)
-    revoked = _revoke(task, survey, keys.ending, search)  # 3
-    changed = bool(revoked.new)
+    keys = ending_keys.classify(task.vault, survey, retiring)
+    revoked = _record_revocations(task, survey, keys.ending, search)  # 3
+    changed = bool(revoked.newly_revoked)
     if (params["record"] or params["finish"]) and state != host_states.RETIRED:  # 4
-        _note(task, host_states.RETIRED)
+        _record_host_state(task, host_states.RETIRED)
         changed = True
     if params["finish"]:  # 5
         changed |= _remove_state(task)
@@ -88,24 +88,24 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         ("Would be removed" if task.check_mode else "Removed", removed_paths),
         ("Other keys, which stay on the host", remaining_paths),
         *revoked.list_sections(task.check_mode),
-        ("Not revoked", _list_outliving(task.vault, survey, keys.outliving)),
+        ("Not revoked", _list_certificates_left_valid(task.vault, survey, keys.outliving)),
         ("NOT recoverable", unrecoverable),
         ("Not searched", search.omissions),
-        ("WARNING", host_keys.warn_of_unknown(task.vault, host, {*keys.ending, *keys.outliving})),
+        ("WARNING", host_keys.warn_if_no_keys_known(task.vault, host, {*keys.ending, *keys.outliving})),
     ]
     return {
         "changed": changed,
-        "results": [item.make_row() for item in keys_to_remove],
+        "results": [item.build_row() for item in keys_to_remove],
         "to_revoke": revoked.to_revoke,
-        "left": revoked.list_left(),
-        "lines": compromise_report.write_lines(sections),
+        "left": revoked.list_remaining_steps(),
+        "lines": compromise_report.format_sections(sections),
     }
 
 
-def _note(task: ControllerTask[protocol.Options], state: str) -> None:
+def _record_host_state(task: ControllerTask[protocol.Options], state: str) -> None:
     """Log that the host is now retired or rebuilt, and store that state in the vault."""
     if not task.check_mode:
-        detail = ending_keys.describe_state(task.params["host"], state) + task.params["reason"]
+        detail = ending_keys.format_event_prefix(task.params["host"], state) + task.params["reason"]
         task.log.write(ending_keys.ACTION, "success", detail=detail)
     host_states.add(task.vault, task.params["host"], state, task.params["reason"])
 
@@ -115,11 +115,11 @@ def _return_to_service(task: ControllerTask[protocol.Options], state: str) -> Ta
     if state not in (host_states.RETIRED, host_states.REBUILT):
         raise OptionError(f"rebuilt: {task.params['host']} is not retired")
     if state == host_states.RETIRED:
-        _note(task, host_states.REBUILT)
+        _record_host_state(task, host_states.REBUILT)
     return {"changed": state == host_states.RETIRED, "results": [], "to_revoke": [], "left": [], "lines": []}
 
 
-def _read_search(params: protocol.Options, state: host_states.HostState) -> Search:
+def _read_search(params: protocol.Options, state: host_states.HostState) -> SearchResult:
     """Parse the search for the host's keys in the option ``found``, which is unset if the host no longer exists.
 
     Raises:
@@ -127,13 +127,13 @@ def _read_search(params: protocol.Options, state: host_states.HostState) -> Sear
         HostError: The search failed or is incomplete.
     """
     if params["found"] is None:
-        return Search()
+        return SearchResult()
     if state.is_compromised:
         raise OptionError(
             f"{params['host']} is compromised, so its replies are not trusted: wipe it, and set "
             "keyops_host_is_gone=true"
         )
-    search = host_keys.read_search(params["found"])
+    search = host_keys.parse_search_result(params["found"])
     if search.problem:
         raise HostError(
             f"{params['host']}: {search.problem}. If the host no longer exists, give keyops_host_is_gone=true"
@@ -141,33 +141,33 @@ def _read_search(params: protocol.Options, state: host_states.HostState) -> Sear
     return search
 
 
-def _revoke(
-    task: ControllerTask[protocol.Options], survey: Survey, key_ids: Collection[str], search: Search
-) -> revocations.Revocations:
+def _record_revocations(
+    task: ControllerTask[protocol.Options], survey: Survey, key_ids: Collection[str], search: SearchResult
+) -> revocations.RevocationStatus:
     """Record the revocations that the task's options report, and return the status of these keys' certificates."""
     vault = task.vault
     key_notes.add_certificates(vault, search.list_certificates(task.params["host"], key_ids))
     certificates = revocations.read_certificates(vault, survey, key_ids, ())
-    status = revocations.compare(vault, certificates, task.params["revoked"], task.params["revoked_by_hand"])
+    status = revocations.group_by_status(vault, certificates, task.params["revoked"], task.params["revoked_by_hand"])
 
-    if status.new and not task.check_mode:
+    if status.newly_revoked and not task.check_mode:
         event_keys = []
         for certificate in certificates:
-            if certificate.digest in status.new:
-                event_keys.append((certificate.key_id, f"revoked: {certificate.text}"))
+            if certificate.digest in status.newly_revoked:
+                event_keys.append((certificate.key_id, f"revoked: {certificate.summary}"))
         task.log.write(ending_keys.ACTION, "success", event_keys)
-        key_notes.add_revocations(vault, status.new)
+        key_notes.add_revocations(vault, status.newly_revoked)
     return status
 
 
-def _list_outliving(vault: Vault, survey: Survey, reasons: Mapping[str, str]) -> list[str]:
+def _list_certificates_left_valid(vault: Vault, survey: Survey, reasons: Mapping[str, str]) -> list[str]:
     """Describe each valid certificate whose key stays in use after the retirement; ``reasons`` is by key ID."""
     certificates = revocations.read_certificates(vault, survey, reasons.keys(), ())
     revoked = key_notes.find_revoked(vault, (certificate.digest for certificate in certificates))
     lines = []
     for certificate in certificates:
         if certificate.digest not in revoked:
-            lines.append(f"{certificate.text}: {reasons[certificate.key_id]}")
+            lines.append(f"{certificate.summary}: {reasons[certificate.key_id]}")
     return lines
 
 
@@ -179,5 +179,5 @@ def _remove_state(task: ControllerTask[protocol.Options]) -> bool:
         changed = reply.changed
         for warning in reply.warnings:
             task.warn(warning)
-    host_keys.release_places(task.vault, task.params["host"])
+    host_keys.clear_expected_keys(task.vault, task.params["host"])
     return changed

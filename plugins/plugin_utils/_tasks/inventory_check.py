@@ -25,11 +25,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import t
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 
 #: The maximum number of hosts or keys in one message.
-_NAMED = 3
+_MAX_LISTED_NAMES = 3
 _OWNER = "keyops_key_owner"
 #: Where Ansible puts the words of ``-e`` that belong to no variable. They are not shown: they may be part of a secret.
 _STRAY_WORDS = "_raw_params"
-_CUT = """A value of -e was cut at its first space. Quote it twice, as in -e "keyops_reason='disk failed'"."""
+_CUT_VALUE_WARNING = (
+    """A value of -e was cut at its first space. Quote it twice, as in -e "keyops_reason='disk failed'"."""
+)
 
 
 @dataclass(frozen=True)
@@ -75,16 +77,16 @@ def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
         return {"changed": False, "results": []}
 
     unknown, unarchived, unquoted = _find_mistakes(hosts)
-    messages = [variable_names.describe_unknown(mistake.name, _list_first(mistake.hosts)) for mistake in unknown]
+    messages = [variable_names.describe_unknown(mistake.name, _join_first_names(mistake.hosts)) for mistake in unknown]
     if unarchived:
         messages.append(_report_unarchived(unarchived))
     if messages and is_strict:
         raise InventoryMistake(f"{' '.join(messages)} With keyops_strict this is an error.")
 
     for message, host_names in unquoted.items():
-        messages.append(f"{message} ({_list_first(host_names)})")
+        messages.append(f"{message} ({_join_first_names(host_names)})")
     if any(_STRAY_WORDS in host.variables for host in hosts):
-        messages.append(_CUT)
+        messages.append(_CUT_VALUE_WARNING)
     rows = [asdict(mistake) for mistake in unknown + unarchived]
     return {"changed": False, "results": rows, "warnings": messages}
 
@@ -101,7 +103,7 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host]) -> None:
         f"No host has {' and '.join(names)}. Define {'them' if len(names) > 1 else 'it'} in the inventory, or in its "
         "group_vars or host_vars; a collection's playbook does not read those of your playbook directory."
     )
-    mistyped = [variable_names.describe_unknown(name, _list_first(on)) for name, on in unknown.items()]
+    mistyped = [variable_names.describe_unknown(name, _join_first_names(on)) for name, on in unknown.items()]
     raise InventoryMistake(" ".join([missing, *mistyped]))
 
 
@@ -156,7 +158,7 @@ def _find_unarchived(host: Host) -> Iterator[str]:
 
 def _is_to_be_archived(item: object) -> bool:
     try:
-        return isinstance(item, Mapping) and "key" in item and typed.is_archived(typed.read_listed_key(item))
+        return isinstance(item, Mapping) and "key" in item and typed.is_archived(typed.normalize_declared_key(item))
     except OptionError:  # whatever uses the key fails with the cause
         return False
 
@@ -167,12 +169,12 @@ def _report_unarchived(mistakes: list[Mistake]) -> str:
     for mistake in mistakes:
         keys += [f"{host}:{mistake.name}" for host in mistake.hosts]
     return (
-        f"Not archived: {_list_first(keys)}. If such a key is lost, so is all data encrypted to it. Set keyops_vault "
-        "and keyops_recovery_groups for the host, or set archive: false on the key."
+        f"Not archived: {_join_first_names(keys)}. If such a key is lost, so is all data encrypted to it. Set "
+        "keyops_vault and keyops_recovery_groups for the host, or set archive: false on the key."
     )
 
 
-def _list_first(names: list[str]) -> str:
+def _join_first_names(names: list[str]) -> str:
     """Join the first few names for a message, followed by the number of the others."""
-    more = len(names) - _NAMED
-    return ", ".join(names[:_NAMED]) + (f" and {more} more" if more > 0 else "")
+    more = len(names) - _MAX_LISTED_NAMES
+    return ", ".join(names[:_MAX_LISTED_NAMES]) + (f" and {more} more" if more > 0 else "")

@@ -28,11 +28,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import 
 
 _HEADER = "# Written by keyops.lifecycle.adopt, which never replaces this file once you edit it. Checksum: "
 _CHECKSUM = re.compile(re.escape(_HEADER).encode("ascii") + rb"([0-9a-f]{16})\n")
-_LIMIT = 1 << 26
+_MAX_FILE_BYTES = 1 << 26
 
 
 @dataclass(frozen=True)
-class _Target:
+class _OutputFile:
     """The path of an output file, and the existing file at that path, if any."""
 
     path: str
@@ -70,11 +70,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if "/" in task.host or not task.host.isprintable():
         raise OptionError(f"the inventory name {task.host!r} cannot be a file name; rename the host")
 
-    proposals, search_problems = _read_found(task.params["found"])
-    proposals = _hold_banned(task, proposals)
-    body = adoption_text.write_keys(proposals, search_problems).encode("utf-8")
+    proposals, search_problems = _parse_search_result(task.params["found"])
+    proposals = _block_banned_keys(task, proposals)
+    body = adoption_text.format_keys(proposals, search_problems).encode("utf-8")
     checksum = _compute_checksum(body)
-    target, warnings = _choose_target(f"{directory}/{task.host}.yml", checksum)
+    target, warnings = _choose_output_file(f"{directory}/{task.host}.yml", checksum)
 
     adopted = []
     not_adopted = []
@@ -97,7 +97,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     content = f"{_HEADER}{checksum}\n".encode("ascii") + body
     if not task.check_mode:
-        safe_files.make_private_folder(directory)
+        safe_files.create_private_directory(directory)
         safe_files.replace_all([NewFile(target.path, content)], [target.file])
 
     before = target.file.content.decode("utf-8", "replace") if target.file else ""
@@ -110,7 +110,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     return result
 
 
-def _hold_banned(
+def _block_banned_keys(
     task: ControllerTask[protocol.Options], proposals: list[adoption_text.Proposal]
 ) -> list[adoption_text.Proposal]:
     """Return the proposals, with those for keys that are banned as compromised marked as not adoptable.
@@ -139,7 +139,7 @@ def _hold_banned(
     return checked
 
 
-def _read_found(found: Mapping[str, Any]) -> tuple[list[adoption_text.Proposal], tuple[str, ...]]:
+def _parse_search_result(found: Mapping[str, Any]) -> tuple[list[adoption_text.Proposal], tuple[str, ...]]:
     """Return the proposals in a result of private_key_info, and its messages about what was not examined.
 
     Raises:
@@ -162,18 +162,18 @@ def _read_found(found: Mapping[str, Any]) -> tuple[list[adoption_text.Proposal],
     return proposals, problems
 
 
-def _choose_target(path: str, checksum: str) -> tuple[_Target, list[str]]:
+def _choose_output_file(path: str, checksum: str) -> tuple[_OutputFile, list[str]]:
     """Return the output file and any warnings: ``path``, or PATH.new if writing to ``path`` would lose manual edits.
 
     Raises:
         FileError: Both files were edited, and the proposal has changed.
     """
-    target = _Target(path, safe_files.read_existing(path, _LIMIT))
+    target = _OutputFile(path, safe_files.read_existing(path, _MAX_FILE_BYTES))
     if not target.is_edited or target.checksum == checksum:
         return target, []
 
     new_path = f"{path}.new"
-    alternative = _Target(new_path, safe_files.read_existing(new_path, _LIMIT))
+    alternative = _OutputFile(new_path, safe_files.read_existing(new_path, _MAX_FILE_BYTES))
     if alternative.is_edited and alternative.checksum != checksum:
         raise FileError(f"{path} and {new_path} were both edited, and the proposal has changed; move one away")
     return alternative, [f"{path} was edited and is kept; compare it with the new proposal, {new_path}"]

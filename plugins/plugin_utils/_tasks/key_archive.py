@@ -47,7 +47,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.typed_values import refuse_blanks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.typed_values import (
+    refuse_surrounding_whitespace,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     archive_results,
     freezes,
@@ -61,12 +63,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     vault_guard,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import (
-    Decision,
-    Terms,
+    ArchiveDecision,
+    ArchiveSpec,
     decide,
+    list_invalid_records,
     list_to_register,
-    list_unsound,
-    to_seal,
+    list_to_seal,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
@@ -97,64 +99,70 @@ def run(
             reports refusals itself.
     """
     params = task.params
-    refuse_blanks([params["key_owner"]], "key_owner")  # keys already archived for such an owner can still be requested
+    refuse_surrounding_whitespace(
+        [params["key_owner"]], "key_owner"
+    )  # keys already archived for such an owner can still be requested
     record_absent_agents(task)
     groups, recipients, layer_warnings = read_groups(params)
     host_states.require_in_service(task.vault, task.host)
     locations = [item["key"] for item in params["keys"]]
-    expected = lost_keys.find_belonging(task.vault, task.host, locations, task.expected)
+    expected = lost_keys.find_expected_keys(task.vault, task.host, locations, task.expected)
 
     with task.log.refusals_recorded("archive", []):
         if not owners:  # an import declares no usages
             _check_policy(task, [item["usage"] for item in params["keys"]], groups, layer_warnings)
         reply = facts
         if reply is None:
-            reply = task.call(protocol.FACTS, protocol.FactsRequest(belongs=sorted(expected.named)))  # 1
-        check_not_an_agents(reply.results, groups)
+            reply = task.call(protocol.FACTS, protocol.FactsRequest(belongs=sorted(expected.in_task)))  # 1
+        refuse_agent_keys(reply.results, groups)
         usages = [row["usage"] for row in reply.results if not row.get("refusal")]
         policy_warnings = _check_policy(task, usages, groups, layer_warnings)
 
     listed_count = len(reply.results)
     task, rows = _add_predecessors(task, reply)
-    check_not_an_agents(rows[listed_count:], groups)
+    refuse_agent_keys(rows[listed_count:], groups)
 
     vault_facts = keys_in_vault.read(task.vault, [row["key_id"] for row in rows if row["key_id"]])  # 2
     record_absent_agents(task, vault_facts.list_latest())
     log_warnings = vault_guard.warn_of_lost_heads(task.vault, reply.relay.get("heads", []))
     warnings = [*reply.warnings, *layer_warnings, *log_warnings, *policy_warnings]
 
-    certificates = {key_id: _decode(encoded) for key_id, encoded in reply.relay["certificates"].items()}
+    certificates = {key_id: _decode_certificates(encoded) for key_id, encoded in reply.relay["certificates"].items()}
     unconfirmed = new_agents.read_unconfirmed(task.vault, groups, vault_facts)
     warnings += unconfirmed.warnings
-    spec = Terms(params["key_owner"], groups, _make_policy_check(task), task.host, unconfirmed.declined)
+    spec = ArchiveSpec(params["key_owner"], groups, _build_policy_check(task), task.host, unconfirmed.declined)
     decisions = decide(rows, certificates, vault_facts, spec, owners)
-    warnings += [problem.warning for problem in list_unsound(decisions, vault_facts)]
+    warnings += [problem.warning for problem in list_invalid_records(decisions, vault_facts)]
 
-    refusal_warnings = _record_refusals(task, decisions, listed_count, vault_facts, _note(warnings))
+    refusal_warnings = _record_refusals(task, decisions, listed_count, vault_facts, _summarize_warnings(warnings))
     warnings += refusal_warnings
     refused = _list_refused(decisions[:listed_count])
     if refused and params["on_refusal"] == "fail":
-        return {**archive_results.make_refused_result(decisions, refused), "warnings": warnings}
+        return {**archive_results.build_refused_result(decisions, refused), "warnings": warnings}
     if refused and not owners:
         warnings.append(archive_results.describe_skipped(refused))
 
-    pending = to_seal(decisions)
+    pending = list_to_seal(decisions)
     if pending:
-        event_log.require_open(task.vault)
+        event_log.require_not_migrated(task.vault)
     written: dict[str, Record] = {}
     if not task.check_mode:
-        written = _store(task, groups, recipients, pending, _note(warnings), reply.relay.get("opened", []))
-        key_ids_by_location = {decision.row["key"]: decision.key_id for decision in decisions if _belongs(decision)}
-        location_warnings = lost_keys.note(task.vault, task.host, key_ids_by_location, expected)  # 7
+        written = _store_archives(
+            task, groups, recipients, pending, _summarize_warnings(warnings), reply.relay.get("opened", [])
+        )
+        key_ids_by_location = {
+            decision.row["key"]: decision.key_id for decision in decisions if _is_expected_at_location(decision)
+        }
+        location_warnings = lost_keys.record_locations(task.vault, task.host, key_ids_by_location, expected)  # 7
         warnings += location_warnings
 
-    result: TaskResult = {**archive_results.make_result(decisions, written), "warnings": warnings}
-    _require_no_lost_keys(task, expected.including(lost_keys.read_receipted(reply)), result)  # 8
+    result: TaskResult = {**archive_results.build_result(decisions, written), "warnings": warnings}
+    _require_no_lost_keys(task, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply)), result)  # 8
     return result
 
 
 def _require_no_lost_keys(
-    task: ControllerTask[protocol.Options], expected: lost_keys.Belonging, result: TaskResult
+    task: ControllerTask[protocol.Options], expected: lost_keys.ExpectedKeys, result: TaskResult
 ) -> None:
     """Log a refusal and raise HostFailed if the result reports that an expected archived key is missing."""
     lost = expected.find_lost(result["results"])
@@ -176,16 +184,18 @@ def _add_predecessors(
     rows = list(reply.results)
     for predecessor in reply.relay.get("predecessors", ()):
         current_item = task.params["keys"][predecessor["index"]]
-        items.append(rotated_keys.make_item(current_item, predecessor["row"]["key"], predecessor["certificate"]))
+        items.append(
+            rotated_keys.build_predecessor_item(current_item, predecessor["row"]["key"], predecessor["certificate"])
+        )
         rows.append(predecessor["row"])
     return replace(task, params={**task.params, "keys": items}), rows
 
 
-def _store(
+def _store_archives(
     task: ControllerTask[protocol.Options],
     groups: tuple[RecoveryGroup, ...],
     recipients: Mapping[str, KemRecipient],
-    decisions: list[Decision],
+    decisions: list[ArchiveDecision],
     event_detail: str,
     evaluated_files: list[str],
 ) -> dict[str, Record]:
@@ -196,16 +206,16 @@ def _store(
     unsealed = [decision for decision in decisions if not decision.revision]
     for start in range(0, len(unsealed), CHUNK):
         batch = unsealed[start : start + CHUNK]
-        batch_records = _store_keys(task, groups, recipients, batch, event_detail, evaluated_files)
+        batch_records = _seal_and_store_batch(task, groups, recipients, batch, event_detail, evaluated_files)
         written.update(batch_records)
     return written
 
 
-def _store_keys(
+def _seal_and_store_batch(
     task: ControllerTask[protocol.Options],
     groups: tuple[RecoveryGroup, ...],
     recipients: Mapping[str, KemRecipient],
-    batch: list[Decision],
+    batch: list[ArchiveDecision],
     event_detail: str,
     evaluated_files: list[str],
 ) -> dict[str, Record]:
@@ -219,8 +229,8 @@ def _store_keys(
     expected_answers = {}
     owners = {}
     for decision in batch:
-        public_key = canonical.decode(decision.facts["public_key"])
-        challenge, answer = possession.make_challenge(public_key, decision.key_id)
+        public_key = canonical.decode_base64(decision.facts["public_key"])
+        challenge, answer = possession.generate_challenge(public_key, decision.key_id)
         challenges[decision.key_id] = challenge
         expected_answers[decision.key_id] = answer
         owners[decision.key_id] = decision.key_owner
@@ -233,18 +243,18 @@ def _store_keys(
 
     objects = {}
     for sealed_key in sealed.values():
-        objects.update(new_archives.objects_of(sealed_key))
+        objects.update(new_archives.build_vault_objects(sealed_key))
     task.vault.create(stored_shares.add_layers(objects, recipients))  # 4
-    new_records = new_archives.make_records(task.host, items, batch, sealed)
+    new_records = new_archives.build_records(task.host, items, batch, sealed)
     written, head = _add_records(task, new_records, event_detail)
 
-    receipts = [new_archives.make_receipt(written[decision.key_id], head, decision.row) for decision in batch]
+    receipts = [new_archives.build_receipt(written[decision.key_id], head, decision.row) for decision in batch]
     task.call(protocol.RECEIPT, protocol.ReceiptRequest(receipts=receipts))  # 6
     return written
 
 
 def _add_certificates(
-    task: ControllerTask[protocol.Options], decisions: list[Decision], event_detail: str
+    task: ControllerTask[protocol.Options], decisions: list[ArchiveDecision], event_detail: str
 ) -> dict[str, Record]:
     """Store record revisions with the keys' new certificates, and return them by key ID.
 
@@ -255,7 +265,7 @@ def _add_certificates(
     new_records = []
     for decision in decisions:
         item = task.params["keys"][decision.index]
-        new_records.append(new_archives.add_certificates(item, decision))
+        new_records.append(new_archives.build_revision_with_certificates(item, decision))
     written, _head = _add_records(task, new_records, event_detail)
     return written
 
@@ -292,12 +302,12 @@ def read_groups(params: RecoveryGroupOptions) -> tuple[tuple[RecoveryGroup, ...]
     return groups, recipients, warnings
 
 
-def _decode(encoded_certificates: Sequence[str]) -> tuple[bytes, ...]:
+def _decode_certificates(encoded_certificates: Sequence[str]) -> tuple[bytes, ...]:
     """Decode base64 certificates, and sort them."""
-    return tuple(sorted(canonical.decode(encoded) for encoded in encoded_certificates))
+    return tuple(sorted(canonical.decode_base64(encoded) for encoded in encoded_certificates))
 
 
-def _belongs(decision: Decision) -> bool:
+def _is_expected_at_location(decision: ArchiveDecision) -> bool:
     """Return whether a key is archived, and is expected to stay at its location from now on.
 
     A PKCS#12 file is a copy, which may be removed once its key is archived.
@@ -305,7 +315,7 @@ def _belongs(decision: Decision) -> bool:
     return decision.state in ("archived", "seal") and decision.row["container"] != "pkcs12"
 
 
-def _make_policy_check(
+def _build_policy_check(
     task: ControllerTask[protocol.Options],
 ) -> Callable[[str | None], protocol.Refusal | None] | None:
     """Return a function that gives the policy's refusal to archive a key usage, or None if the task has no policy."""
@@ -314,7 +324,7 @@ def _make_policy_check(
     # Imported here, which saves a play without a policy about 50 ms per run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
-    return policy_enforcement.make_archive_check(task.policy)
+    return policy_enforcement.build_archive_check(task.policy)
 
 
 def _check_policy(
@@ -335,10 +345,10 @@ def _check_policy(
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
     options = task.params["recovery_groups"] or []
-    return policy_enforcement.check_groups(task.policy, options, usages, groups, layer_warnings)
+    return policy_enforcement.check_recovery_groups(task.policy, options, usages, groups, layer_warnings)
 
 
-def check_not_an_agents(rows: Sequence[protocol.FactsRow], groups: tuple[RecoveryGroup, ...]) -> None:
+def refuse_agent_keys(rows: Sequence[protocol.FactsRow], groups: tuple[RecoveryGroup, ...]) -> None:
     """Raise RecoveryGroupError if a key belongs to a recovery agent, who would need that very key to recover it."""
     for group in groups:
         for agent in group.agents:
@@ -355,20 +365,20 @@ def check_not_an_agents(rows: Sequence[protocol.FactsRow], groups: tuple[Recover
                     )
 
 
-def _note(warnings: list[str]) -> str:
+def _summarize_warnings(warnings: list[str]) -> str:
     """Summarize warnings for the event log. Their text comes from the host, so only a short excerpt is kept."""
     if not warnings:
         return ""
     return f"{len(warnings)} warnings, first: {warnings[0][:200]}"
 
 
-def _list_refused(decisions: Iterable[Decision]) -> list[Decision]:
+def _list_refused(decisions: Iterable[ArchiveDecision]) -> list[ArchiveDecision]:
     return [decision for decision in decisions if decision.state == "refused"]
 
 
 def _record_refusals(
     task: ControllerTask[protocol.Options],
-    decisions: Sequence[Decision],
+    decisions: Sequence[ArchiveDecision],
     listed_count: int,
     vault_facts: KeysInVault,
     event_detail: str,
@@ -386,7 +396,7 @@ def _record_refusals(
 
     # An old key stays for years, and its refusal would fill the log.
     old_with_alarm = [decision for decision in refused_old if decision.is_alarm]
-    refusal_records.report(task.vault, task.log, refused + old_with_alarm, event_detail)
+    refusal_records.log_refusals(task.vault, task.log, refused + old_with_alarm, event_detail)
 
     signing_keys = list_to_register(decisions, vault_facts)
     if not signing_keys:
@@ -394,5 +404,5 @@ def _record_refusals(
     items = [task.params["keys"][decision.index] for decision in signing_keys]
     request = protocol.ProveRequest(key_ids=[decision.key_id for decision in signing_keys])
     reply = task.call(protocol.PROVE, request, keys=items)
-    proof_warnings = refusal_records.register(task.vault, task.log, signing_keys, reply.relay["proofs"])
+    proof_warnings = refusal_records.register_signing_keys(task.vault, task.log, signing_keys, reply.relay["proofs"])
     return warnings + proof_warnings

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _KEYS = 500
 
 #: A key ID, and the paths of the key's objects below ``records/``.
-_Listed = tuple[str, list[str]]
+_RecordPaths = tuple[str, list[str]]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -44,21 +44,21 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if limit is not None and limit < 1:
         raise OptionError("limit: must be 1 or more")
 
-    recovery_request = _request(task)
-    key_ids = list(recovery_request.key_ids) if recovery_request else _choose_wanted(task)
+    recovery_request = _read_recovery_request(task)
+    key_ids = list(recovery_request.key_ids) if recovery_request else _get_selected_key_ids(task)
     for key_id in key_ids or ():
         check_id(key_id, "keys")
     if after:
         check_id(after, "after")
 
-    listing = records.list_objects(task.vault, after) if key_ids is None else _list_named(task.vault, key_ids)
-    rows = _make_rows(task.vault, listing)
+    listing = records.list_objects(task.vault, after) if key_ids is None else _list_record_paths(task.vault, key_ids)
+    rows = _iterate_archive_facts(task.vault, listing)
     if owner is not None:
         rows = (row for row in rows if owner in _list_owners(row))
 
     results: list[protocol.Row] = []
     for row in islice(rows, limit):
-        results.append({**row, "requested_place": _find_place(recovery_request, row["key_id"])})
+        results.append({**row, "requested_place": _get_requested_location(recovery_request, row["key_id"])})
     is_complete = True
     if limit is not None:
         is_complete = next(rows, None) is None
@@ -70,14 +70,14 @@ def _list_owners(row: protocol.ArchiveFacts) -> set[str | None]:
     return {revision["key_owner"] for revision in row["revisions"]}
 
 
-def _choose_wanted(task: ControllerTask[protocol.Options]) -> list[str] | None:
+def _get_selected_key_ids(task: ControllerTask[protocol.Options]) -> list[str] | None:
     """Return the key IDs in the option ``keys``, or None if it is not set, which selects all keys."""
     if task.params["keys"] is None:
         return None
     return [item["key_id"] for item in task.params["keys"]]
 
 
-def _request(task: ControllerTask[protocol.Options]) -> RecoveryRequest | None:
+def _read_recovery_request(task: ControllerTask[protocol.Options]) -> RecoveryRequest | None:
     """Read and verify the recovery request that the option ``request_id`` names; return None if it is not set."""
     request_id = task.params["request_id"]
     if request_id is None:
@@ -87,34 +87,36 @@ def _request(task: ControllerTask[protocol.Options]) -> RecoveryRequest | None:
     return stored_requests.read_verified(task.vault, check_id(request_id, "request_id"))
 
 
-def _find_place(recovery_request: RecoveryRequest | None, key_id: str) -> str | None:
+def _get_requested_location(recovery_request: RecoveryRequest | None, key_id: str) -> str | None:
     """Return the path or URI to which a recovery request restores a key, or None if it names none."""
     if recovery_request is None:
         return None
-    return recovery_request.place_of(key_id) or None
+    return recovery_request.get_destination(key_id) or None
 
 
-def _list_named(vault: Vault, key_ids: Iterable[str]) -> Iterator[_Listed]:
+def _list_record_paths(vault: Vault, key_ids: Iterable[str]) -> Iterator[_RecordPaths]:
     """Yield each of these key IDs once, with the vault paths of its records."""
     for key_id in dict.fromkeys(key_ids):
         prefix = paths.record(key_id, 0).removesuffix("0")
         yield key_id, list(vault.list(prefix))
 
 
-def _make_rows(vault: Vault, listing: Iterator[_Listed]) -> Iterator[protocol.ArchiveFacts]:
+def _iterate_archive_facts(vault: Vault, listing: Iterator[_RecordPaths]) -> Iterator[protocol.ArchiveFacts]:
     """Yield the facts about each listed key's archive, reading the vault in batches."""
     while paths_by_key := dict(islice(listing, _KEYS)):
-        revisions_by_key = records.walk(vault, paths_by_key)
+        revisions_by_key = records.read_revisions(vault, paths_by_key)
         freezes_by_key = freezes.read_contents(vault, paths_by_key)
-        frozen = freezes.judge_frozen(vault, freezes_by_key)
+        frozen = freezes.evaluate_freezes(vault, freezes_by_key)
         registered = _find_registered(vault, paths_by_key)
         freeze_problems = _find_freeze_problems(vault, freezes_by_key, revisions_by_key)
 
         for key_id, record_paths in paths_by_key.items():
             is_registered = None if registered is None else key_id in registered
-            row = _make_row(key_id, revisions_by_key[key_id], record_paths, frozen.get(key_id), is_registered)
+            row = _build_archive_facts(
+                key_id, revisions_by_key[key_id], record_paths, frozen.get(key_id), is_registered
+            )
             for problem in freeze_problems.get(key_id, ()):
-                row["problems"].append(_describe(problem))
+                row["problems"].append(_describe_problem(problem))
             yield row
 
 
@@ -126,22 +128,22 @@ def _find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str] | N
         return None
 
 
-def _make_row(
+def _build_archive_facts(
     key_id: str,
     all_revisions: tuple[RevisionOrProblem, ...],
     record_paths: list[str],
-    frozen_key: freezes.Frozen | None,
+    frozen_key: freezes.FrozenKey | None,
     is_registered: bool | None,
 ) -> protocol.ArchiveFacts:
     """Return the facts about one key's archive: its revisions, certificates, freeze and invalid records."""
     valid = records.list_valid(all_revisions)
     problems = [revision for revision in all_revisions if not isinstance(revision, Record)]
-    problems.extend(records.find_problems_of_names(record_paths, len(all_revisions)))
-    problems.extend(_find_voiceless(valid))
+    problems.extend(records.find_path_problems(record_paths, len(all_revisions)))
+    problems.extend(_find_unusable_agents(valid))
 
     certificates = []
-    for certificate in archived_certificates.list_of_key(valid, key_id):
-        certificates.append(archived_certificates.as_pem([certificate]).decode())
+    for certificate in archived_certificates.list_for_key(valid, key_id):
+        certificates.append(archived_certificates.encode_pem([certificate]).decode())
 
     latest = _describe_record(valid[-1]) if valid else _describe_no_record()
     row: protocol.ArchiveFacts = {
@@ -155,7 +157,7 @@ def _make_row(
         "freeze_id": None,
         "lifted_for": [],
         "registered_as_signing": is_registered,
-        "problems": [_describe(problem) for problem in problems],
+        "problems": [_describe_problem(problem) for problem in problems],
     }
     if frozen_key is not None:
         row["frozen"] = not frozen_key.lifted_for
@@ -165,15 +167,15 @@ def _make_row(
     return row
 
 
-def _describe(problem: RecordProblem) -> protocol.Problem:
+def _describe_problem(problem: RecordProblem) -> protocol.Problem:
     """Return the path of an invalid vault object and what is wrong with it, for the module's result."""
     return {"path": problem.path, "text": problem.text}
 
 
-def _find_voiceless(valid: Iterable[Record]) -> Iterator[RecordProblem]:
+def _find_unusable_agents(valid: Iterable[Record]) -> Iterator[RecordProblem]:
     """Yield a problem for each revision with agents whose certificates are unreadable, and who cannot approve."""
     for revision in valid:
-        agent_names = revisions.list_voiceless(revision)
+        agent_names = revisions.list_unusable_agents(revision)
         if agent_names:
             quoted_names = ", ".join(repr(name) for name in agent_names)
             text = f"the certificates of {quoted_names} cannot be read, so these agents do not count toward a quorum"
@@ -227,18 +229,18 @@ def _find_freeze_problems(
 
     Args:
         freezes_by_key: The result of ``freezes.read_contents``.
-        revisions_by_key: The result of ``records.walk``.
+        revisions_by_key: The result of ``records.read_revisions``.
     """
     problems = {}
     for key_id, contents in freezes_by_key.items():
         if contents:
-            unreadable_freezes = list(_find_unreadable(key_id, contents))
-            invalid_approvals = list(_find_void(vault, key_id, contents, revisions_by_key[key_id]))
+            unreadable_freezes = list(_find_unreadable_freezes(key_id, contents))
+            invalid_approvals = list(_find_invalid_approvals(vault, key_id, contents, revisions_by_key[key_id]))
             problems[key_id] = unreadable_freezes + invalid_approvals
     return problems
 
 
-def _find_unreadable(key_id: str, contents: Iterable[bytes]) -> Iterator[RecordProblem]:
+def _find_unreadable_freezes(key_id: str, contents: Iterable[bytes]) -> Iterator[RecordProblem]:
     """Yield a problem for each of a key's stored freezes that cannot be parsed."""
     for number, content in enumerate(contents, start=1):
         freeze = freeze_format.parse(key_id, number, content)
@@ -246,16 +248,16 @@ def _find_unreadable(key_id: str, contents: Iterable[bytes]) -> Iterator[RecordP
             yield RecordProblem(paths.freeze(key_id, freeze.number), freeze.reason)
 
 
-def _find_void(
+def _find_invalid_approvals(
     vault: Vault, key_id: str, freeze_contents: Sequence[bytes], all_revisions: Iterable[RevisionOrProblem]
 ) -> Iterator[RecordProblem]:
     """Yield a problem for each stored approval to unfreeze a key that is not valid for any revision of its record."""
-    freeze_id = freeze_format.freeze_id(key_id, freeze_contents)
+    freeze_id = freeze_format.compute_freeze_id(key_id, freeze_contents)
     agents = list(records.list_agents(records.list_valid(all_revisions)))
     agent_ids_by_path = {}
     for agent in agents:
-        for number in range(1, freezes.MOST_LIFTS + 1):
-            agent_ids_by_path[paths.lift(key_id, freeze_id, agent.agent_id, number)] = agent.agent_id
+        for number in range(1, freezes.MAX_APPROVALS_PER_AGENT + 1):
+            agent_ids_by_path[paths.unfreeze_approval(key_id, freeze_id, agent.agent_id, number)] = agent.agent_id
 
     try:
         objects = vault.read(agent_ids_by_path)
@@ -265,6 +267,6 @@ def _find_void(
     for path, agent_id in agent_ids_by_path.items():
         if path not in objects:
             continue
-        poll = lift_statement.make_poll(key_id, freeze_id, {agent_id: [objects[path]]})
+        poll = lift_statement.build_poll(key_id, freeze_id, {agent_id: [objects[path]]})
         if not any(has_voted(agent, poll) for agent in agents):
             yield RecordProblem(path, "is not a valid unfreeze approval of these freezes by this agent, and is ignored")

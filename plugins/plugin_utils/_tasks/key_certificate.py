@@ -19,7 +19,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import refused_replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import refused_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyExists, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -30,15 +30,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
     HostReply,
-    checked_form,
+    explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import certificate_plans, issuers, issuing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import Plan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import Issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 
-_SEEN = {
+_INSPECTION_FIELDS = {
     "request": str,
     "certificate": str,
     "digest": str,
@@ -50,7 +50,7 @@ _SEEN = {
     "foreign_key": bool,
     "refused": dict,
 }
-_NOTE = {"path": str, **refused_replies.FIELDS}
+_REFUSAL_NOTE_FIELDS = {"path": str, **refused_certificates.NOTE_FIELDS}
 
 
 @dataclass(frozen=True)
@@ -61,11 +61,13 @@ class _Failure:
     error_class: str
 
 
-def run(task: ControllerTask[protocol.Options], seen: HostReply[None, protocol.LookRow] | None = None) -> TaskResult:
+def run(
+    task: ControllerTask[protocol.Options], inspection: HostReply[None, protocol.InspectionRow] | None = None
+) -> TaskResult:
     """Obtain, validate and install the certificates that the host's keys need, and return the task's result.
 
     Args:
-        seen: The host's reply to step 1, if the caller has just received it.
+        inspection: The host's reply to step 1, if the caller has just received it.
 
     Raises:
         OptionError: A CSR differs from the task's options, or nothing was issued for a key that needs a certificate.
@@ -73,30 +75,30 @@ def run(task: ControllerTask[protocol.Options], seen: HostReply[None, protocol.L
     """
     host_states.require_in_service(task.vault, task.host)
     items = task.params["keys"]
-    if seen is None:
-        seen = task.call(protocol.LOOK, None)  # 1
-    rows = _check_seen(seen, len(items))
+    if inspection is None:
+        inspection = task.call(protocol.INSPECT, None)  # 1
+    rows = _validate_inspection(inspection, len(items))
 
-    plans = [_plan(task, item, row) for item, row in zip(items, rows)]  # 2
-    key_ids = {plan.item["certificate"]: plan.asked.content.key_id for plan in plans if plan.asked}
-    bans.refuse(task.vault, key_ids)
+    plans = [_plan_item(task, item, row) for item, row in zip(items, rows)]  # 2
+    key_ids = {plan.item["certificate"]: plan.csr.content.key_id for plan in plans if plan.csr}
+    bans.require_not_banned(task.vault, key_ids)
 
-    context = issuing.Surroundings(task.vault, task.playbook_dir, task.call)
+    context = issuing.IssuerContext(task.vault, task.playbook_dir, task.call)
     context.warnings.extend(_collect_issuer_warnings(task, plans))
     if not task.check_mode:
         plans = _call_issuers(plans, context)  # 3
 
-    plans = [certificate_plans.validate(plan, task.policy) for plan in plans]  # 4
-    has_new_refusal = any(plan.refusal and not plan.note for plan in plans)
+    plans = [certificate_plans.validate_new_certificate(plan, task.policy) for plan in plans]  # 4
+    has_new_refusal = any(plan.refusal and not plan.refusal_note for plan in plans)
     if not task.check_mode:
         _record_issued_certificates(task, plans)  # first, because the vault must know all that were issued
-        plans = _write(task, plans)
+        plans = _write_certificates(task, plans)
 
-    result = _make_result(task, plans, context.warnings)
-    failures = _describe_unissued(plans)
+    result = _build_result(task, plans, context.warnings)
+    failures = _list_issuer_failures(plans)
     refused_plans = [plan for plan in plans if plan.refusal]
     if refused_plans:
-        refusal = _describe_refused(task, refused_plans, has_new_refusal)
+        refusal = _report_refusals(task, refused_plans, has_new_refusal)
         failures.append(refusal)
     if failures:
         message = ". ".join(failure.message for failure in failures)
@@ -104,33 +106,37 @@ def run(task: ControllerTask[protocol.Options], seen: HostReply[None, protocol.L
     return result
 
 
-def _check_seen(reply: HostReply[None, protocol.LookRow], count: int) -> list[protocol.LookRow]:
+def _validate_inspection(reply: HostReply[None, protocol.InspectionRow], count: int) -> list[protocol.InspectionRow]:
     """Return the rows of the host's inspection, after checking their number and form."""
-    with checked_form("its certificates"):
+    with explain_malformed_reply("its certificates"):
         for row in reply.results:
-            canonical.check_fields(row, _SEEN, "a row")
-            canonical.check_fields(row["refused"], _NOTE, "a refusal")
+            canonical.check_fields(row, _INSPECTION_FIELDS, "a row")
+            canonical.check_fields(row["refused"], _REFUSAL_NOTE_FIELDS, "a refusal")
         if len(reply.results) != count:
             raise FormatError("the rows do not match the task")
     return list(reply.results)
 
 
-def _plan(task: ControllerTask[protocol.Options], item: protocol.KeyItem, inspection: protocol.LookRow) -> Plan:
+def _plan_item(
+    task: ControllerTask[protocol.Options], item: protocol.KeyItem, inspection: protocol.InspectionRow
+) -> CertificatePlan:
     """Decide whether an item needs a new certificate, and name the certificate's path in any error."""
     try:
-        plan = certificate_plans.make(item, inspection, task.check_mode, task.params["presume_requests"])
-        if plan.asked and plan.before:
-            is_for_other_key = plan.before.facts.key_id != plan.asked.content.key_id
+        plan = certificate_plans.build_plan(item, inspection, task.check_mode, task.params["presume_requests"])
+        if plan.csr and plan.current_certificate:
+            is_for_other_key = plan.current_certificate.facts.key_id != plan.csr.content.key_id
             has_installation_note = bool(inspection["asked"])
             if is_for_other_key and not has_installation_note:
-                warnings = _check_displaced(task, item, plan.before)
+                warnings = _check_foreign_certificate(task, item, plan.current_certificate)
                 return replace(plan, warnings=tuple(warnings))
     except KeyopsError as error:
         raise type(error)(f"{item['certificate']}: {error}") from error
     return plan
 
 
-def _check_displaced(task: ControllerTask[protocol.Options], item: protocol.KeyItem, other: Issued) -> list[str]:
+def _check_foreign_certificate(
+    task: ControllerTask[protocol.Options], item: protocol.KeyItem, other: IssuedCertificate
+) -> list[str]:
     """Check that another key's valid certificate, which another tool installed, may be replaced.
 
     The other key must have been at this item's key location; otherwise the path of the key or of the certificate is
@@ -142,33 +148,33 @@ def _check_displaced(task: ControllerTask[protocol.Options], item: protocol.KeyI
     description = (
         f"a valid certificate of another key ({other.facts.key_id[:16]}...), which this collection did not install"
     )
-    if task.vault is None or not item["key"] or key_bundles.is_wanted(item):
+    if task.vault is None or not item["key"] or key_bundles.is_requested(item):
         return [f"{item['certificate']}: it replaces {description}; that one is kept in the state directory"]
-    if not host_claims.was_at(task.vault, task.host, other.facts.key_id, item["key"]):
+    if not host_claims.was_at_location(task.vault, task.host, other.facts.key_id, item["key"]):
         raise KeyExists(
             f"it is {description}, so it is kept. Correct key or certificate, or remove the file to get a new one"
         )
     return []
 
 
-def _needs_issuer(plan: Plan) -> bool:
+def _needs_issuer(plan: CertificatePlan) -> bool:
     """Return whether the item needs a new certificate from its issuer, because the task does not supply one."""
-    return plan.is_missing and bool(plan.issuer) and not plan.item["issued"]
+    return plan.needs_certificate and bool(plan.issuer) and not plan.item["issued"]
 
 
-def _collect_issuer_warnings(task: ControllerTask[protocol.Options], plans: Sequence[Plan]) -> set[str]:
+def _collect_issuer_warnings(task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]) -> set[str]:
     """Return warnings about the settings of issuers that this task does not call. The others report their errors."""
     warnings = set()
     for plan in plans:
-        if _needs_issuer(plan) and (task.check_mode or issuers.needs_tasks(plan.issuer)):
-            warnings.update(issuers.list_remarks(plan.issuer, task.hosts))
+        if _needs_issuer(plan) and (task.check_mode or issuers.needs_separate_tasks(plan.issuer)):
+            warnings.update(issuers.list_warnings(plan.issuer, task.hosts))
     return warnings
 
 
-def _call_issuers(plans: Sequence[Plan], context: issuing.Surroundings) -> list[Plan]:
+def _call_issuers(plans: Sequence[CertificatePlan], context: issuing.IssuerContext) -> list[CertificatePlan]:
     """Submit all CSRs of each issuer on the controller at once, and return the plans with the issuers' replies."""
-    remaining = [plan for plan in plans if _needs_issuer(plan) and not issuers.needs_tasks(plan.issuer)]
-    replies_by_path: dict[str, issuing.Reply] = {}
+    remaining = [plan for plan in plans if _needs_issuer(plan) and not issuers.needs_separate_tasks(plan.issuer)]
+    replies_by_path: dict[str, issuing.IssuerReply] = {}
     while remaining:
         issuer = remaining[0].issuer
         batch = [plan for plan in remaining if plan.issuer == issuer]
@@ -179,13 +185,13 @@ def _call_issuers(plans: Sequence[Plan], context: issuing.Surroundings) -> list[
     return [replace(plan, reply=replies_by_path.get(plan.item["certificate"])) for plan in plans]
 
 
-def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: Sequence[Plan]) -> None:
+def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]) -> None:
     """Store the new certificates, including the refused ones, in the vault if there is one."""
     if task.vault is None:
         return
     known_certificates = []
     for plan in plans:
-        certificate = plan.after or plan.refused
+        certificate = plan.new_certificate or plan.refused_certificate
         if certificate is None:
             continue
         known = key_notes.parse_certificate(task.host, certificate.facts.der)
@@ -194,7 +200,9 @@ def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: S
     key_notes.add_certificates(task.vault, known_certificates)
 
 
-def _write(task: ControllerTask[protocol.Options], plans: Sequence[Plan]) -> list[Plan]:
+def _write_certificates(
+    task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]
+) -> list[CertificatePlan]:
     """Have the host install the valid certificates and store the refused ones.
 
     Returns:
@@ -205,60 +213,62 @@ def _write(task: ControllerTask[protocol.Options], plans: Sequence[Plan]) -> lis
         return list(plans)
 
     reply = task.call(protocol.WRITE, request)
-    with checked_form("its certificates"):
+    with explain_malformed_reply("its certificates"):
         for row in reply.results:
             canonical.check_fields(row, {"path": str, "replaced": str}, "a row")
         expected_notes = {refused["path"]: dict for refused in request["refused"]}
         canonical.check_fields(reply.relay, expected_notes, "the refusals")
         for note in reply.relay.values():
-            canonical.check_fields(note, _NOTE, "a refusal")
+            canonical.check_fields(note, _REFUSAL_NOTE_FIELDS, "a refusal")
 
     backups = {row["path"]: row["replaced"] or None for row in reply.results}
     updated_plans = []
     for plan in plans:
         path = plan.item["certificate"]
-        updated_plans.append(replace(plan, replaced=backups.get(path), note=reply.relay.get(path, plan.note)))
+        updated_plans.append(
+            replace(plan, backup_path=backups.get(path), refusal_note=reply.relay.get(path, plan.refusal_note))
+        )
     return updated_plans
 
 
-def _build_write_request(plans: Sequence[Plan]) -> protocol.WriteRequest:
+def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequest:
     """Return the certificates that the host must install or store as refused, and the files that it must remove."""
     request = protocol.WriteRequest(write=[], remove=[], refused=[])
     for plan in plans:
         path = plan.item["certificate"]
-        if plan.after and plan.asked:
+        if plan.new_certificate and plan.csr:
             new = protocol.NewCertificate(
-                path=path, content=plan.after.pem, digest=plan.seen["digest"], asked=plan.asked.digest
+                path=path, content=plan.new_certificate.pem, digest=plan.inspection["digest"], asked=plan.csr.digest
             )
             request["write"].append(new)
 
         # A file from the user's tasks is no longer needed once its certificate is installed or refused.
-        if plan.seen["issued"] and (plan.after or plan.refusal):
-            request["remove"].append(path + protocol.HANDED_OVER)
+        if plan.inspection["issued"] and (plan.new_certificate or plan.refusal):
+            request["remove"].append(path + protocol.ISSUED_SUFFIX)
 
-        if plan.refused and plan.asked:
+        if plan.refused_certificate and plan.csr:
             refused = protocol.RefusedCertificate(
                 path=path,
-                content=plan.refused.pem,
-                serial=plan.refused.shown["serial"],
-                order=plan.asked.identify_order(plan.item),
+                content=plan.refused_certificate.pem,
+                serial=plan.refused_certificate.description["serial"],
+                order=plan.csr.compute_order_digest(plan.item),
                 problem=str(plan.refusal),
             )
             request["refused"].append(refused)
     return request
 
 
-def _explain_note(note: protocol.RefusalNote | None) -> str:
+def _describe_refusal_note(note: protocol.RefusalNote | None) -> str:
     """Return the part of a message that states where a refused certificate is kept, and how to order another."""
     if note is None:
         return ""
-    serial = describe.make_printable(note["serial"])
-    certificate_path = describe.make_printable(note["reply"])
-    note_path = describe.make_printable(note["path"])
+    serial = describe.escape_for_display(note["serial"])
+    certificate_path = describe.escape_for_display(note["reply"])
+    note_path = describe.escape_for_display(note["path"])
     return f" (serial number {serial}, kept in {certificate_path}; no other is ordered until you remove {note_path})"
 
 
-def _describe_unissued(plans: Sequence[Plan]) -> list[_Failure]:
+def _list_issuer_failures(plans: Sequence[CertificatePlan]) -> list[_Failure]:
     """Return one failure for each distinct reason why an issuer returned no certificate."""
     keys_by_reason: dict[tuple[str, str], list[str]] = {}
     for plan in plans:
@@ -272,15 +282,18 @@ def _describe_unissued(plans: Sequence[Plan]) -> list[_Failure]:
     return failures
 
 
-def _describe_refused(
-    task: ControllerTask[protocol.Options], refused_plans: Sequence[Plan], has_new_refusal: bool
+def _report_refusals(
+    task: ControllerTask[protocol.Options], refused_plans: Sequence[CertificatePlan], has_new_refusal: bool
 ) -> _Failure:
     """Return one failure for all refused certificates, and log an event in the vault if a refusal is new."""
-    messages = [f"{plan.item['certificate']}: {plan.refusal}{_explain_note(plan.note)}" for plan in refused_plans]
+    messages = [
+        f"{plan.item['certificate']}: {plan.refusal}{_describe_refusal_note(plan.refusal_note)}"
+        for plan in refused_plans
+    ]
     if has_new_refusal and task.vault is not None and not task.check_mode:
         refusals = []
         for plan, reason in zip(refused_plans, messages):
-            key_id = plan.asked.content.key_id if plan.asked else ""
+            key_id = plan.csr.content.key_id if plan.csr else ""
             refusals.append((key_id, reason))
         keys = host_claims.list_event_keys(task.vault, task.host, refusals)
         task.log.write("certify", "refused", keys, "a certificate that was issued is not used")
@@ -292,8 +305,8 @@ def _describe_refused(
     return _Failure(message, type(refused_plans[0].refusal).__name__)
 
 
-def _make_result(
-    task: ControllerTask[protocol.Options], plans: Sequence[Plan], issuer_warnings: Sequence[str]
+def _build_result(
+    task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan], issuer_warnings: Sequence[str]
 ) -> TaskResult:
     """Return the task's result. Its ``waiting`` lists the CSRs for issuers that only separate tasks can reach."""
     batch_scope = "" if task.lockstep else task.host
@@ -302,12 +315,12 @@ def _make_result(
     diff = []
     warnings = list(issuer_warnings)
     for plan in plans:
-        row = certificate_plans.make_row(plan, task.check_mode)
+        row = certificate_plans.build_row(plan, task.check_mode)
         rows.append(row)
         if _needs_issuer(plan) and plan.reply is None and not task.check_mode:
-            waiting.append({**row, "batch": issuers.name_batch(plan.issuer, batch_scope)})
+            waiting.append({**row, "batch": issuers.compute_batch_id(plan.issuer, batch_scope)})
         if row["changed"]:
-            diff.append(certificate_plans.make_difference(plan))
+            diff.append(certificate_plans.build_diff(plan))
         warnings.extend(plan.warnings)
 
     result: TaskResult = {"changed": any(row["changed"] for row in rows), "results": rows}

@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     host_keys,
     revocations,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import Search
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.host_keys import SearchResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
@@ -44,8 +44,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import as
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
-_DECIDE = "Add {} to keyops_compromised_keys if the host had the key, or else to keyops_spared_keys."
-_ONLY_COPY = (
+_UNDECIDED_REMEDY = "Add {} to keyops_compromised_keys if the host had the key, or else to keyops_spared_keys."
+_ONLY_COPY_REMEDY = (
     "Keep {} for now: it may have encrypted data, and today's agents cannot recover it, so this may be the only usable "
     "copy. Decrypt its data, or make it recoverable with the playbook archive. Then remove it, and run this again."
 )
@@ -55,7 +55,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Ban stolen keys, take a compromised host out of service, and report what must be revoked and replaced."""
     params = task.params
     _check_options(params)
-    event_log.require_open(task.vault)
+    event_log.require_not_migrated(task.vault)
     known_heads.require_current(task.vault, [])
     if task.check_mode:
         task = replace(task, vault=PredictedVault(task.vault, {}))
@@ -76,23 +76,23 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     searches = {}
     if params["found"] is not None:
         for host in fleet:
-            searches[host] = host_keys.read_search(params["found"].get(host))
+            searches[host] = host_keys.parse_search_result(params["found"].get(host))
 
-    unknown = _find_unknown(task, survey, named_key_ids, given_certificates, searches)
+    unknown = _find_unknown_key_ids(task, survey, named_key_ids, given_certificates, searches)
     key_ids = (named_key_ids - unknown) | host_key_ids
-    changed |= _ban(task, key_ids, host_key_ids)
+    changed |= _ban_keys(task, key_ids, host_key_ids)
 
     certificates = list(given_certificates)
     for host, search in searches.items():
         certificates += search.list_certificates(host, key_ids)
     key_notes.add_certificates(task.vault, certificates)  # 3
 
-    revoked = _revoke(task, survey, key_ids, searches)  # 4
-    remaining_steps = _list_left(task, survey, key_ids, unknown, searches)
-    remaining_steps += revoked.list_left()
+    revoked = _record_revocations(task, survey, key_ids, searches)  # 4
+    remaining_steps = _list_remaining_steps(task, survey, key_ids, unknown, searches)
+    remaining_steps += revoked.list_remaining_steps()
     lines = _write_report(task, survey, key_ids, searches, revoked, remaining_steps)
     return {
-        "changed": changed or bool(revoked.new),
+        "changed": changed or bool(revoked.newly_revoked),
         "key_ids": sorted(key_ids | unknown),
         "recoverable": sorted(_find_recoverable(survey, key_ids)),
         "fleet": fleet,
@@ -159,7 +159,7 @@ def _refuse_successor(task: ControllerTask[protocol.Options], given_certificates
             )
 
 
-def _log(task: ControllerTask[protocol.Options], keys: Collection[tuple[str, str]], detail: str) -> None:
+def _log_compromise(task: ControllerTask[protocol.Options], keys: Collection[tuple[str, str]], detail: str) -> None:
     """Write a compromise event to the event log, except in check mode; ``keys`` has pairs of key ID and detail."""
     if not task.check_mode:
         task.log.write("compromise", "alarm", keys, detail)
@@ -174,7 +174,7 @@ def _isolate_host(
     is_rebuilt = task.params["rebuilt"]
     vault = task.vault
     previous = host_states.read(vault, host)
-    key_ids = bans.list_of_host(vault, host)
+    key_ids = bans.list_for_host(vault, host)
 
     if is_rebuilt and previous.state not in (host_states.COMPROMISED, host_states.REBUILT):
         raise OptionError(f"rebuilt: {host} was not reported as compromised; run this without it first")
@@ -189,28 +189,28 @@ def _isolate_host(
             )
 
     key_ids |= host_keys.list_proven(vault, survey, host)
-    host_keys.require_known(host, task.hosts, bool(key_ids or previous.state), "host")
+    host_keys.require_known_host(host, task.hosts, bool(key_ids or previous.state), "host")
     if is_rebuilt:
         state = host_states.REBUILT
-        undecided = _list_undecided(task, key_ids | named_key_ids)
+        undecided = _list_undecided_keys(task, key_ids | named_key_ids)
         if undecided:
-            raise OptionError(f"rebuilt: {_DECIDE.format(', '.join(undecided))}")
-        _ban(task, key_ids, key_ids)  # an interrupted run may not have banned them
-    elif previous.is_out:
+            raise OptionError(f"rebuilt: {_UNDECIDED_REMEDY.format(', '.join(undecided))}")
+        _ban_keys(task, key_ids, key_ids)  # an interrupted run may not have banned them
+    elif previous.is_out_of_service:
         state = previous.state
     else:
         state = host_states.COMPROMISED
 
     changed = state != previous.state
     if changed:
-        _log(task, [], f"host {host} is {state}: {reason}")
+        _log_compromise(task, [], f"host {host} is {state}: {reason}")
         incident_reason = previous.reason if is_rebuilt else reason
         host_states.add(vault, host, state, incident_reason)
-    host_keys.release_places(vault, host)
+    host_keys.clear_expected_keys(vault, host)
     return key_ids, changed
 
 
-def _list_undecided(task: ControllerTask[protocol.Options], key_ids: set[str]) -> list[str]:
+def _list_undecided_keys(task: ControllerTask[protocol.Options], key_ids: set[str]) -> list[str]:
     """Return the IDs of the keys that the operator must still declare as stolen or not.
 
     The compromised host had certificates for these keys, but never proved that it has the private keys.
@@ -223,12 +223,12 @@ def _list_undecided(task: ControllerTask[protocol.Options], key_ids: set[str]) -
     return sorted(claimed - bans.find(task.vault, claimed))
 
 
-def _find_unknown(
+def _find_unknown_key_ids(
     task: ControllerTask[protocol.Options],
     survey: Survey,
     named_key_ids: set[str],
     given_certificates: list[KnownCertificate],
-    searches: Mapping[str, Search],
+    searches: Mapping[str, SearchResult],
 ) -> set[str]:
     """Return the operator's key IDs that match nothing in the vault, on a host or in the given certificate."""
     unknown = named_key_ids - survey.keys.keys()
@@ -245,7 +245,7 @@ def _find_unknown(
     return unknown
 
 
-def _ban(task: ControllerTask[protocol.Options], key_ids: set[str], host_key_ids: Collection[str]) -> bool:
+def _ban_keys(task: ControllerTask[protocol.Options], key_ids: set[str], host_key_ids: Collection[str]) -> bool:
     """Ban the stolen keys that are not banned yet, log that, and return whether there were any.
 
     Args:
@@ -255,7 +255,7 @@ def _ban(task: ControllerTask[protocol.Options], key_ids: set[str], host_key_ids
     if not new_key_ids:
         return False
 
-    _log(task, [(key_id, "banned") for key_id in new_key_ids], task.params["reason"])
+    _log_compromise(task, [(key_id, "banned") for key_id in new_key_ids], task.params["reason"])
     host = task.params["host"] or ""
     hosts = {}
     for key_id in new_key_ids:
@@ -264,9 +264,9 @@ def _ban(task: ControllerTask[protocol.Options], key_ids: set[str], host_key_ids
     return True
 
 
-def _revoke(
-    task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], searches: Mapping[str, Search]
-) -> revocations.Revocations:
+def _record_revocations(
+    task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], searches: Mapping[str, SearchResult]
+) -> revocations.RevocationStatus:
     """Record the revocations that the task's options report, and return the status of the stolen keys' certificates.
 
     The revocation for a key that is still in use waits for its replacement, except with ``revoke_first`` or in check
@@ -281,23 +281,25 @@ def _revoke(
                     keys_in_use.add(key.key_id or "")
 
     certificates = revocations.read_certificates(task.vault, survey, key_ids, ())
-    status = revocations.compare(task.vault, certificates, params["revoked"], params["revoked_by_hand"], keys_in_use)
-    if status.new:
+    status = revocations.group_by_status(
+        task.vault, certificates, params["revoked"], params["revoked_by_hand"], keys_in_use
+    )
+    if status.newly_revoked:
         event_keys = []
         for certificate in certificates:
-            if certificate.digest in status.new:
-                event_keys.append((certificate.key_id, f"revoked: {certificate.text}"))
-        _log(task, event_keys, params["reason"])
-        key_notes.add_revocations(task.vault, status.new)
+            if certificate.digest in status.newly_revoked:
+                event_keys.append((certificate.key_id, f"revoked: {certificate.summary}"))
+        _log_compromise(task, event_keys, params["reason"])
+        key_notes.add_revocations(task.vault, status.newly_revoked)
     return status
 
 
-def _list_left(
+def _list_remaining_steps(
     task: ControllerTask[protocol.Options],
     survey: Survey,
     key_ids: set[str],
     unknown: set[str],
-    searches: Mapping[str, Search],
+    searches: Mapping[str, SearchResult],
 ) -> list[str]:
     """Return the instructions that the operator must still follow to close the incident, apart from revocations."""
     unreached_hosts = [name for name, search in searches.items() if search.problem]
@@ -312,7 +314,7 @@ def _list_left(
     copies_in_use = compromise_report.list_copies(searches, key_ids, is_declared=True)
     copies_to_remove = compromise_report.list_copies(searches, key_ids - keys_to_keep, is_declared=False)
     copies_to_keep = compromise_report.list_copies(searches, keys_to_keep, is_declared=False)
-    undecided = _list_undecided(task, key_ids)
+    undecided = _list_undecided_keys(task, key_ids)
 
     host = task.params["host"]
     hosts_to_rebuild = []
@@ -321,11 +323,11 @@ def _list_left(
 
     steps = (
         (sorted(unknown), "Correct the key ID {}, which neither the vault nor a host has, or give its certificate."),
-        (undecided, _DECIDE),
+        (undecided, _UNDECIDED_REMEDY),
         (unreached_hosts, "Make {} reachable, and run this again with that host included."),
         (copies_in_use, "Fix what prevented the rotation of {}, and run this again."),
         (copies_to_remove, "Remove {}, or add it to keyops_keys, and run this again."),
-        (copies_to_keep, _ONLY_COPY),
+        (copies_to_keep, _ONLY_COPY_REMEDY),
         (failed_hosts, "Fix the failure on {}, and run this again."),
         (compromised_agents, "Report the recovery agent {} as lost (docs/reference/agents.md)."),
         (hosts_to_rebuild, "Rebuild {} and run this again with keyops_rebuilt=true, or retire it."),
@@ -333,7 +335,7 @@ def _list_left(
     return [template.format(", ".join(names)) for names, template in steps if names]
 
 
-def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, Search]) -> set[str]:
+def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, SearchResult]) -> set[str]:
     """Return the stolen keys on hosts that may be needed to decrypt data, and that the agents cannot recover."""
     found = set()
     for search in searches.values():
@@ -345,7 +347,7 @@ def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, 
 
 def _find_recoverable(survey: Survey, key_ids: set[str]) -> set[str]:
     """Return the IDs of the given keys that the recovery agents can recover, not counting agents recorded as absent."""
-    roster = survey.roster.exclude_absent()
+    roster = survey.roster.treat_absent_as_lost()
     recoverable = set()
     for key_id in key_ids & survey.keys.keys():
         if assessment.assess(survey.keys[key_id].key, roster).is_recoverable:
@@ -357,8 +359,8 @@ def _write_report(
     task: ControllerTask[protocol.Options],
     survey: Survey,
     key_ids: set[str],
-    searches: Mapping[str, Search],
-    revoked: revocations.Revocations,
+    searches: Mapping[str, SearchResult],
+    revoked: revocations.RevocationStatus,
     remaining_steps: list[str],
 ) -> list[str]:
     """Return the lines of the incident report, and write them to the file ``dest``, except in check mode."""
@@ -371,7 +373,7 @@ def _write_report(
         if description not in copies_in_use:
             replaced.append(description)
 
-    undecided = _list_undecided(task, key_ids)
+    undecided = _list_undecided_keys(task, key_ids)
     failures = [f"{name}: {search.failure}" for name, search in searches.items() if search.failure]
     unreached = [f"{name}: {search.problem}" for name, search in searches.items() if search.problem]
 
@@ -381,7 +383,7 @@ def _write_report(
         (f"NOT banned: {host} used them, but the vault does not record them as its keys", undecided),
     ]
     if host:
-        sections.append(("WARNING", host_keys.warn_of_unknown(task.vault, host, key_ids)))
+        sections.append(("WARNING", host_keys.warn_if_no_keys_known(task.vault, host, key_ids)))
         sections.append(("Void", [f"the recovery requests that {host} has made so far"]))
     sections += [
         ("Replaced", replaced),
@@ -391,11 +393,11 @@ def _write_report(
         *revoked.list_sections(check_mode),
         ("Hosts not reached", unreached),
         ("Not checked", list(compromise_report.list_unchecked(searches))),
-        ("Exposed", list(compromise_report.list_exposed(survey, key_ids))),
+        ("Exposed", list(compromise_report.describe_exposure(survey, key_ids))),
     ]
     if not check_mode:
         sections.append(("Left to do", remaining_steps or ["Nothing."]))
-    lines = compromise_report.write_lines(sections)
+    lines = compromise_report.format_sections(sections)
 
     if task.params["dest"] and not check_mode:
         content = "".join(f"{line}\n" for line in lines).encode()

@@ -72,10 +72,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             for page in pages:
                 rows += _destroy(task, decision_id, page, decision)
             rows += _list_expired(task.vault, decision, rows)
-            result = _describe(task, rows)
+            result = _build_result(task, rows)
 
     if path and signing_key and not task.check_mode:
-        certificate = destruction_certificate.make(task.vault, path, decision_id, decision.reason, result["results"])
+        certificate = destruction_certificate.build(task.vault, path, decision_id, decision.reason, result["results"])
         if certificate:
             safe_files.replace_all([safe_files.NewFile(path, certificate.sign(signing_key), mode=0o644)])
 
@@ -108,10 +108,10 @@ def _destroy_old_shares(
     shares = old_shares.OldShares(task.vault, decision_id, decision, task.params["recovery_groups"])
     for batch in shares.walk():
         if batch.paths and not task.check_mode:
-            keys = [(key_id, batch.what) for key_id in sorted(batch.key_ids)]
+            keys = [(key_id, batch.description) for key_id in sorted(batch.key_ids)]
             task.log.write(decision.purpose, "success", keys, f"decision {decision_id}: {decision.reason}")
             task.vault.destroy(batch.paths)
-    return shares.make_result()
+    return shares.build_result()
 
 
 def read_expected_heads(params: protocol.ExpectedHeadOptions) -> list[Head]:
@@ -127,12 +127,12 @@ def _choose_targets(vault: Vault, decision_id: str, decision: Decision) -> list[
     """
     pages = list(decisions.read_targets(vault, decision))
     try:
-        decision_statement.require_open(decision)
+        decision_statement.require_unexpired(decision)
     except RequestExpired:
         key_ids = []
         for page in pages:
             key_ids += [target.key_id for target in page]
-        decision_by_key = destroyed_archives.read_marks(vault, key_ids)
+        decision_by_key = destroyed_archives.read_decision_ids(vault, key_ids)
 
         started_pages = []
         for page in pages:
@@ -159,7 +159,7 @@ def _build_row(target: Target, state: str, changed: bool = False, missing: str =
     return protocol.Row(key_id=target.key_id, key_owner=target.key_owner, changed=changed, state=state, missing=missing)
 
 
-def _describe(task: ControllerTask[protocol.Options], results: list[protocol.Row]) -> protocol.Result:
+def _build_result(task: ControllerTask[protocol.Options], results: list[protocol.Row]) -> protocol.Result:
     """Return the task's result, with warnings about keys that were kept, missing approvals and escrow deposits."""
     kept = []
     for row in results:
@@ -184,9 +184,9 @@ def _destroy(
     task: ControllerTask[protocol.Options], decision_id: str, page: list[Target], decision: Decision
 ) -> list[protocol.Row]:
     """Destroy the sealed keys and shares of the keys in this page that a quorum has approved and no hold protects."""
-    in_use = current_revisions.read_present(task.vault, [target.key_id for target in page])
+    in_use = current_revisions.read_current(task.vault, [target.key_id for target in page])
     poll = decisions.read_poll(task.vault, decision_id, decision, in_use)
-    states = {target.key_id: _judge(target, in_use[target.key_id], poll) for target in page}  # 1
+    states = {target.key_id: _evaluate_target(target, in_use[target.key_id], poll) for target in page}  # 1
     approved = [target for target in page if states[target.key_id] == "destroyed"]
 
     held = _find_held(task, approved)
@@ -198,7 +198,7 @@ def _destroy(
         states[key_id] = "held"
 
     keys_to_destroy = [target.key_id for target in approved if target.key_id not in held]
-    revisions_by_key = records.walk(task.vault, keys_to_destroy)
+    revisions_by_key = records.read_revisions(task.vault, keys_to_destroy)
     key_id_by_path = _list_object_paths(revisions_by_key)
     existing = task.vault.exists(key_id_by_path)
     changed = {key_id_by_path[path] for path in existing}
@@ -214,7 +214,7 @@ def _destroy(
         state = states[target.key_id]
         missing = ""
         if state == "not approved":
-            missing = decisions.describe_missing(poll, in_use[target.key_id])
+            missing = decisions.describe_missing_approvals(poll, in_use[target.key_id])
         if target.key_id in revisions_by_key and target.key_id not in changed:
             state = "gone"
         rows.append(_build_row(target, state, target.key_id in changed, missing))
@@ -228,7 +228,7 @@ def _list_object_paths(revisions_by_key: Mapping[str, Sequence[object]]) -> dict
         for revision in revisions:
             if not isinstance(revision, Record):
                 continue
-            for path in stored_shares.list_names(records.parts_of(revision)):
+            for path in stored_shares.include_layered_paths(records.list_object_paths(revision)):
                 key_id_by_path[path] = key_id
     return key_id_by_path
 
@@ -242,7 +242,7 @@ def _find_held(task: ControllerTask[protocol.Options], targets: Sequence[Target]
     return held
 
 
-def _judge(target: Target, in_use: list[Record], poll: Poll) -> str:
+def _evaluate_target(target: Target, in_use: list[Record], poll: Poll) -> str:
     """Return ``destroyed`` if a quorum has approved the destruction of all copies of a key, and otherwise why not."""
     # A subset is accepted, because a restored backup may have fewer sealed keys than the decision names.
     sealed_keys = {revision.sealed_key for revision in in_use}

@@ -30,12 +30,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import USAGES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import judge_against_vault
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import check_against_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostReply,
     add_warnings,
-    checked_form,
+    explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     freezes,
@@ -49,12 +49,12 @@ if TYPE_CHECKING:  # both are imported lazily below
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Rule
 
-VERSION = "keyops-delivery/1"
-LAYERED_VERSION = "keyops-delivery/2"
-_SIGNING = signing_register.SIGNING_USAGES
-_UNTOLD = {"dest": str, "format": str, "key_ids": list, "digest": str, "message": str}
-_FACTS = {"dest": str, "format": str, "key_id": str, "usage": str}
-_LONGEST = 4096
+DELIVERY_FORMAT = "keyops-delivery/1"
+POST_QUANTUM_DELIVERY_FORMAT = "keyops-delivery/2"
+_SIGNING_USAGES = signing_register.SIGNING_USAGES
+_UNRECORDED_EXPORT_FIELDS = {"dest": str, "format": str, "key_ids": list, "digest": str, "message": str}
+_FACTS_ROW_FIELDS = {"dest": str, "format": str, "key_id": str, "usage": str}
+_MAX_PATH_LENGTH = 4096
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -64,32 +64,32 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         if password_to and password_to.get("vault") and (task.vault is None or not task.params["key_owner"]):
             raise OptionError("password_to.vault: it needs vault: and key_owner:")
 
-    kem_recipients = _read_layers(task.params["exports"])
-    rules = _read_rules(task)
+    kem_recipients = _read_post_quantum_recipients(task.params["exports"])
+    rules = _read_export_rules(task)
     signing_usages = _list_exportable_signing_usages(rules)
     request = protocol.ExportRequest(signing=signing_usages)
 
     if task.vault is None:
         warnings = []
         if rules:
-            warnings = _judge(task, rules, signing_usages)
+            warnings = _check_export_allowed(task, rules, signing_usages)
         reply = task.call(protocol.EXPORT, request)
         return add_warnings(reply.raw, warnings)
 
     if not task.check_mode:
         task.vault.require_writable()
     with task.log.refusals_recorded("export", []):
-        warnings = _judge(task, rules, signing_usages)  # 1, 2
+        warnings = _check_export_allowed(task, rules, signing_usages)  # 1, 2
         reply = task.call(protocol.EXPORT, request)  # 3
 
     result = add_warnings(reply.raw, warnings)
     if not task.check_mode:
-        unrecorded = _check(reply)
-        _tell(task, unrecorded, result, kem_recipients)  # 4
+        unrecorded = _read_unrecorded_exports(reply)
+        _record_exports(task, unrecorded, result, kem_recipients)  # 4
     return result
 
 
-def _read_rules(task: ControllerTask[protocol.Options]) -> dict[str, Rule]:
+def _read_export_rules(task: ControllerTask[protocol.Options]) -> dict[str, Rule]:
     """Return the policy's rule ``export`` for each key usage that has one."""
     if task.policy is None:
         return {}
@@ -99,7 +99,7 @@ def _read_rules(task: ControllerTask[protocol.Options]) -> dict[str, Rule]:
     policy = policy_loading.load_policy(task.policy)
     rules = {}
     for usage in USAGES:
-        rule = policy.rule_for(usage).get("export")
+        rule = policy.get_rules(usage).get("export")
         if rule is not None:
             rules[usage] = rule
     return rules
@@ -108,21 +108,23 @@ def _read_rules(task: ControllerTask[protocol.Options]) -> dict[str, Rule]:
 def _list_exportable_signing_usages(rules: Mapping[str, Rule]) -> list[str]:
     """Return the signing usages for which the policy enforces ``export: token``."""
     usages = []
-    for usage in _SIGNING:
+    for usage in _SIGNING_USAGES:
         rule = rules.get(usage)
         if rule is not None and rule.enforced and rule.value == "token":
             usages.append(usage)
     return usages
 
 
-def _judge(task: ControllerTask[protocol.Options], rules: dict[str, Rule], signing_usages: list[str]) -> list[str]:
+def _check_export_allowed(
+    task: ControllerTask[protocol.Options], rules: dict[str, Rule], signing_usages: list[str]
+) -> list[str]:
     """Raise a refusal for the first key whose export the policy or the vault forbids; return the policy's warnings."""
     reply = task.call(protocol.FACTS, protocol.ExportRequest(signing=signing_usages))
     rows = _read_facts(reply)
     warnings = []
     for row in rows:
         rule = rules.get(row["usage"] or "")
-        warnings += _list_advised_against(rule, row)
+        warnings += _apply_export_rule(rule, row)
     if task.vault is None:
         return warnings
 
@@ -130,9 +132,9 @@ def _judge(task: ControllerTask[protocol.Options], rules: dict[str, Rule], signi
     host_states.require_in_service(task.vault, task.host)
     banned = bans.find(task.vault, key_ids)
     banned_keys = {f"a key for {row['dest']}": row["key_id"] for row in rows if row["key_id"] in banned}
-    bans.refuse(task.vault, banned_keys)
+    bans.require_not_banned(task.vault, banned_keys)
 
-    registered_usages = signing_register.usages_of(task.vault, key_ids)
+    registered_usages = signing_register.read_usages(task.vault, key_ids)
     frozen = freezes.find_frozen(task.vault, key_ids)
     for row in rows:
         key_id = row["key_id"]
@@ -140,7 +142,7 @@ def _judge(task: ControllerTask[protocol.Options], rules: dict[str, Rule], signi
         if key_id in frozen:
             raise FrozenRefused(f"key {key_id[:16]}... is frozen: {frozen[key_id].reason}")
         if usage not in signing_usages:
-            judge_against_vault(key_id, key_id in registered_usages, None)
+            check_against_vault(key_id, key_id in registered_usages, None)
         elif key_id in registered_usages and registered_usages[key_id] != usage:
             raise UsageConflictRefused(
                 f"key {key_id[:16]}...: the host says {usage}, and the vault's signing register "
@@ -149,7 +151,7 @@ def _judge(task: ControllerTask[protocol.Options], rules: dict[str, Rule], signi
     return warnings
 
 
-def _list_advised_against(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
+def _apply_export_rule(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
     """Return a warning if a key's export violates the policy's rule; raise PolicyRefused if the rule is enforced."""
     if rule is None or rule.value == "allowed":
         return []
@@ -172,39 +174,39 @@ def _read_facts(reply: HostReply[None, protocol.FactsRow]) -> list[protocol.Fact
     Raises:
         FormatError: The reply is malformed.
     """
-    with checked_form("its keys"):
+    with explain_malformed_reply("its keys"):
         for row in reply.results:
             fields: object = row
             if isinstance(row, dict) and row.get("usage", "") is None:
                 fields = {**row, "usage": ""}
-            canonical.check_fields(fields, _FACTS, "a key")
+            canonical.check_fields(fields, _FACTS_ROW_FIELDS, "a key")
             check_digest(row["key_id"])
     return list(reply.results)
 
 
-def _check(reply: HostReply[protocol.ExportReply, protocol.Row]) -> list[protocol.UnrecordedExport]:
+def _read_unrecorded_exports(reply: HostReply[protocol.ExportReply, protocol.Row]) -> list[protocol.UnrecordedExport]:
     """Validate and return the exports that the host reports as not logged yet; others will read them in the event log.
 
     Raises:
         FormatError: The reply is malformed.
     """
-    with checked_form("its exports"):
+    with explain_malformed_reply("its exports"):
         canonical.check_fields(reply.relay, {"untold": list}, "the reply")
         for row in reply.results:
             if not isinstance(row, dict) or not isinstance(row.get("dest"), str):
                 raise FormatError("a row of results has no dest")
 
         for export in reply.relay["untold"]:
-            canonical.check_fields(export, _UNTOLD, "an export")
-            canonical.decode(export["message"])
+            canonical.check_fields(export, _UNRECORDED_EXPORT_FIELDS, "an export")
+            canonical.decode_base64(export["message"])
             for key_id in export["key_ids"]:
                 check_digest(key_id)
-            if len(export["dest"]) > _LONGEST or len(export["format"]) > _LONGEST:
+            if len(export["dest"]) > _MAX_PATH_LENGTH or len(export["format"]) > _MAX_PATH_LENGTH:
                 raise FormatError("an export's destination is longer than any")
     return list(reply.relay["untold"])
 
 
-def _read_layers(exports: Iterable[protocol.ExportItem]) -> dict[str, KemRecipient]:
+def _read_post_quantum_recipients(exports: Iterable[protocol.ExportItem]) -> dict[str, KemRecipient]:
     """Return, by export destination, the post-quantum key to which the generated password is additionally encrypted."""
     recipients = {}
     for item in exports:
@@ -216,7 +218,7 @@ def _read_layers(exports: Iterable[protocol.ExportItem]) -> dict[str, KemRecipie
     return recipients
 
 
-def _tell(
+def _record_exports(
     task: ControllerTask[protocol.Options],
     unrecorded: list[protocol.UnrecordedExport],
     result: TaskResult,
@@ -248,7 +250,7 @@ def _tell(
     task.call(protocol.CLOSE, protocol.CloseRequest(told=unique_destinations))
 
     result["changed"] = True
-    password_paths = {export["dest"]: _make_path(owner, export) for export in with_password}
+    password_paths = {export["dest"]: _build_password_path(owner, export) for export in with_password}
     rows: list[protocol.Row] = result["results"]
     for row in rows:
         if row["dest"] in password_paths:
@@ -271,19 +273,19 @@ def _deliver_passwords(
 
     objects = {}
     for export in exports:
-        path = _make_path(owner, export)
-        objects[path] = _make_object(task, owner, export, kem_recipients)
+        path = _build_password_path(owner, export)
+        objects[path] = _build_password_object(task, owner, export, kem_recipients)
     task.vault.create(objects)
 
 
-def _make_path(owner: str, export: protocol.UnrecordedExport) -> str:
+def _build_password_path(owner: str, export: protocol.UnrecordedExport) -> str:
     """Return the vault path for an export's encrypted password."""
     owner_digest = canonical.hash_bytes(owner.encode("utf-8"))
-    message_digest = canonical.hash_bytes(canonical.decode(export["message"]))
+    message_digest = canonical.hash_bytes(canonical.decode_base64(export["message"]))
     return paths.delivery(owner_digest, message_digest)
 
 
-def _make_object(
+def _build_password_object(
     task: ControllerTask[protocol.Options],
     owner: str,
     export: protocol.UnrecordedExport,
@@ -297,14 +299,16 @@ def _make_object(
         "message": export["message"],
         "key_owner": owner,
         "host": task.host,
-        "created": times.write_time(times.now()),
-        "format": VERSION,
+        "created": times.format_time(times.now()),
+        "format": DELIVERY_FORMAT,
     }
     if export["dest"] in kem_recipients:
         # Imported lazily, because it costs about 30 ms and few owners have a post-quantum key.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 
-        message = post_quantum_layer.add_layer(canonical.decode(export["message"]), kem_recipients[export["dest"]])
-        delivery["format"] = LAYERED_VERSION
-        delivery["message"] = canonical.encode(message)
+        message = post_quantum_layer.add_layer(
+            canonical.decode_base64(export["message"]), kem_recipients[export["dest"]]
+        )
+        delivery["format"] = POST_QUANTUM_DELIVERY_FORMAT
+        delivery["message"] = canonical.encode_base64(message)
     return canonical.dumps(delivery)

@@ -32,11 +32,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Add or release legal holds on archived keys."""
     if task.params["state"] == "absent":
-        result = _lift(task)
+        result = _release_holds(task)
         changed_state = "released"
         unchanged_state = "has no hold"
     else:
-        result = _place(task)
+        result = _add_holds(task)
         changed_state = "held"
         unchanged_state = "already held"
     if task.check_mode:
@@ -48,16 +48,16 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     return {**result, "summary": key_summary.summarize(task.vault, states)}
 
 
-def _place(task: ControllerTask[protocol.Options]) -> protocol.Result:
+def _add_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
     """Add a legal hold to each selected key that does not already have one with the same reason."""
     params = task.params
     if not params["reason"]:
         raise OptionError("reason: is required to place a hold")
 
-    chosen = key_history.choose_keys(task.vault, params["keys"], params["key_owner"])
+    chosen = key_history.read_selected_keys(task.vault, params["keys"], params["key_owner"])
     destroyed = destroyed_archives.find(task.vault, chosen)
     if params["keys"]:
-        destroyed_archives.refuse(destroyed)
+        destroyed_archives.require_none(destroyed)
     key_ids = [key_id for key_id in chosen if key_id not in destroyed]
     if not key_ids:
         raise ObjectNotFound(f"key_owner: all keys of {params['key_owner']!r} were destroyed")
@@ -68,14 +68,14 @@ def _place(task: ControllerTask[protocol.Options]) -> protocol.Result:
         task.log.write("hold", "success", [(key_id, "") for key_id in keys_to_hold], params["reason"])
         decisions.add_hold(task.vault, keys_to_hold, params["reason"])
         previously_unprotected = [key_id for key_id in keys_to_hold if key_id not in reasons_by_key]
-        _look_for_destroyers(task, previously_unprotected)
+        _require_not_being_destroyed(task, previously_unprotected)
 
     added = set(keys_to_hold)
     rows = [protocol.Row(key_id=key_id, changed=key_id in added) for key_id in key_ids]
     return {"changed": bool(keys_to_hold), "results": rows}
 
 
-def _look_for_destroyers(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> None:
+def _require_not_being_destroyed(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> None:
     """Log and raise DestroyedRefused if the destruction of one of these keys began before its legal hold was added."""
     marked = sorted(destroyed_archives.find_marked(task.vault, key_ids))
     if marked:
@@ -84,7 +84,7 @@ def _look_for_destroyers(task: ControllerTask[protocol.Options], key_ids: Sequen
         raise DestroyedRefused(f"{text}. The hold protects whatever remains of them; run the audit for details")
 
 
-def _lift(task: ControllerTask[protocol.Options]) -> protocol.Result:
+def _release_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
     """Release the legal holds of the keys that a decision names, if a quorum of their agents has approved it."""
     decision_id = check_id(task.params["decision_id"] or "", "decision_id")
     decision = decisions.read(task.vault, decision_id)
@@ -94,7 +94,7 @@ def _lift(task: ControllerTask[protocol.Options]) -> protocol.Result:
     results: list[protocol.Row] = []
     for page in decisions.read_targets(task.vault, decision):
         held = decisions.find_held(task.vault, [target.key_id for target in page])
-        in_use = current_revisions.read_present(task.vault, held)
+        in_use = current_revisions.read_current(task.vault, held)
         hold_histories = decisions.read_holds(task.vault, held)
         poll = decisions.read_poll(task.vault, decision_id, decision, in_use)
         for target in page:
@@ -120,5 +120,5 @@ def _require_release_approved(target: Target, hold_entries: int, in_use: list[Re
             f"key {target.key_id[:16]}... was placed on hold after the agents were asked; ask for a new decision"
         )
     if not decisions.is_decided(poll, in_use):
-        missing = decisions.describe_missing(poll, in_use)
+        missing = decisions.describe_missing_approvals(poll, in_use)
         raise QuorumNotReached(f"key {target.key_id[:16]}...: {missing} must run the playbook approve_decision")

@@ -45,7 +45,7 @@ class _ListedItem(archive_protocol.KeyItem):
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Archive the keys in a directory of PKCS#12 files, write the CSV report, and return the task's result."""
     recovery_groups, _recipients, warnings = key_archive.read_groups(task.params)
-    with import_report.opened(task.params["report"], task.check_mode) as report:
+    with import_report.open_report(task.params["report"], task.check_mode) as report:
         task.show(f"{task.host}: reading the files in {task.params['path']}")
         with task.log.refusals_recorded("archive", []):
             plan = task.call(protocol.PLAN, None)  # 1
@@ -53,7 +53,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
         total = _count_files(plan.relay["groups"])
         done = 0
-        for groups in _make_batches(plan.relay["groups"]):  # 2
+        for groups in _split_into_batches(plan.relay["groups"]):  # 2
             rows, batch_warnings = _import_batch(task, plan.relay["state"], groups, recovery_groups)
             report.add(rows)
             task.vault.release_memory()
@@ -75,7 +75,7 @@ def _count_files(groups: list[protocol.FileGroup]) -> int:
     return sum(len(group["lines"]) for group in groups)
 
 
-def _make_batches(groups: list[protocol.FileGroup]) -> Iterator[list[protocol.FileGroup]]:
+def _split_into_batches(groups: list[protocol.FileGroup]) -> Iterator[list[protocol.FileGroup]]:
     """Yield batches of whole file groups, with at most ``BATCH`` files unless a single group has more."""
     batch: list[protocol.FileGroup] = []
     size = 0
@@ -101,8 +101,8 @@ def _import_batch(
         state: The plan's digest of the files, with which the host detects changes during the import.
     """
     facts = task.call(protocol.FACTS, protocol.BatchRequest(state=state, groups=groups))
-    rows: list[protocol.FactsRow] = [_exclude_agents_key(row, recovery_groups) for row in facts.results]
-    report_rows = [_make_report_row(row) for row in rows]
+    rows: list[protocol.FactsRow] = [_reject_agent_key(row, recovery_groups) for row in facts.results]
+    report_rows = [_build_report_row(row) for row in rows]
     keys = [row for row in rows if "key_id" in row and not row["error"]]
     if not keys:
         return report_rows, facts.warnings
@@ -116,7 +116,7 @@ def _import_batch(
         return task.send(step, relay, predicting)
 
     owners = {str(key["key_id"]): key["owner"] for key in keys}
-    result = key_archive.run(_make_archive_task(task, keys, send), owners=owners)
+    result = key_archive.run(_build_archive_task(task, keys, send), owners=owners)
 
     outcomes: Iterator[archive_protocol.Row] = iter(result["results"])
     for report_row in report_rows:
@@ -135,7 +135,7 @@ def _select_files(state: str, groups: list[protocol.FileGroup], items: list[_Lis
     return protocol.FileSelection(state=state, groups=needed_groups, lines=sorted(lines))
 
 
-def _make_archive_task(
+def _build_archive_task(
     task: ControllerTask[Any], keys: list[protocol.KeyRow], send: SendStep
 ) -> ControllerTask[archive_protocol.Options]:
     """Return the key_archive task for these keys. Its options are used only on the controller."""
@@ -145,7 +145,7 @@ def _make_archive_task(
         minimum_threshold=options["minimum_threshold"],
         state_dir=options["state_dir"],
         policy=task.policy,
-        keys=[_make_item(key) for key in keys],
+        keys=[_build_key_item(key) for key in keys],
         key_owner="",
         predecessors=False,
         search=[],
@@ -155,12 +155,12 @@ def _make_archive_task(
     return replace(task, params=params, send=send)
 
 
-def _make_item(row: protocol.KeyRow) -> _ListedItem:
+def _build_key_item(row: protocol.KeyRow) -> _ListedItem:
     """Return the item of key_archive's option ``keys`` for an imported key."""
-    return {**keys_to_archive.make_default_item(row["key"]), "line": row["line"]}
+    return {**keys_to_archive.build_default_item(row["key"]), "line": row["line"]}
 
 
-def _make_report_row(row: protocol.FactsRow) -> ReportRow:
+def _build_report_row(row: protocol.FactsRow) -> ReportRow:
     """Convert the host's facts about a file or key to a row of the import report."""
     report_row = ReportRow(file=row["file"], line=row["line"], error=row["error"])
     if "key_id" in row:
@@ -173,12 +173,12 @@ def _make_report_row(row: protocol.FactsRow) -> ReportRow:
     return report_row
 
 
-def _exclude_agents_key(row: protocol.FactsRow, recovery_groups: tuple[RecoveryGroup, ...]) -> protocol.FactsRow:
+def _reject_agent_key(row: protocol.FactsRow, recovery_groups: tuple[RecoveryGroup, ...]) -> protocol.FactsRow:
     """Return the row, with an error if its key belongs to a recovery agent. Such a key would fail the whole batch."""
     if "key_id" not in row:
         return row
     try:
-        key_archive.check_not_an_agents([row], recovery_groups)
+        key_archive.refuse_agent_keys([row], recovery_groups)
     except RecoveryGroupError as error:
         message = "it is a recovery agent's own key, which is never archived to their group; remove file and row"
         excluded = row.copy()

@@ -53,15 +53,15 @@ _QUORUM_MEMBERS = ("key_id", "record", "group", "agents", "agent_ids")
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Recover the approved keys on the owner's host, log the recovery, and close the recovery request."""
     request_id = check_id(task.params["request_id"], "request_id")
-    items = _make_items(task, request_id)
+    items = _build_items(task, request_id)
     key_ids = [check_id(item["key_id"], "key_id") for item in items]
-    task, file_problems = take_approval_files(task, request_id)
+    task, file_problems = import_approval_files(task, request_id)
 
     event_keys: list[tuple[str, str]] = []
-    with task.log.refusals_recorded("recover", key_ids), naming_damaged(file_problems):
+    with task.log.refusals_recorded("recover", key_ids), report_damaged_files(file_problems):
         head = event_log.read_head(task.vault)
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=None)
-        keys = remove_layers(task, contents.keys)
+        keys = remove_post_quantum_layers(task, contents.keys)
         relay = protocol.RecoverRequest(head=LogHead(number=head.number, digest=head.digest), keys=keys)
         reply = task.call(protocol.RECOVER, relay, keys=items)
         if not task.check_mode:
@@ -71,7 +71,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         # The ephemeral key is removed last. After an interruption the request stays pending, and the next run logs it.
         task.call(CLOSE, None, keys=items)
 
-    warnings = approving_agents.warn_of_former(task.vault, reply.results, contents)
+    warnings = approving_agents.list_former_quorum_warnings(task.vault, reply.results, contents)
     for key_id in sorted(bans.find(task.vault, key_ids)):
         warnings.append(
             f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
@@ -81,12 +81,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     warnings += known_heads.list_warnings(task.vault)
     result = add_warnings(reply.raw, warnings)
 
-    with naming_damaged(file_problems):
-        _require_all_back(task, reply.results, result)
+    with report_damaged_files(file_problems):
+        _require_all_recovered(task, reply.results, result)
     return result
 
 
-def take_approval_files(
+def import_approval_files(
     task: ControllerTask[_OptionsT], request_id: str
 ) -> tuple[ControllerTask[_OptionsT], list[str]]:
     """Store in the vault the approvals that agents sent as files (the option ``agent_files``).
@@ -98,12 +98,12 @@ def take_approval_files(
     if not directory:
         return task, []
 
-    files, problems = request_files.read_folder(task.vault, request_id, directory)
+    files, problems = request_files.read_approval_files(task.vault, request_id, directory)
     predicted: dict[str, bytes] = {}
     for name, approvals in files.items():
         new_approvals = request_files.find_new(task.vault, request_id, approvals)
         if task.check_mode:
-            predicted.update(request_files.predict(task.vault, request_id, new_approvals))
+            predicted.update(request_files.predict_stored_approvals(task.vault, request_id, new_approvals))
         elif new_approvals:
             # The event comes first, as it does for an agent who writes to the vault.
             event_keys = [(key_id, f"agent {agent_id}") for key_id, agent_id in new_approvals]
@@ -117,21 +117,21 @@ def take_approval_files(
     return task, problems
 
 
-def remove_layers(task: ControllerTask[object], keys: dict[str, RelayedKey]) -> dict[str, RelayedKey]:
+def remove_post_quantum_layers(task: ControllerTask[object], keys: dict[str, RelayedKey]) -> dict[str, RelayedKey]:
     """Decrypt the post-quantum layers of approvals with the ML-KEM key that the host kept (layered_approvals.py)."""
     if not layered_approvals.has_layers(keys):
         return keys
 
     secret = os.urandom(32)
-    reply = task.call(LAYER_KEY, LayerKeyRequest(secret=canonical.encode(secret)))
-    encrypted_key = canonical.decode(reply.relay["post_quantum_key"])
+    reply = task.call(LAYER_KEY, LayerKeyRequest(secret=canonical.encode_base64(secret)))
+    encrypted_key = canonical.decode_base64(reply.relay["post_quantum_key"])
     if not encrypted_key:
         return keys  # the host has no such recovery request, and reports that in the next call
-    return layered_approvals.take_off(keys, encrypted_key, secret)
+    return layered_approvals.decrypt_layers(keys, encrypted_key, secret)
 
 
 @contextlib.contextmanager
-def naming_damaged(problems: Sequence[str]) -> Iterator[None]:
+def report_damaged_files(problems: Sequence[str]) -> Iterator[None]:
     """If the block fails for lack of a quorum, list the damaged approval files at the start of the error message.
 
     Waiting for the agents who sent these files would not help.
@@ -145,7 +145,7 @@ def naming_damaged(problems: Sequence[str]) -> Iterator[None]:
         raise HostFailed({**error.result, "msg": message + str(error)}) from None
 
 
-def _make_items(task: ControllerTask[protocol.Options], request_id: str) -> list[protocol.KeyItem]:
+def _build_items(task: ControllerTask[protocol.Options], request_id: str) -> list[protocol.KeyItem]:
     """Return the items of ``keys`` and, if ``into`` is set, an item for each other key of the recovery request.
 
     The request is verified against its ID, so the vault cannot omit a key. The host also compares with its own copy.
@@ -191,7 +191,7 @@ def _list_event_keys(
     Raises:
         FormatError: The host's report does not match the vault.
     """
-    approving_agents.require_among(unclosed, contents.keys)
+    approving_agents.require_requested_keys(unclosed, contents.keys)
     claims = []
     for row in rows:
         if row.get("key_id") in unclosed and row.get("group"):
@@ -202,7 +202,9 @@ def _list_event_keys(
     return [(key_id, agents_by_key.get(key_id, "back since an earlier run")) for key_id in unique_ids]
 
 
-def _require_all_back(task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], result: TaskResult) -> None:
+def _require_all_recovered(
+    task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], result: TaskResult
+) -> None:
     """Fail the task if a key was not recovered. The other keys are already written, and the result lists all keys."""
     key_ids = []
     refusals = []

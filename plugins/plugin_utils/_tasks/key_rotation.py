@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     records,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_decisions import only_signs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_rows import (
@@ -38,15 +38,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_ro
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
 
-_LookReply = HostReply[protocol.LookReply, protocol.LookRow]
+_InspectionReply = HostReply[protocol.InspectionReply, protocol.InspectionRow]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Activate the successor keys that are ready or, with ``state: announced``, finish their rotations."""
-    reply = task.call(protocol.LOOK, None)
-    rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
+    reply = task.call(protocol.INSPECT, None)
+    rows = rotation_rows.check_inspection_rows(task.params["keys"], task.policy, reply)
     if task.params["state"] == "announced":
-        return _announce(task, reply, rows)
+        return _finish_rotations(task, reply, rows)
 
     verdicts = {row["key"]: row["verdict"] for row in rows if "verdict" in row}
     verdicts_for_host = {}
@@ -65,14 +65,14 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 def _switch(
     task: ControllerTask[protocol.Options],
-    reply: _LookReply,
+    reply: _InspectionReply,
     rows: list[CheckedRow],
     verdicts: dict[str, protocol.CertificateVerdict],
 ) -> TaskResult:
     """Check the ready successor keys against the vault, have the host activate them, and record the replacements."""
     ready = [row for row in rows if row["state"] == "ready"]
     to_switch = [row for row in rows if row["state"] in ("ready", "switched")]
-    diff = [_diff(row["key"], row["key_id"], row["next_key_id"]) for row in ready]
+    diff = [_build_diff(row["key"], row["key_id"], row["next_key_id"]) for row in ready]
     if task.vault and to_switch and not task.check_mode:
         task.vault.require_writable()
 
@@ -81,17 +81,17 @@ def _switch(
         key_ids += [row["key_id"], row["next_key_id"], row["old_key_id"]]
 
     with task.log.refusals_recorded("rotate", [get_next_key_id(row) for row in ready]):
-        revisions = _walk(task, key_ids)
-        bans.refuse(task.vault, {row["next"]: get_next_key_id(row) for row in ready})
+        revisions = _read_revisions(task, key_ids)
+        bans.require_not_banned(task.vault, {row["next"]: get_next_key_id(row) for row in ready})
         if task.vault and not task.check_mode:
             _store_certificates(task, ready)
-        confirmed = _confirm(task, [row for row in ready if row["needs_archive"]], revisions)
+        confirmed = _confirm_archives(task, [row for row in ready if row["needs_archive"]], revisions)
 
         if task.check_mode or not to_switch:
-            predicted = [_predict(row) for row in rows]
+            predicted = [_predict_row(row) for row in rows]
             return {**reply.raw, "changed": bool(to_switch), "results": predicted, "diff": diff}
         switch_reply = task.call(protocol.SWITCH, protocol.SwitchRequest(confirmed=confirmed, verdicts=verdicts))
-        results = rotation_rows.check_switched(task.params["keys"], switch_reply)
+        results = rotation_rows.check_result_rows(task.params["keys"], switch_reply)
 
     # This includes keys that an earlier run has switched, perhaps without its event: a duplicate is better than none.
     changed = [row for row in results if row["changed"]]
@@ -99,7 +99,7 @@ def _switch(
     if task.vault and changed:
         task.log.write("rotate", "success", _list_replacements(task, changed, revisions))
         key_notes.add_replacements(task.vault, task.host, changed)
-        location_warnings = _note_places(task, changed)
+        location_warnings = _record_locations(task, changed)
         result["warnings"] = [*switch_reply.warnings, *location_warnings]
     return result
 
@@ -115,7 +115,9 @@ def _store_certificates(task: ControllerTask[protocol.Options], rows: Iterable[C
     key_notes.add_certificates(task.vault, certificates)
 
 
-def _announce(task: ControllerTask[protocol.Options], reply: _LookReply, rows: list[CheckedRow]) -> TaskResult:
+def _finish_rotations(
+    task: ControllerTask[protocol.Options], reply: _InspectionReply, rows: list[CheckedRow]
+) -> TaskResult:
     """Have the host finish its rotations and destroy the old signing keys, now that the services use the new keys."""
     switched = [row for row in rows if row["state"] == "switched"]
     replaced = []
@@ -123,38 +125,38 @@ def _announce(task: ControllerTask[protocol.Options], reply: _LookReply, rows: l
         for old in row["old"]:
             if old["key_id"] == row["old_key_id"]:
                 replaced.append((old, row["key"]))
-    revisions = _walk(task, [old["key_id"] for old, _location in replaced])
+    revisions = _read_revisions(task, [old["key_id"] for old, _location in replaced])
     archived = frozenset(key_id for key_id, series in revisions.items() if series)
 
     diff = []
     destructions = []
     for old, location in replaced:
         if only_signs(old, archived) and old["replaced"]:
-            diff.append(_diff(old["key"], old["key_id"], None))
+            diff.append(_build_diff(old["key"], old["key_id"], None))
             destructions.append((old["key_id"], f"destroyed: {location}"))
 
     if task.check_mode or not switched:
-        predicted = [_predict(row) for row in rows]
+        predicted = [_predict_row(row) for row in rows]
         return {**reply.raw, "changed": bool(switched), "results": predicted, "diff": diff}
 
     if task.vault and destructions:  # the event is written before the keys are destroyed
         event_keys = host_claims.list_event_keys(task.vault, task.host, destructions, revisions)
         task.log.write("rotate", "success", event_keys)
     final_reply = task.call(protocol.ANNOUNCED, protocol.AnnouncedRequest(recorded=sorted(archived)))
-    results = rotation_rows.check_switched(task.params["keys"], final_reply)
+    results = rotation_rows.check_result_rows(task.params["keys"], final_reply)
     return {**final_reply.raw, "results": results, "diff": diff}
 
 
-def _walk(task: ControllerTask[protocol.Options], key_ids: Iterable[str | None]) -> Walked:
+def _read_revisions(task: ControllerTask[protocol.Options], key_ids: Iterable[str | None]) -> RevisionsByKey:
     """Return all revisions of these keys' archive records, by key ID; empty without a vault."""
     if not task.vault:
         return {}
     unique_ids = {key_id for key_id in key_ids if key_id}
-    return records.walk(task.vault, sorted(unique_ids))
+    return records.read_revisions(task.vault, sorted(unique_ids))
 
 
-def _confirm(
-    task: ControllerTask[protocol.Options], rows: Sequence[protocol.LookRow], revisions: Walked
+def _confirm_archives(
+    task: ControllerTask[protocol.Options], rows: Sequence[protocol.InspectionRow], revisions: RevisionsByKey
 ) -> dict[str, str]:
     """Check that the vault has the archive that the host's receipt names for each successor key.
 
@@ -176,7 +178,7 @@ def _confirm(
     return {get_next_key_id(row): cast(str, row["next_archived"]) for row in rows}
 
 
-def require_archived(rows: Iterable[protocol.LookRow], archives: ConfirmedArchives) -> None:
+def require_archived(rows: Iterable[protocol.InspectionRow], archives: ConfirmedArchives) -> None:
     """Raise FrozenRefused or NotArchivedRefused unless each successor key is archived and not frozen."""
     for key_id, freeze in archives.frozen.items():
         raise FrozenRefused(
@@ -186,7 +188,7 @@ def require_archived(rows: Iterable[protocol.LookRow], archives: ConfirmedArchiv
 
     unarchived = []
     for row in rows:
-        if not archives.include(get_next_key_id(row), row["next_archived"]):
+        if not archives.is_confirmed(get_next_key_id(row), row["next_archived"]):
             unarchived.append(row["next"])
     if unarchived:
         raise NotArchivedRefused(
@@ -195,9 +197,9 @@ def require_archived(rows: Iterable[protocol.LookRow], archives: ConfirmedArchiv
         )
 
 
-def _note_places(task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row]) -> list[str]:
+def _record_locations(task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row]) -> list[str]:
     """Record in the vault the current locations of the new and old keys that are archived, and return warnings."""
-    known = lost_keys.find_belonging(task.vault, task.host, [], task.expected)
+    known = lost_keys.find_expected_keys(task.vault, task.host, [], task.expected)
 
     key_ids_by_location = {}
     for row in rows:
@@ -208,13 +210,13 @@ def _note_places(task: ControllerTask[protocol.Options], rows: Sequence[protocol
         if row["old"]:
             key_ids_by_location[row["old"]] = old_key_id
 
-    archived_ids = set(known.expected.values())
+    archived_ids = set(known.on_host.values())
     moved = {location: key_id for location, key_id in key_ids_by_location.items() if key_id in archived_ids}
-    return lost_keys.note(task.vault, task.host, moved, known)
+    return lost_keys.record_locations(task.vault, task.host, moved, known)
 
 
 def _list_replacements(
-    task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], revisions: Walked
+    task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], revisions: RevisionsByKey
 ) -> list[tuple[str, str]]:
     """Return the new key ID and the event log text for each replacement.
 
@@ -230,12 +232,12 @@ def _list_replacements(
         new_key_id, old_key_id = get_key_ids(row)
         text = f"replaces {old_key_id}: {row['key']}"
         if new_key_id not in own_ids or old_key_id not in own_ids:
-            text = host_claims.mark_claim(text)
+            text = host_claims.label_as_claim(text)
         replacements.append((new_key_id, text))
     return replacements
 
 
-def _predict(row: protocol.LookRow) -> protocol.Row:
+def _predict_row(row: protocol.InspectionRow) -> protocol.Row:
     """Predict a key's result row from its observed state, for check mode or when there is nothing to do."""
     will_change = row["state"] in ("ready", "switched")
     return {
@@ -250,6 +252,6 @@ def _predict(row: protocol.LookRow) -> protocol.Row:
     }
 
 
-def _diff(location: str, before: str | None, after: str | None) -> Diff:
+def _build_diff(location: str, before: str | None, after: str | None) -> Diff:
     """Build the diff that shows the key ID at a location before and after the task."""
     return Diff(before_header=location, after_header=location, before={"key_id": before}, after={"key_id": after})

@@ -23,18 +23,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
-    LOOK,
-    LookReply,
-    LookRow,
+    INSPECT,
+    InspectionReply,
+    InspectionRow,
     PredecessorRow,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, places, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys import rotation_decisions, rotation_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.rotation_decisions import (
     KeyHistory,
-    Wish,
+    RotationCriteria,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
@@ -47,18 +47,18 @@ if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 
 #: The option ``before`` may come from another clock. If it is at most this far in the future, the task waits for it.
-_CLOCKS_DIFFER = datetime.timedelta(seconds=5)
+_MAX_CLOCK_SKEW = datetime.timedelta(seconds=5)
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Report which keys are due for rotation, which old keys are due for removal, and which keys are lost."""
-    criteria = _read_wish(task)
+    criteria = _read_criteria(task)
     host_states.require_in_service(task.vault, task.host)
-    reply = task.call(LOOK, None)
-    rows = rotation_rows.check_looked(task.params["keys"], task.policy, reply)
+    reply = task.call(INSPECT, None)
+    rows = rotation_rows.check_inspection_rows(task.params["keys"], task.policy, reply)
     # The vault may be missing only if all keys are unarchived and from other programs. Otherwise its path is mistyped.
     if isinstance(task.vault, EmptyVault) and not all(row["foreign"] and not row["archived"] for row in rows):
-        raise explain_missing(task.vault.place.partition(" ")[2])
+        raise explain_missing(task.vault.address.partition(" ")[2])
 
     history = _read_history(task, rows)
     advised_rows, acme_warnings = _ask_acme_servers(task, rows, criteria)
@@ -67,24 +67,24 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     for advised, item in zip(advised_rows, task.params["keys"]):
         needs_revocation = advised["key"] in to_revoke
         results.append(rotation_decisions.plan(advised, item, criteria, history, needs_revocation=needs_revocation))
-    results = _hold_shared(task, results, history)
+    results = _block_shared_keys(task, results, history)
 
     warnings = list(reply.warnings)
     for row in rows:
-        warnings.extend(rotation_decisions.list_remarks(row, history))
+        warnings.extend(rotation_decisions.list_warnings(row, history))
     warnings += _keep_unrecoverable(task, rows, results)
     warnings += acme_warnings
 
     result = {**reply.raw, "changed": False, "results": results}
     result["lost"] = _describe_lost(task, reply, results)
-    result["key_ids"] = _find_named(task, reply, rows, sorted(criteria.key_ids))
+    result["key_ids"] = _find_known_key_ids(task, reply, rows, sorted(criteria.key_ids))
     if warnings:
         result["warnings"] = warnings
     return result
 
 
 def _ask_acme_servers(
-    task: ControllerTask[protocol.Options], rows: Sequence[LookRow], criteria: Wish
+    task: ControllerTask[protocol.Options], rows: Sequence[InspectionRow], criteria: RotationCriteria
 ) -> tuple[Sequence[AdvisedRow], list[str]]:
     """Return copies of the rows with any ACME renewal information (RFC 9773), and warnings about failed queries."""
     if not any(item["acme"] for item in task.params["keys"]):
@@ -92,10 +92,10 @@ def _ask_acme_servers(
     # Not at the top: loading the ACME code costs about 90 ms per run, and it needs an optional library.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
 
-    return renewal_information.add_windows(rows, task.params["keys"], criteria.now)
+    return renewal_information.add_renewal_times(rows, task.params["keys"], criteria.now)
 
 
-def _hold_shared(
+def _block_shared_keys(
     task: ControllerTask[protocol.Options], results: list[protocol.Row], history: KeyHistory
 ) -> list[protocol.Row]:
     """Return the rows, with the state ``shared`` for each due nonsigning key that other hosts also use.
@@ -104,22 +104,22 @@ def _hold_shared(
     """
     indexes = []
     for index, (row, item) in enumerate(zip(results, task.params["keys"])):
-        if rotation_decisions.may_split(row, item) and row["key_id"] not in history.banned:
+        if rotation_decisions.may_split_shared_key(row, item) and row["key_id"] not in history.banned:
             indexes.append(index)
     if task.vault is None or not indexes:
         return results
 
     other_hosts = set(task.hosts) - {task.host}
-    expected = places.find_everywhere(task.vault, other_hosts)
+    expected = location_notes.find_expected_by_host(task.vault, other_hosts)
     keys_by_host = {host: keys for host, keys in expected.items() if host in other_hosts}
     updated = list(results)
     for index in indexes:
-        updated[index] = rotation_decisions.hold_shared(results[index], keys_by_host)
+        updated[index] = rotation_decisions.block_if_shared(results[index], keys_by_host)
     return updated
 
 
 def _keep_unrecoverable(
-    task: ControllerTask[protocol.Options], rows: Sequence[LookRow], results: list[protocol.Row]
+    task: ControllerTask[protocol.Options], rows: Sequence[InspectionRow], results: list[protocol.Row]
 ) -> list[str]:
     """Clear ``retire`` for the predecessors that private_key would refuse to remove, and return a warning for each."""
     due = {}
@@ -146,10 +146,10 @@ def _keep_unrecoverable(
     return [str(refusal) for refusal in refusals.values()]
 
 
-def _find_named(
+def _find_known_key_ids(
     task: ControllerTask[protocol.Options],
-    reply: HostReply[LookReply, LookRow],
-    rows: Sequence[LookRow],
+    reply: HostReply[InspectionReply, InspectionRow],
+    rows: Sequence[InspectionRow],
     key_ids: list[str],
 ) -> dict[str, bool]:
     """Return, for each key ID, whether the host or the vault knows the key.
@@ -175,27 +175,29 @@ def _find_named(
     return {key_id: key_id in known_ids for key_id in key_ids}
 
 
-def _list_keys(row: LookRow) -> list[LookRow | PredecessorRow]:
+def _list_keys(row: InspectionRow) -> list[InspectionRow | PredecessorRow]:
     """Return the rows of a key and of its predecessors."""
     return [row, *row["old"]]
 
 
 def _describe_lost(
-    task: ControllerTask[protocol.Options], reply: HostReply[LookReply, LookRow], results: Iterable[protocol.Row]
+    task: ControllerTask[protocol.Options],
+    reply: HostReply[InspectionReply, InspectionRow],
+    results: Iterable[protocol.Row],
 ) -> str | None:
     """Return advice about archived keys that are missing from the host, or None. Such keys are not rotated."""
     missing = [row["key"] for row in results if row["state"] == "missing"]
-    receipted = lost_keys.read_receipted(reply)
+    receipted = lost_keys.read_expected_by_receipts(reply)
     lost = {key: key_id for key, key_id in receipted.items() if key in missing}
     if missing and task.vault is not None:
-        expected = lost_keys.find_belonging(task.vault, task.host, missing, task.expected)
-        lost.update(expected.named)
+        expected = lost_keys.find_expected_keys(task.vault, task.host, missing, task.expected)
+        lost.update(expected.in_task)
     if not lost:
         return None
-    return lost_keys.write_message(task.vault, task.host, task.inventory, lost)
+    return lost_keys.format_message(task.vault, task.host, task.inventory, lost)
 
 
-def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[LookRow]) -> KeyHistory:
+def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[InspectionRow]) -> KeyHistory:
     """Read from the vault how old each key is, and which keys are archived or banned.
 
     The age comes from this host's archive record or from the signing register. Many hosts write to the vault, so other
@@ -209,7 +211,7 @@ def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[LookRow
     if task.vault is None or not keys:
         return KeyHistory()
 
-    revisions = records.walk(task.vault, keys)
+    revisions = records.read_revisions(task.vault, keys)
     register_entries = task.vault.read(paths.signing_key(key_id) for key_id in keys)
     generation_times = {}
     for key_id, key in keys.items():
@@ -248,7 +250,7 @@ def _read_registered_time(entry: bytes | None) -> list[datetime.datetime]:
         return []
 
 
-def _read_wish(task: ControllerTask[protocol.Options]) -> Wish:
+def _read_criteria(task: ControllerTask[protocol.Options]) -> RotationCriteria:
     """Validate and return the options that determine when keys are rotated and removed.
 
     Raises:
@@ -262,10 +264,10 @@ def _read_wish(task: ControllerTask[protocol.Options]) -> Wish:
             raise OptionError(f"{option}: specify a number followed by {times.UNITS}, for example 30d or 2y")
     key_ids = frozenset(check_id(key_id, "key_ids") for key_id in params["key_ids"])
 
-    return Wish(
+    return RotationCriteria(
         key_ids=key_ids,
         before=before,
-        ahead=times.find_period_end(now, params["ahead"]) - now,
+        ahead=times.add_period(now, params["ahead"]) - now,
         now=now,
         keep=params["keep"] or "",
         policy=_read_policy(task),
@@ -283,9 +285,9 @@ def _read_before(text: str) -> datetime.datetime:
         raise OptionError(f"before: {error}") from error
 
     remaining = before - times.now()
-    if remaining > _CLOCKS_DIFFER:
+    if remaining > _MAX_CLOCK_SKEW:
         raise OptionError(
-            f"before: {text} is in the future (it is now {times.write_time(times.now())}), so keys would be rotated "
+            f"before: {text} is in the future (it is now {times.format_time(times.now())}), so keys would be rotated "
             "again on every run until then; specify a time in the past"
         )
     time.sleep(max(remaining.total_seconds(), 0))

@@ -33,7 +33,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise OptionError("since: the first event has the number 1")
 
     certificates = read_certificates(task.params["signing_certificates"], "signing_certificates")
-    report = event_log.verify(task.vault, _read_heads(task.params["expected_heads"]), certificates, since)
+    report = event_log.verify(task.vault, _parse_expected_heads(task.params["expected_heads"]), certificates, since)
     task.log.remember_head(report.head)
 
     known_marks = {mark.lower() for mark in task.params["known_problems"]}
@@ -56,7 +56,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     return result
 
 
-def _read_heads(options: list[protocol.HeadOption]) -> list[Head]:
+def _parse_expected_heads(options: list[protocol.HeadOption]) -> list[Head]:
     """Parse the option ``expected_heads``: the numbers and digests of events that the log must contain."""
     try:
         return [Head(item["number"], check_digest(item["digest"])) for item in options]

@@ -4,7 +4,7 @@
 
 """The controller side of lost_key_info: compare the keys that are expected on a host with those that it has.
 
-1. The vault states which archived key is expected at each key location (places.py).
+1. The vault states which archived key is expected at each key location (location_notes.py).
 2. The host inspects these locations, and those that only its receipts name.
 3. If a requested location has a readable key, or no key is expected there, all records are searched for other keys that
    the host archived from there. An operator who asks for a lost key may mean an earlier one.
@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, places, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
@@ -35,13 +35,13 @@ _Reply = HostReply[protocol.InspectReply, protocol.InspectRow]
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Report for each key location on a host whether its archived key is present, lost, unreadable or replaced."""
     has_requested_locations = task.params["places"] is not None
-    items_by_location = {places.normalize(item["key"]): item for item in task.params["keys"]}
-    expected, locations, reply = _look(task, items_by_location)  # 1, 2
+    items_by_location = {location_notes.normalize(item["key"]): item for item in task.params["keys"]}
+    expected, locations, reply = _inspect_host(task, items_by_location)  # 1, 2
 
     not_lost = set()
     for location, row in zip(locations, reply.results):
-        normalized = places.normalize(location)
-        if _name_state(expected.get(normalized), row) not in ("lost", "unreadable"):
+        normalized = location_notes.normalize(location)
+        if _classify_location(expected.get(normalized), row) not in ("lost", "unreadable"):
             not_lost.add(normalized)
     history: dict[str, list[str]] = {}
     if has_requested_locations and not_lost:
@@ -49,7 +49,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     states: list[protocol.KeyState] = []
     for location, row in zip(locations, reply.results):
-        normalized = places.normalize(location)
+        normalized = location_notes.normalize(location)
         archived_ids = history.get(normalized, [])
         key_id = expected.get(normalized) or None
         if key_id is None and archived_ids:
@@ -57,7 +57,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         states.append(
             {
                 "key": location,
-                "state": _name_state(key_id, row),
+                "state": _classify_location(key_id, row),
                 "problem": row["problem"],
                 "key_id": key_id,
                 "named": has_requested_locations or normalized in items_by_location,
@@ -68,27 +68,27 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     unknown_host = None
     if not has_requested_locations and not expected:
-        unknown_host = _describe_unknown(task)
+        unknown_host = _describe_unknown_host(task)
     return {**reply.raw, "results": rows, "open_requests": reply.relay["requests"], "unknown_host": unknown_host}
 
 
 def _build_rows(
-    task: ControllerTask[protocol.Options], states: list[protocol.KeyState], expected: places.Expected
+    task: ControllerTask[protocol.Options], states: list[protocol.KeyState], expected: location_notes.KeyIdsByLocation
 ) -> list[protocol.Row]:
     """Return each key location's state with the facts from its key's archive records and a text for the operator."""
-    revisions_by_key = records.walk(task.vault, {state["key_id"] for state in states if state["key_id"]})
+    revisions_by_key = records.read_revisions(task.vault, {state["key_id"] for state in states if state["key_id"]})
     rows: list[protocol.Row] = []
     for state in states:
         key_id = state["key_id"]
         revisions = revisions_by_key.get(key_id, ()) if key_id else ()
-        description: protocol.KeyDescription = {**state, **_describe(revisions, key_id)}
-        rows.append({**description, "text": _write_text(description, task.host, expected)})
+        description: protocol.KeyDescription = {**state, **_describe_archived_key(revisions, key_id)}
+        rows.append({**description, "text": _describe_location(description, task.host, expected)})
     return rows
 
 
-def _look(
+def _inspect_host(
     task: ControllerTask[protocol.Options], items_by_location: Mapping[str, protocol.KeyItem]
-) -> tuple[places.Expected, list[str], _Reply]:
+) -> tuple[location_notes.KeyIdsByLocation, list[str], _Reply]:
     """Have the host inspect the requested key locations or, by default, all at which a key is expected.
 
     Args:
@@ -101,29 +101,29 @@ def _look(
     candidates = items_by_location if requested is None else requested
     declared = list(dict.fromkeys(candidates))  # without duplicates
     expected = _find_expected(task, declared)
-    unknown = [location for location in declared if places.normalize(location) not in expected]
+    unknown = [location for location in declared if location_notes.normalize(location) not in expected]
 
     def inspect_locations(key_locations: list[str]) -> _Reply:
         without_secrets = protocol.KeyItem(key="", passphrase=None, pin=None)
         items: list[protocol.KeyItem] = []
         for location in key_locations:
-            item = items_by_location.get(places.normalize(location), without_secrets)
+            item = items_by_location.get(location_notes.normalize(location), without_secrets)
             items.append({**item, "key": location})
         return task.call(protocol.INSPECT, unknown, keys=items)
 
     locations = list(expected) if requested is None else declared
     reply = inspect_locations(locations)
 
-    claimed = lost_keys.read_receipted(reply)
+    claimed = lost_keys.read_expected_by_receipts(reply)
     claimed_unknown = {location: claimed[location] for location in unknown if location in claimed}
-    from_receipts = _accept_receipted(task, claimed_unknown)
+    from_receipts = _filter_receipt_claims(task, claimed_unknown)
     if from_receipts and requested is None:
         locations = [*locations, *from_receipts]
         reply = inspect_locations(locations)
     return {**expected, **from_receipts}, locations, reply
 
 
-def _name_state(key_id: str | None, row: protocol.InspectRow) -> str:
+def _classify_location(key_id: str | None, row: protocol.InspectRow) -> str:
     """Return a key location's ``state``, by comparing what the host found there with the expected key ID."""
     if key_id is None:
         return "unknown"
@@ -139,10 +139,10 @@ def _name_state(key_id: str | None, row: protocol.InspectRow) -> str:
 def _read_history(vault: Vault, host: str, locations: set[str]) -> dict[str, list[str]]:
     """Return the IDs of the keys that a host archived from each of these locations, latest first. Reads all records."""
     times_by_location: dict[str, dict[str, str]] = {}
-    for revision in records.walk_all(vault):
+    for revision in records.iterate_all_valid(vault):
         if revision.host != host:
             continue
-        location = places.normalize(revision.place)
+        location = location_notes.normalize(revision.place)
         if location in locations:
             times_by_location.setdefault(location, {})[revision.key_id] = revision.created
 
@@ -152,7 +152,7 @@ def _read_history(vault: Vault, host: str, locations: set[str]) -> dict[str, lis
     return history
 
 
-def _write_text(row: protocol.KeyDescription, host: str, expected: places.Expected) -> str:
+def _describe_location(row: protocol.KeyDescription, host: str, expected: location_notes.KeyIdsByLocation) -> str:
     """Describe for the operator a key location's state, its archived key, and what blocks a recovery to it."""
     if row["state"] == "unknown":
         suggestion = suggest(row["key"], expected)
@@ -184,7 +184,7 @@ def _write_text(row: protocol.KeyDescription, host: str, expected: places.Expect
     return text
 
 
-def _describe(revisions: Iterable[records.RevisionOrProblem], key_id: str | None) -> protocol.ArchiveFacts:
+def _describe_archived_key(revisions: Iterable[records.RevisionOrProblem], key_id: str | None) -> protocol.ArchiveFacts:
     """Return a key's owner, usage, algorithm, archive dates and certificates; all are empty without a valid record."""
     valid = records.list_valid(revisions)
     if not valid or key_id is None:
@@ -198,9 +198,9 @@ def _describe(revisions: Iterable[records.RevisionOrProblem], key_id: str | None
         }
 
     certificates = []
-    for der in archived_certificates.list_of_key(valid, key_id):
+    for der in archived_certificates.list_for_key(valid, key_id):
         certificate = certificate_reading.read_tolerantly(der, "")
-        certificates.append(describe.describe_subject_and_end(certificate))
+        certificates.append(describe.describe_subject_and_expiry(certificate))
     latest = valid[-1]
     return {
         "key_owner": latest.key_owner,
@@ -212,23 +212,25 @@ def _describe(revisions: Iterable[records.RevisionOrProblem], key_id: str | None
     }
 
 
-def _find_expected(task: ControllerTask[protocol.Options], declared: Collection[str]) -> places.Expected:
+def _find_expected(
+    task: ControllerTask[protocol.Options], declared: Collection[str]
+) -> location_notes.KeyIdsByLocation:
     """Return the key IDs that the vault expects on the host, by key location, under its current and its former name.
 
     Raises:
         ObjectNotFound: The vault does not know ``former_host``.
         OptionError: Several former hosts match the key owner.
     """
-    current = places.find_expected(task.vault, task.host)
+    current = location_notes.find_expected(task.vault, task.host)
     former_host = task.params["former_host"]
     if not former_host:
         if not current and task.params["key_owner"]:
-            return _find_by_owner(task, declared)
+            return _find_expected_by_owner(task, declared)
         return current
 
-    former = places.find_expected(task.vault, former_host)
+    former = location_notes.find_expected(task.vault, former_host)
     if not former:
-        known_hosts = _read_owners(task.vault)
+        known_hosts = _read_owners_by_host(task.vault)
         if former_host not in known_hosts:
             suggestion = suggest(former_host, known_hosts)
             raise ObjectNotFound(f"former_host: the vault has no key archived from {former_host!r}{suggestion}")
@@ -238,7 +240,9 @@ def _find_expected(task: ControllerTask[protocol.Options], declared: Collection[
     return {**inherited, **current}
 
 
-def _accept_receipted(task: ControllerTask[protocol.Options], receipted: Mapping[str, str]) -> places.Expected:
+def _filter_receipt_claims(
+    task: ControllerTask[protocol.Options], receipted: Mapping[str, str]
+) -> location_notes.KeyIdsByLocation:
     """Return the key IDs that the host's receipts expect, except for keys archived by other hosts in the inventory."""
     revisions_by_key = records.read_valid(task.vault, receipted.values())
     other_hosts = set(task.hosts) - {task.host}
@@ -246,13 +250,13 @@ def _accept_receipted(task: ControllerTask[protocol.Options], receipted: Mapping
     for location, key_id in receipted.items():
         archiving_hosts = {revision.host for revision in revisions_by_key[key_id]}
         if other_hosts.isdisjoint(archiving_hosts):
-            accepted[places.normalize(location)] = key_id
+            accepted[location_notes.normalize(location)] = key_id
     return accepted
 
 
-def _describe_unknown(task: ControllerTask[protocol.Options]) -> str | None:
+def _describe_unknown_host(task: ControllerTask[protocol.Options]) -> str | None:
     """Return a message that suggests similar names if the vault has no record from the task's host, or else None."""
-    owners_by_host = _read_owners(task.vault)
+    owners_by_host = _read_owners_by_host(task.vault)
     if task.host in owners_by_host:
         return None
 
@@ -274,13 +278,15 @@ def _describe_unknown(task: ControllerTask[protocol.Options]) -> str | None:
     )
 
 
-def _find_by_owner(task: ControllerTask[protocol.Options], declared: Collection[str]) -> places.Expected:
+def _find_expected_by_owner(
+    task: ControllerTask[protocol.Options], declared: Collection[str]
+) -> location_notes.KeyIdsByLocation:
     """Infer the host's former name from the key owner, and return the key IDs that are expected under that name.
 
     The former host must have left the inventory, and must have archived a key from one of the ``declared`` locations.
     """
     owner = task.params["key_owner"]
-    owners_by_host = _read_owners(task.vault)
+    owners_by_host = _read_owners_by_host(task.vault)
     if task.host in owners_by_host:
         return {}
 
@@ -288,8 +294,8 @@ def _find_by_owner(task: ControllerTask[protocol.Options], declared: Collection[
     for host, owners in owners_by_host.items():
         if owner not in owners or host in task.hosts:
             continue
-        expected = places.find_expected(task.vault, host)
-        if any(places.normalize(location) in expected for location in declared):
+        expected = location_notes.find_expected(task.vault, host)
+        if any(location_notes.normalize(location) in expected for location in declared):
             expected_by_host[host] = expected
 
     matching = sorted(expected_by_host)
@@ -303,9 +309,9 @@ def _find_by_owner(task: ControllerTask[protocol.Options], declared: Collection[
     return expected_by_host[matching[0]]
 
 
-def _read_owners(vault: Vault) -> dict[str, set[str]]:
+def _read_owners_by_host(vault: Vault) -> dict[str, set[str]]:
     """Return the owners of the keys that each host archived, by host name. Reads all records."""
     owners: dict[str, set[str]] = {}
-    for revision in records.walk_all(vault):
+    for revision in records.iterate_all_valid(vault):
         owners.setdefault(revision.host, set()).add(revision.key_owner)
     return owners

@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     HostFailed,
     HostReply,
     add_warnings,
-    checked_form,
+    explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     lost_keys,
@@ -66,19 +66,19 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     locations = [item["key"] for item in task.params["keys"]]
     known = {} if task.vault is None else task.expected
-    expected = lost_keys.find_belonging(task.vault, task.host, locations, known)
+    expected = lost_keys.find_expected_keys(task.vault, task.host, locations, known)
     with task.log.refusals_recorded("provision", []):
         reply, expected = _change_keys(task, expected)  # 2, 3
 
     result = dict(reply.raw)
     if writes_vault:
-        _register(task, reply)  # 4
+        _register_signing_keys(task, reply)  # 4
         _write_event(task, reply.results, expected)  # 5
-        freed = {row["key"]: "" for row in reply.results if _is_abandoned(row)}
-        warnings = lost_keys.note(task.vault, task.host, freed, expected)
+        freed = {row["key"]: "" for row in reply.results if _frees_location(row)}
+        warnings = lost_keys.record_locations(task.vault, task.host, freed, expected)
         result = add_warnings(result, warnings)
     if task.vault is not None:
-        warnings = _check_standing(task, reply)  # 6
+        warnings = _check_bans_and_replacements(task, reply)  # 6
         result = add_warnings(result, warnings)
 
     lost = expected.find_lost(reply.results)
@@ -92,7 +92,7 @@ def _get_relay(reply: _Reply) -> protocol.ProvisionReply:
     return reply.relay or {}
 
 
-def _check_standing(task: ControllerTask[protocol.Options], reply: _Reply) -> list[str]:
+def _check_bans_and_replacements(task: ControllerTask[protocol.Options], reply: _Reply) -> list[str]:
     """Store the keys' certificates in the vault, and return a warning for each key that a rotation has replaced.
 
     Raises:
@@ -109,18 +109,18 @@ def _check_standing(task: ControllerTask[protocol.Options], reply: _Reply) -> li
         key_notes.add_certificates(task.vault, certificates)
 
     try:
-        bans.refuse(task.vault, key_ids)
+        bans.require_not_banned(task.vault, key_ids)
     except BannedRefused as error:
         banned = bans.find(task.vault, key_ids.values())
         with task.log.refusals_recorded("provision", sorted(banned)):
             failure = {**reply.raw, "failed": True, "msg": str(error), "error_class": "BannedRefused"}
             raise HostFailed(failure) from error
-    return key_notes.warn_of_returned(task.vault, task.host, key_ids)
+    return key_notes.warn_of_reappeared_keys(task.vault, task.host, key_ids)
 
 
 def _change_keys(
-    task: ControllerTask[protocol.Options], expected: lost_keys.Belonging
-) -> tuple[_Reply, lost_keys.Belonging]:
+    task: ControllerTask[protocol.Options], expected: lost_keys.ExpectedKeys
+) -> tuple[_Reply, lost_keys.ExpectedKeys]:
     """Enforce the policy, and have the host change its keys.
 
     Returns:
@@ -128,7 +128,7 @@ def _change_keys(
     """
     if task.policy is None:
         reply, expected = _call_host(task, expected, {})
-        return _confirm(task, reply, expected)
+        return _confirm_removals(task, reply, expected)
     # Not at the top: loading the policy code costs about 50 ms per run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
 
@@ -142,31 +142,31 @@ def _change_keys(
     else:
         reply, expected = _call_host(task, expected, {})
 
-    reply, expected = _confirm(task, reply, expected)
-    warnings = [*warnings, *policy_enforcement.warn_of_kept_modes(task.policy, items, reply)]
+    reply, expected = _confirm_removals(task, reply, expected)
+    warnings = [*warnings, *policy_enforcement.warn_about_existing_modes(task.policy, items, reply)]
     return replace(reply, raw=add_warnings(reply.raw, warnings)), expected
 
 
 def _call_host(
-    task: ControllerTask[protocol.Options], expected: lost_keys.Belonging, relay: protocol.ProvisionRequest
-) -> tuple[_Reply, lost_keys.Belonging]:
+    task: ControllerTask[protocol.Options], expected: lost_keys.ExpectedKeys, relay: protocol.ProvisionRequest
+) -> tuple[_Reply, lost_keys.ExpectedKeys]:
     """Have the host provision its keys; repeat the call if it first needs the locations of archived keys."""
     if task.vault is None:
         return task.call(protocol.PROVISION, relay or None), expected
 
-    request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.named), "locate": True}
+    request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.in_task), "locate": True}
     reply = task.call(protocol.PROVISION, request)
     if "unlocated" in _get_relay(reply):
-        located = lost_keys.locate(task.vault, task.host, task.params["keys"], reply)
-        expected = expected.including(located)
-        request = {**relay, "belongs": sorted(expected.named)}
+        located = lost_keys.locate_v1_receipts(task.vault, task.host, task.params["keys"], reply)
+        expected = expected.merge_receipts(located)
+        request = {**relay, "belongs": sorted(expected.in_task)}
         reply = task.call(protocol.PROVISION, request)
     return reply, expected
 
 
-def _confirm(
-    task: ControllerTask[protocol.Options], reply: _Reply, expected: lost_keys.Belonging
-) -> tuple[_Reply, lost_keys.Belonging]:
+def _confirm_removals(
+    task: ControllerTask[protocol.Options], reply: _Reply, expected: lost_keys.ExpectedKeys
+) -> tuple[_Reply, lost_keys.ExpectedKeys]:
     """Confirm that the keys to destroy are recoverable, if the host asks for that, and let the host continue.
 
     Returns:
@@ -175,14 +175,14 @@ def _confirm(
     unconfirmed = _read_unconfirmed(reply)
     if unconfirmed:
         confirmed = removal_check.confirm(task.vault, task.params["recovery_groups"] or [], unconfirmed)
-        request = protocol.ProvisionRequest(belongs=sorted(expected.named), confirmed=confirmed)
+        request = protocol.ProvisionRequest(belongs=sorted(expected.in_task), confirmed=confirmed)
         reply = task.call(protocol.CONFIRMED, request)
-    return reply, expected.including(lost_keys.read_receipted(reply))
+    return reply, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
 
 
 def _read_unconfirmed(reply: _Reply) -> list[Removal]:
     """Return the keys that the host removes only if the controller confirms their archives."""
-    with checked_form("the keys to remove"):
+    with explain_malformed_reply("the keys to remove"):
         try:
             removals = [Removal(**item) for item in _get_relay(reply).get("unconfirmed", [])]
         except TypeError as error:
@@ -195,7 +195,7 @@ def _read_unconfirmed(reply: _Reply) -> list[Removal]:
 
 
 def _write_event(
-    task: ControllerTask[protocol.Options], rows: Iterable[protocol.Row], expected: lost_keys.Belonging
+    task: ControllerTask[protocol.Options], rows: Iterable[protocol.Row], expected: lost_keys.ExpectedKeys
 ) -> None:
     """Write one lifecycle event that lists the changed keys, if there are any."""
     changes = []
@@ -206,21 +206,21 @@ def _write_event(
         task.log.write("provision", "success", changes)
 
 
-def _describe_change(row: protocol.Row, expected: lost_keys.Belonging) -> str:
+def _describe_change(row: protocol.Row, expected: lost_keys.ExpectedKeys) -> str:
     """Return the text for a changed key in the event log."""
     description = f"{row['action']}: {row['key']}"
-    lost_key_id = expected.named.get(row["key"])
+    lost_key_id = expected.in_task.get(row["key"])
     if row["action"] == "created" and lost_key_id:
         description += f" in place of the lost key {lost_key_id}"
     return description
 
 
-def _is_abandoned(row: protocol.Row) -> bool:
+def _frees_location(row: protocol.Row) -> bool:
     """Return whether the task emptied the key location or put a new key there, so no archived key is expected."""
     return row["action"] in ("created", "replaced") or row["state"] == "absent"
 
 
-def _register(task: ControllerTask[protocol.Options], reply: _Reply) -> None:
+def _register_signing_keys(task: ControllerTask[protocol.Options], reply: _Reply) -> None:
     """Add the signing keys to the vault's signing register, and raise an alarm for those that are archived."""
     signing_keys = _find_signing_keys(task.params["keys"], reply.results)
     if not signing_keys:
@@ -228,15 +228,15 @@ def _register(task: ControllerTask[protocol.Options], reply: _Reply) -> None:
 
     unregistered = signing_keys.keys() - signing_register.find_registered(task.vault, signing_keys)
     proofs = _gather_proofs(task, reply, sorted(unregistered))
-    now = times.write_time(times.now())
+    now = times.format_time(times.now())
     entries = []
     for key_id, proof in proofs.items():
         row, usage = signing_keys[key_id]
-        entries.append(_make_entry(task.host, row, usage, now, proof))
+        entries.append(_build_register_entry(task.host, row, usage, now, proof))
     signing_register.register_and_log(task.vault, task.log, entries)
 
     archived = []
-    for key_id, revisions in records.walk(task.vault, sorted(signing_keys)).items():
+    for key_id, revisions in records.read_revisions(task.vault, sorted(signing_keys)).items():
         # An object that is not a valid record proves nothing: an attacker may have stored it to occupy the path.
         if any(isinstance(revision, Record) for revision in revisions):
             archived.append(key_id)
@@ -256,7 +256,7 @@ def _find_signing_keys(
     return signing_keys
 
 
-def _make_entry(host: str, row: protocol.Row, usage: str, created: str, proof: bytes) -> SigningKey:
+def _build_register_entry(host: str, row: protocol.Row, usage: str, created: str, proof: bytes) -> SigningKey:
     """Build a key's entry for the signing register. The key exists, so its row has all public facts."""
     return SigningKey(
         key_id=cast(str, row["key_id"]),
@@ -265,7 +265,7 @@ def _make_entry(host: str, row: protocol.Row, usage: str, created: str, proof: b
         host=host,
         place=row["key"],
         created=created,
-        public_key=_decode(cast(str, row["public_key"])),
+        public_key=_decode_pem(cast(str, row["public_key"])),
         proof=proof,
     )
 
@@ -280,10 +280,10 @@ def _gather_proofs(task: ControllerTask[protocol.Options], reply: _Reply, key_id
     if missing:
         proof_reply = task.call(protocol.PROVE, protocol.ProveRequest(prove=missing))
         proofs.update(proof_reply.relay["proofs"])
-    return {key_id: canonical.decode(proofs[key_id]) for key_id in key_ids if key_id in proofs}
+    return {key_id: canonical.decode_base64(proofs[key_id]) for key_id in key_ids if key_id in proofs}
 
 
-def _decode(pem: str) -> bytes:
+def _decode_pem(pem: str) -> bytes:
     """Return the DER content of a PEM block."""
     lines = [line for line in pem.splitlines() if not line.startswith("-----")]
-    return canonical.decode("".join(lines))
+    return canonical.decode_base64("".join(lines))

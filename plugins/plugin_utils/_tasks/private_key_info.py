@@ -21,17 +21,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import s
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 
 #: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
-_ROWS = 5000
+_DEFAULT_MAX_ROWS = 5000
 #: The search does not limit receipts, which a host keeps forever.
-_RECEIPTS = 4
+_RECEIPTS_PER_ROW = 4
 #: Each certificate, CSR and authorized_keys entry can contribute a public key.
-_PUBLIC_KEYS = 3
+_PUBLIC_KEYS_PER_ROW = 3
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Inspect the keys on the host, and return the result truncated to the allowed number of rows."""
     result = dict(task.call(protocol.INSPECT, None, spool=None).raw)
-    limits = dict(_list_bounds(task.params))
+    limits = dict(_iterate_row_limits(task.params))
 
     omissions = []
     for name, limit in limits.items():
@@ -64,11 +64,11 @@ def _mark_incomplete(result: TaskResult, omissions: list[str]) -> None:
     result["searched"] = {**statistics, "complete": False}
 
 
-def _list_bounds(params: protocol.Options) -> Iterator[tuple[str, int]]:
+def _iterate_row_limits(params: protocol.Options) -> Iterator[tuple[str, int]]:
     """Yield the name of each return value that has rows, with the maximum number of rows that a host may return."""
     search = params.get("search")
     max_results = search.get("max_results") if search else None
-    limit = max(max_results or _ROWS, 1)
+    limit = max(max_results or _DEFAULT_MAX_ROWS, 1)
 
     # The keys that the search finds, those on each token, and those that are named.
     token_count = len(params.get("tokens") or ())
@@ -77,5 +77,5 @@ def _list_bounds(params: protocol.Options) -> Iterator[tuple[str, int]]:
 
     for name in ("certificates", "certificate_requests", "authorized_keys", "not_looked_at", "proposals"):
         yield name, limit
-    yield "receipts", limit * _RECEIPTS
-    yield "public_keys", limit * _PUBLIC_KEYS
+    yield "receipts", limit * _RECEIPTS_PER_ROW
+    yield "public_keys", limit * _PUBLIC_KEYS_PER_ROW

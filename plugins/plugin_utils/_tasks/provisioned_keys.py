@@ -21,14 +21,14 @@ from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OF
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as archive_protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import UpdateReply
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule, Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, places
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._keys.host_pass import HostPass
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
     csr,
@@ -51,10 +51,10 @@ def run(task: ControllerTask[Options]) -> TaskResult:
     if keys_to_archive:
         _prepare_archiving(task)
     if task.expected is None:
-        expected = {} if task.vault is None else places.find_expected(task.vault, task.host)
+        expected = {} if task.vault is None else location_notes.find_expected(task.vault, task.host)
         task = replace(task, expected=expected)
-    belonging = lost_keys.find_belonging(task.vault, task.host, keys_to_archive, task.expected)
-    host = HostPass(task.send, _list_items_by_module(task.params), sorted(belonging.named))
+    belonging = lost_keys.find_expected_keys(task.vault, task.host, keys_to_archive, task.expected)
+    host = HostPass(task.send, _list_items_by_module(task.params), sorted(belonging.in_task))
 
     step_results: dict[str, TaskResult] = {}
     _run_steps(task, host, step_results)
@@ -83,7 +83,7 @@ def _prepare_archiving(task: ControllerTask[Options]) -> None:
 
 
 def _list_items_by_module(params: Mapping[str, Any]) -> ItemsByModule:
-    return {module: params[option] for module, option in KEYS_OF.items()}
+    return {module: params[option] for module, option in KEYS_OPTION_BY_MODULE.items()}
 
 
 def _are_services_current(host: HostPass) -> bool:
@@ -170,8 +170,8 @@ def _update_expected(task: ControllerTask[Options], result: TaskResult) -> Contr
     if "lost_keys" not in result:
         return replace(task, expected=expected)
 
-    from_receipts = {places.normalize(key): key_id for key, key_id in result["lost_keys"].items()}
-    from_vault = lost_keys.find_belonging(task.vault, task.host, [], expected).expected
+    from_receipts = {location_notes.normalize(key): key_id for key, key_id in result["lost_keys"].items()}
+    from_vault = lost_keys.find_expected_keys(task.vault, task.host, [], expected).on_host
     return replace(task, expected={**from_receipts, **from_vault})
 
 

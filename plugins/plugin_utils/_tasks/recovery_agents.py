@@ -27,8 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import freeze_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import compute_freeze_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
@@ -61,13 +61,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.agenda i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import DesiredGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.outbox import Outbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.replies import Reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import Retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import ShareRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording, handover_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import count_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
     handover_completion,
     key_destruction,
@@ -80,15 +80,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 _OptionsT = TypeVar("_OptionsT")
 
 #: By a letter's step, the action in the event log, where the two names differ.
-_ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
+_EVENT_ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}
 #: By a reply's outcome, the outcome in the event log.
-_OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
-_BACKUPS = "Earlier backups, deposits and letters still contain them."
-_NAMED_TWICE = (
+_EVENT_OUTCOMES = {DONE: "success", DECLINED: "refused", FAILED: "failed"}
+_BACKUPS_NOTE = "Earlier backups, deposits and letters still contain them."
+_FORGED_RECORD_PROBLEM = (
     "Old shares remain, because other records name them too. One of these records is forged, and no run can tell "
     "which. Treat these keys as exposed to the former agents, and find out who has written to the vault."
 )
-_NO_DESTROYER = "Old shares can now be destroyed: set keyops_destroyer_vault to a login with the duty destroyer."
+_NO_DESTROYER_PROBLEM = (
+    "Old shares can now be destroyed: set keyops_destroyer_vault to a login with the duty destroyer."
+)
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -96,39 +98,39 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     group_options = task.params["recovery_groups"] or []
     parsed_groups = parse_groups(group_options, task.params["minimum_threshold"], None)
     groups = [DesiredGroup(group, option) for group, option in zip(parsed_groups, group_options)]
-    directory = _choose_directory(task)
-    event_log.require_open(task.vault)
+    directory = _prepare_letters_directory(task)
+    event_log.require_not_migrated(task.vault)
     if task.check_mode:
         task = replace(task, vault=PredictedVault(task.vault, {}))
 
     work = _Round(task, groups)
     outbox = Outbox(task.vault, directory, task.check_mode)
     if directory:
-        work.take_replies(os.path.join(directory, "inbox"))
-    work.take_objections()
+        work.store_replies(os.path.join(directory, "inbox"))
+    work.record_objections()
 
     if not work.has_objection:
         work.write_off()
         work.complete_changes()
-        work.add_layers()
+        work.add_post_quantum_layers()
         work.retire_revisions()
-        work.retire()
+        work.retire_old_shares()
     work.close_outdated()
-    work.note_alarms()
+    work.record_alarms()
 
     letters = work.write_letters(outbox)
-    work.note_agents()
-    return work.make_result(letters, outbox)
+    work.record_agent_states()
+    return work.build_result(letters, outbox)
 
 
-def _choose_directory(task: ControllerTask[protocol.Options]) -> str | None:
+def _prepare_letters_directory(task: ControllerTask[protocol.Options]) -> str | None:
     """Return the directory for letters and replies, after creating its inbox and outbox except in check mode.
 
     For an SQLite vault, the default is ``letters`` in the database's directory. For other vaults it is None, and the
     letters travel only through the vault server.
     """
     directory = task.params["letters_dir"]
-    backend, _space, address = task.vault.place.partition(" ")
+    backend, _space, address = task.vault.address.partition(" ")
     if directory and not os.path.isabs(directory):
         raise OptionError("letters_dir: is not an absolute path")
     if not directory:
@@ -138,11 +140,11 @@ def _choose_directory(task: ControllerTask[protocol.Options]) -> str | None:
 
     if not task.check_mode:
         for name in ("inbox", "outbox"):
-            safe_files.make_private_folder(f"{directory}/{name}")
+            safe_files.create_private_directory(f"{directory}/{name}")
     return directory
 
 
-def _read_unfreezing(task: ControllerTask[protocol.Options]) -> dict[str, Step]:
+def _read_unfreeze_steps(task: ControllerTask[protocol.Options]) -> dict[str, Step]:
     """Return, by key ID, the requests to unfreeze a key: those of the last round's letters, and that of this task."""
     steps = {}
     for sent in mailbox.read_last_round(task.vault):
@@ -158,7 +160,7 @@ def _read_unfreezing(task: ControllerTask[protocol.Options]) -> dict[str, Step]:
         if not contents:
             suggestion = suggest_stored(task.vault, "freezes/", key_id)
             raise ObjectNotFound(f"unfreeze: key {key_id} is not frozen{suggestion}")
-        steps[key_id] = Step("unfreeze", freeze_id(key_id, contents), key_id=key_id, reason=reason)
+        steps[key_id] = Step("unfreeze", compute_freeze_id(key_id, contents), key_id=key_id, reason=reason)
     return steps
 
 
@@ -171,37 +173,37 @@ class _Round:
 
     def __init__(self, task: ControllerTask[protocol.Options], groups: Sequence[DesiredGroup]) -> None:
         self._task = task
-        self._read = partial(read_agenda, task.vault, groups, _read_unfreezing(task))
-        self._agenda = self._read()
+        self._read_agenda = partial(read_agenda, task.vault, groups, _read_unfreeze_steps(task))
+        self._agenda = self._read_agenda()
         self.has_objection = False
         self._has_new_letters = False
         self._has_new_notes = False
         #: The letters that replies in the inbox have declined, each with the agent's reason.
         self._declines: list[tuple[Letter, str]] = []
         #: A sentence for each change that this run has made.
-        self._done: list[str] = []
+        self._change_messages: list[str] = []
         self._problems: list[str] = []
         self._warnings: list[str] = []
 
-    def _make_task(self, options: _OptionsT) -> ControllerTask[_OptionsT]:
+    def _build_task(self, options: _OptionsT) -> ControllerTask[_OptionsT]:
         """Return a copy of this task with the options of another module."""
         task: ControllerTask[Any] = self._task
         return replace(task, params=options)
 
-    def _log(self, action: str, outcome: str, keys: Iterable[tuple[str, str]], detail: str) -> None:
+    def _write_event(self, action: str, outcome: str, keys: Iterable[tuple[str, str]], detail: str) -> None:
         """Write an event to the event log, except in check mode."""
         if not self._task.check_mode:
             self._task.log.write(action, outcome, keys, detail)
 
-    def take_replies(self, inbox: str) -> None:
+    def store_replies(self, inbox: str) -> None:
         """Store the agents' replies from the inbox directory and delete their files. Report each rejected file."""
         rejected: dict[str, str] = {}
         used_files: set[str] = set()
         declining_replies: list[Reply] = []
         for reply in replies.walk_inbox(self._task.vault, inbox, rejected):
-            outcome = self._take(reply)
+            outcome = self._store_reply(reply)
             file_names = ", ".join(os.path.basename(path) for path in reply.files)
-            self._done.append(f"{file_names}: {outcome}.")
+            self._change_messages.append(f"{file_names}: {outcome}.")
             used_files.update(reply.files)
             if reply.answer.outcome == DECLINED:
                 declining_replies.append(reply)
@@ -220,9 +222,9 @@ class _Round:
             for path in used_files - rejected.keys():
                 safe_files.remove(path)  # the shares in a reply must not outlive those in the vault
         if used_files:
-            self._agenda = self._read()
+            self._agenda = self._read_agenda()
 
-    def _take(self, reply: Reply) -> str:
+    def _store_reply(self, reply: Reply) -> str:
         """Log and store an agent's reply unless it is a duplicate or stale, and return a description of the outcome."""
         addressee = reply.sent.letter.to
         step = reply.sent.letter.step
@@ -230,26 +232,26 @@ class _Round:
         reason = f" ({answer.outcome}: {answer.reason})" if answer.reason else ""
         if replies.is_duplicate(self._task.vault, reply):
             return f"duplicate; {addressee.name} has already answered this letter{reason}"
-        if (addressee, step) not in self._agenda.wanted:
+        if (addressee, step) not in self._agenda.due_letters:
             return f"stale; {addressee.name} is no longer asked to {STEPS[step.name]}{reason}"
 
         keys = []
         if step.name != "prove":
-            scope = self._agenda.wanted[addressee, step]
+            scope = self._agenda.due_letters[addressee, step]
             keys = [(key_id, f"agent {addressee.name}") for key_id in sorted(scope.key_ids)]
-        action = _ACTIONS.get(step.name, step.name)
+        action = _EVENT_ACTIONS.get(step.name, step.name)
         detail = (
             f"{addressee.name} ({addressee.agent_id[:16]}) by letter {answer.letter_id[:12]} "
             f"{step.subject_id} {answer.reason}"
         )
-        self._log(action, _OUTCOMES[answer.outcome], keys, " ".join(detail.split()))
+        self._write_event(action, _EVENT_OUTCOMES[answer.outcome], keys, " ".join(detail.split()))
 
         replies.store(self._task.vault, reply)
         if answer.outcome == DONE:
-            del self._agenda.wanted[addressee, step]
+            del self._agenda.due_letters[addressee, step]
         return f"{addressee.name} was asked to {STEPS[step.name]}: {answer.outcome}"
 
-    def take_objections(self) -> None:
+    def record_objections(self) -> None:
         """Extend the waiting period of each retirement of revisions that an old agent has declined.
 
         The agent's reply may have come as a file or through the vault server.
@@ -259,7 +261,7 @@ class _Round:
 
         vault = self._task.vault
         declines = list(self._declines)
-        for sent in mailbox.read_open(vault):
+        for sent in mailbox.read_outstanding(vault):
             if sent.state == DECLINED and sent.answer:
                 declines.append((sent.letter, sent.answer.reason))
 
@@ -267,8 +269,8 @@ class _Round:
             for pending in self._agenda.revision_retirements:
                 if revision_retiring.is_objection(pending, letter):
                     message = revision_retiring.add_objection(vault, self._task.log, pending, letter.to.name, reason)
-                    self._done.append(message)
-                    self._agenda = self._read()
+                    self._change_messages.append(message)
+                    self._agenda = self._read_agenda()
 
     def write_off(self) -> None:
         """Write off the unrecoverable keys that the option ``write_off`` selects."""
@@ -277,29 +279,29 @@ class _Round:
         if not selectors:
             return
         messages = writing_off.write_off(task.vault, task.log, self._agenda.survey, selectors, task.params["reason"])
-        self._done.extend(messages)
-        self._agenda = self._read()
+        self._change_messages.extend(messages)
+        self._agenda = self._read_agenda()
 
     def retire_revisions(self) -> None:
         """Take the next step in retiring the revisions of each recovery group that has lost its quorum."""
         vault = self._task.vault
-        changes_before = len(self._done)
+        changes_before = len(self._change_messages)
         for pending in self._agenda.revision_retirements:
             if pending.decision_id is None:
-                message = revision_retiring.ask(vault, self._task.log, pending)
-                self._done.append(message)
+                message = revision_retiring.request_decision(vault, self._task.log, pending)
+                self._change_messages.append(message)
             elif pending.is_due:
                 self._destroy_revisions(pending)
             elif pending.is_verified and not pending.wait.is_started:
-                message = revision_retiring.start_wait(vault, self._task.log, pending)
-                self._done.append(message)
-        if len(self._done) > changes_before:
-            self._agenda = self._read()
+                message = revision_retiring.start_waiting_period(vault, self._task.log, pending)
+                self._change_messages.append(message)
+        if len(self._change_messages) > changes_before:
+            self._agenda = self._read_agenda()
 
         if self._task.check_mode or self._problems:
             return
         if any(pending.is_due for pending in self._agenda.revision_retirements):
-            self._problems.append(_NAMED_TWICE)
+            self._problems.append(_FORGED_RECORD_PROBLEM)
 
     def _destroy_revisions(self, pending: RevisionRetirement) -> None:
         """Destroy the shares of the revisions whose retirement is due, unless the vault was rolled back."""
@@ -312,14 +314,14 @@ class _Round:
         all_revisions = self._walk_all_revisions()
         message = revision_retiring.destroy(self._task.vault, destroyer, self._task.log, pending, all_revisions)
         if message:
-            self._done.append(f"{message} {_BACKUPS}")
+            self._change_messages.append(f"{message} {_BACKUPS_NOTE}")
 
     def _walk_all_revisions(self) -> Iterator[Record]:
         """Yield all valid revisions of all archived keys."""
         for status in self._agenda.survey.keys.values():
             yield from status.key.revisions
 
-    def note_alarms(self) -> None:
+    def record_alarms(self) -> None:
         """Store the alarms that only the event log has as vault objects, so that letters and requests show them."""
         logged = self._agenda.logged_alarms
         archived_ids = logged.keys() & self._agenda.survey.keys.keys()
@@ -333,9 +335,9 @@ class _Round:
         self._has_new_notes |= retirement_waits.close_others(vault, current_ids)
 
         messages = writing_off.end_outdated(vault, self._task.log, self._agenda.survey)
-        self._done.extend(messages)
+        self._change_messages.extend(messages)
 
-    def note_agents(self) -> None:
+    def record_agent_states(self) -> None:
         """Record in the vault which recovery agents are absent, and the state of their proofs and handovers."""
         vault = self._task.vault
         roster = self._agenda.survey.roster
@@ -343,7 +345,9 @@ class _Round:
         groups = self._task.params["recovery_groups"] or []
         self._has_new_notes |= absence_recording.record_absent(vault, groups, revisions, has_all_groups=True)
         self._has_new_notes |= absence_recording.record_proofs(vault, roster)
-        handover_states.record(vault, roster.agent_ids, self._agenda.incoming, freezes.agents_of(revisions))
+        handover_states.record(
+            vault, roster.agent_ids, self._agenda.incoming_agent_ids, freezes.collect_agent_ids(revisions)
+        )
 
     def complete_changes(self) -> None:
         """Complete each change of recovery agents that has all its signatures; in check mode, only the first."""
@@ -360,19 +364,19 @@ class _Round:
                 minimum_threshold=self._task.params["minimum_threshold"],
                 **options,
             )
-            result = handover_completion.run(self._make_task(params))
+            result = handover_completion.run(self._build_task(params))
             if not result["changed"]:
                 self._problems.append(f"Cannot complete {subject}: {result.get('msg')}")
                 return
 
             rows: list[completion_protocol.Row] = result["results"]
             completed_ids = {row["key_id"] for row in rows if row["changed"]}
-            self._done.append(f"Completed {subject} for {count_keys(len(completed_ids))}.")
+            self._change_messages.append(f"Completed {subject} for {format_key_count(len(completed_ids))}.")
             if self._task.check_mode:
                 return
-            self._agenda = self._read()
+            self._agenda = self._read_agenda()
 
-    def add_layers(self) -> None:
+    def add_post_quantum_layers(self) -> None:
         """Add the post-quantum encryption layer to the shares of agents who have a post-quantum certificate."""
         if not _has_post_quantum_agent(self._task.params["recovery_groups"] or []):
             return
@@ -384,43 +388,43 @@ class _Round:
 
         added = sum(row["added"] for row in rows)
         if added:
-            self._done.append(f"Added the post-quantum layer to {added} share(s).")
-            self._agenda = self._read()
+            self._change_messages.append(f"Added the post-quantum layer to {added} share(s).")
+            self._agenda = self._read_agenda()
 
-    def retire(self) -> None:
+    def retire_old_shares(self) -> None:
         """Request a decision to destroy the shares that are no longer needed, or destroy them if it is approved."""
         while self._agenda.old_shares:
             old_shares = self._agenda.old_shares
             if not old_shares.decision_id:
                 self._request_destruction(old_shares)
             elif self._agenda.is_approved:
-                has_destroyed = self._destroy(old_shares)
+                has_destroyed = self._destroy_old_shares(old_shares)
                 if not has_destroyed or self._task.check_mode:
                     return
             else:
                 return
-            self._agenda = self._read()
+            self._agenda = self._read_agenda()
 
-    def _request_destruction(self, old_shares: Retirement) -> None:
+    def _request_destruction(self, old_shares: ShareRetirement) -> None:
         """Log and store a new decision to destroy these shares, for the agents to approve."""
         reason = retirement.REASONS[old_shares.purpose]
-        decision_id, envelope = retirement.sign(old_shares.purpose, old_shares.targets, reason)
+        decision_id, envelope = retirement.sign_decision(old_shares.purpose, old_shares.targets, reason)
         keys = [(target.key_id, "asked for") for target in old_shares.targets]
-        self._log(old_shares.purpose, "success", keys, f"decision {decision_id}: {reason}")
+        self._write_event(old_shares.purpose, "success", keys, f"decision {decision_id}: {reason}")
         decisions.create(self._task.vault, decision_id, envelope, old_shares.targets)
 
     def _find_destroyer(self) -> Vault | None:
         """Return the vault with the permission to destroy objects. Without one, report a problem and return None."""
-        is_server = not self._task.vault.place.startswith("sqlite ")
+        is_server = not self._task.vault.address.startswith("sqlite ")
         vault = self._task.vaults.get("destroyer_vault") if is_server else self._task.vault
-        if vault is not None and vault.place == self._task.vault.place:
+        if vault is not None and vault.address == self._task.vault.address:
             return vault
 
-        if _NO_DESTROYER not in self._problems:
-            self._problems.append(_NO_DESTROYER)
+        if _NO_DESTROYER_PROBLEM not in self._problems:
+            self._problems.append(_NO_DESTROYER_PROBLEM)
         return None
 
-    def _destroy(self, old_shares: Retirement) -> bool:
+    def _destroy_old_shares(self, old_shares: ShareRetirement) -> bool:
         """Carry out an approved decision to destroy old shares, and return whether any share was destroyed."""
         vault = self._find_destroyer()
         if vault is None:
@@ -435,21 +439,21 @@ class _Round:
             signing_key=None,
             signing_key_passphrase=None,
         )
-        task = replace(self._make_task(params), vault=vault)
+        task = replace(self._build_task(params), vault=vault)
         rows: list[destruction_protocol.Row] = key_destruction.run(task)["results"]
 
         count = sum(row["changed"] for row in rows)
         if count:
-            self._done.append(f"Destroyed the old shares of {count_keys(count)}. {_BACKUPS}")
+            self._change_messages.append(f"Destroyed the old shares of {format_key_count(count)}. {_BACKUPS_NOTE}")
         return bool(count)
 
     def write_letters(self, outbox: Outbox) -> list[protocol.Row]:
         """Write the letters that are due, withdraw all others, and return a row for each open letter."""
-        letters, has_changed = outbox.write(self._agenda.wanted, self._agenda.optional)
+        letters, has_changed = outbox.write(self._agenda.due_letters, self._agenda.optional_letters)
         self._has_new_letters = has_changed
         return letters
 
-    def make_result(self, letters: list[protocol.Row], outbox: Outbox) -> TaskResult:
+    def build_result(self, letters: list[protocol.Row], outbox: Outbox) -> TaskResult:
         """Build the module's result, with the lines that report to the officer what was done and what is left."""
         agenda = self._agenda
         check_mode = self._task.check_mode
@@ -462,24 +466,24 @@ class _Round:
         codes = {}
         if not check_mode:
             for digest, purpose in agenda.codes.items():
-                codes[purpose] = spoken_code.write(digest)
+                codes[purpose] = spoken_code.format_code(digest)
 
         prefix = "(check mode) " if check_mode else ""
-        lines = [f"{prefix}{text}" for text in self._done]
+        lines = [f"{prefix}{text}" for text in self._change_messages]
         lines += [f"Plan: {text}" for text in agenda.plan]
         lines += outbox.describe(letters, codes)
-        lines += agenda.remarks
+        lines += agenda.notes
         lines += problems
         if converged:
             lines.append("The vault and the inventory agree.")
 
         return {
-            "changed": bool(self._done) or self._has_new_letters or self._has_new_notes,
+            "changed": bool(self._change_messages) or self._has_new_letters or self._has_new_notes,
             "converged": converged,
             "results": letters,
             "problems": problems,
             "codes": codes or None,
-            "lines": [show(line) for line in lines],
+            "lines": [escape_controls(line) for line in lines],
             "warnings": self._warnings,
         }
 

@@ -30,7 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Approve a recovery request as one agent."""
-    vault_warnings = task.vault.remarks()  # read first, so that an error here cannot fail a completed approval
+    # Read first, so that an error here cannot fail a completed approval.
+    vault_warnings = task.vault.credential_warnings()
     return add_warnings(_approve(task), vault_warnings)
 
 
@@ -47,25 +48,25 @@ def _approve(task: ControllerTask[protocol.Options]) -> TaskResult:
         head = event_log.read_head(task.vault)
         contents = vault_contents.read(task.vault, request_id, key_ids, for_agent=agent_name, envelope=envelope)
         relay: protocol.ApproveRequest = {
-            "envelope": canonical.encode(envelope),
+            "envelope": canonical.encode_base64(envelope),
             "head": {"number": head.number, "digest": head.digest},
             "keys": contents.keys,
         }
-        reply = _call(task, relay, contents)
+        reply = _call_host(task, relay, contents)
 
     if not task.check_mode and reply.relay["approvals"]:
         # The event comes first: an interruption leaves one event too many, never an approval without its event.
         event_keys = [(key_id, f"agent {agent_name}") for key_id in reply.relay["approvals"]]
         task.log.write("approve", "success", event_keys, f"request {request_id}")
         for key_id, approval in reply.relay["approvals"].items():
-            signed_approval = canonical.decode(approval["envelope"])
+            signed_approval = canonical.decode_base64(approval["envelope"])
             create_approval(task.vault, request_id, key_id, approval["agent_id"], signed_approval)
 
     alarm_warnings = alarms.list_warnings(alarms.read(task.vault, key_ids))
     return add_warnings(reply.raw, [*contents.problems, *alarm_warnings])
 
 
-def _call(
+def _call_host(
     task: ControllerTask[protocol.Options], relay: protocol.ApproveRequest, contents: vault_contents.VaultContents
 ) -> HostReply[protocol.ApproveReply, protocol.Row]:
     """Have the host side sign the approvals. If no record has the agent's name, suggest a similar one in the error."""

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecordMismatch,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_alike
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_similar_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -44,14 +44,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     key_history,
     records,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import Walked
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, owners_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, collect_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states, write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How many keys without a valid record are listed in warnings when all of an owner's keys are requested.
-_MOST_UNKNOWN = 20
+_MAX_LISTED_UNKNOWN_KEYS = 20
 
 
 @dataclass(frozen=True)
@@ -63,7 +63,7 @@ class ArchivedKeys:
         frozen: The reason why a key may not be recovered, by key ID.
     """
 
-    revisions: Walked = field(repr=False)
+    revisions: RevisionsByKey = field(repr=False)
     frozen: Mapping[str, str]
 
 
@@ -83,13 +83,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     with task.log.refusals_recorded("request", key_ids):
         host_state = host_states.require_in_service(task.vault, task.host)
         if archived is None:
-            archived = _read(task.vault, key_ids, records.walk(task.vault, key_ids))
+            archived = _read_archived_keys(task.vault, key_ids, records.read_revisions(task.vault, key_ids))
         unfrozen = {key_id: archived.revisions[key_id] for key_id in key_ids if key_id not in archived.frozen}
         records.require_known(task.vault, unfrozen, "keys")
         require_archived(key_ids, task.params["key_owner"], archived)
-        destroyed_archives.refuse(_find_destroyed(task.vault, key_ids))
+        destroyed_archives.require_none(_find_destroyed(task.vault, key_ids))
 
-        post_quantum_pair, layer_warnings = layered_approvals.make_key(task.vault, archived.revisions)
+        post_quantum_pair, layer_warnings = layered_approvals.generate_request_key(task.vault, archived.revisions)
         relay = protocol.CreateRequest(host=task.host, post_quantum_key=post_quantum_pair)
         reply = task.call(protocol.CREATE, relay, keys=items)
 
@@ -100,8 +100,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if task.check_mode or not reply.relay:
         return result
 
-    stored_requests.require_standing(task.vault, canonical.decode(reply.relay["envelope"]), host_state)
-    return _write(task, key_ids, reply.relay["envelope"], result)
+    stored_requests.require_eligible_requester(task.vault, canonical.decode_base64(reply.relay["envelope"]), host_state)
+    return _store_request(task, key_ids, reply.relay["envelope"], result)
 
 
 def _select_owner_keys(vault: Vault, key_owner: str) -> tuple[ArchivedKeys, list[str], list[str]]:
@@ -111,7 +111,7 @@ def _select_owner_keys(vault: Vault, key_owner: str) -> tuple[ArchivedKeys, list
         What the vault stores about the owner's keys, the IDs of those to request, and a warning for each other key.
     """
     history = key_history.read(vault, key_owner)
-    archived = _read(vault, history.revisions, history.revisions)
+    archived = _read_archived_keys(vault, history.revisions, history.revisions)
     destroyed = _find_destroyed(vault, history.revisions)
     key_ids, warnings = choose_keys(key_owner, history, archived.frozen, destroyed)
 
@@ -128,10 +128,10 @@ def _select_owner_keys(vault: Vault, key_owner: str) -> tuple[ArchivedKeys, list
 def _find_destroyed(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     """Return the IDs of the destroyed keys, even if their destruction is unfinished or a restored backup undid it."""
     marked = destroyed_archives.find_marked(vault, key_ids)
-    return destroyed_archives.find(vault, marked).union(decisions.find_condemned(vault, marked))
+    return destroyed_archives.find(vault, marked).union(decisions.find_approved_for_destruction(vault, marked))
 
 
-def _read(vault: Vault, key_ids: Iterable[str], revisions: Walked) -> ArchivedKeys:
+def _read_archived_keys(vault: Vault, key_ids: Iterable[str], revisions: RevisionsByKey) -> ArchivedKeys:
     """Read the keys' freezes, and return the revisions with the reason why each frozen key may not be recovered."""
     reasons = {}
     for key_id, freeze in freezes.find_frozen(vault, key_ids, revisions).items():
@@ -151,16 +151,16 @@ def choose_keys(
         FrozenRefused: All of the owner's keys are frozen or destroyed.
     """
     if not history.revisions:
-        raise ObjectNotFound(history.explain_unknown(key_owner))
+        raise ObjectNotFound(history.explain_unknown_owner(key_owner))
 
     warnings = []
     for key_id in sorted(frozen):
         warnings.append(f"key {key_id} is frozen and was not requested: {frozen[key_id]}")
     for key_id in sorted(destroyed):
         warnings.append(f"key {key_id} was destroyed by a decision of its agents")
-    for key_id in history.unknown[:_MOST_UNKNOWN]:
+    for key_id in history.unknown[:_MAX_LISTED_UNKNOWN_KEYS]:
         warnings.append(f"key {key_id} has no valid record, so its owner is unknown")
-    unlisted_count = len(history.unknown) - _MOST_UNKNOWN
+    unlisted_count = len(history.unknown) - _MAX_LISTED_UNKNOWN_KEYS
     if unlisted_count > 0:
         warnings.append(f"{unlisted_count} more keys have no valid record; see key_archive_info")
 
@@ -182,28 +182,30 @@ def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedK
             raise FrozenRefused(f"key {key_id} is frozen: {archived.frozen[key_id]}. Request the other keys without it")
 
     for key_id in key_ids:
-        owners = owners_of(archived.revisions[key_id])
+        owners = collect_owners(archived.revisions[key_id])
         if not owners:
             raise ObjectNotFound(f"the vault has no record of key {key_id}: look it up with key_archive_info")
         if key_owner not in owners:
             raise RecordMismatch(
                 f"key {key_id} is archived for {', '.join(sorted(owners))!r}, not for {key_owner!r}"
-                f"{suggest_alike(key_owner, owners)}. Correct keyops_key_owner, or set keyops_former_host if the "
-                "host was renamed"
+                f"{suggest_similar_name(key_owner, owners)}. Correct keyops_key_owner, or set keyops_former_host if "
+                "the host was renamed"
             )
 
 
-def _write(task: ControllerTask[protocol.Options], key_ids: list[str], envelope: str, result: TaskResult) -> TaskResult:
+def _store_request(
+    task: ControllerTask[protocol.Options], key_ids: list[str], envelope: str, result: TaskResult
+) -> TaskResult:
     """Log and store a new recovery request, write the files for offline agents, and return the updated result."""
     request_id = cast(protocol.ReturnValues, result)["request_id"]
-    path = paths.request(request_id)
+    path = paths.recovery_request(request_id)
     # This is checked on every run, because an earlier one may have been interrupted after the host's step.
     if not task.vault.exists([path]):
         # The event comes first: an interruption leaves one event too many, never a request without its event.
         event_keys = [(key_id, "") for key_id in key_ids]
         detail = f"request {request_id}: {task.params['reason']}"
         task.log.write("request", "success", event_keys, detail, new_keys=True)
-        task.vault.create({path: canonical.decode(envelope)})
+        task.vault.create({path: canonical.decode_base64(envelope)})
         result = {**result, "changed": True}
 
     directory = task.params["agent_files"]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_certificates import (
-    make_row,
+    build_row,
     read_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -22,7 +22,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     try:
         reply = task.call(protocol.REVOKE, None)
     except HostFailed as error:
-        rows = [make_row(certificate, "failed", str(error)) for certificate in certificates]
+        rows = [build_row(certificate, "failed", str(error)) for certificate in certificates]
         raise HostFailed({**error.result, "results": rows}) from error
 
     problems = [row["problem"] or "" for row in reply.results if row["state"] == "failed"]

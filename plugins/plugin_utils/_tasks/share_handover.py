@@ -14,8 +14,8 @@ import time
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import read_successor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import parse_successor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_handover as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import SharesRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -24,21 +24,22 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, key_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import Members
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import RecordedMembers
 
 #: The number of seconds between two progress messages.
-_PAUSE = 10.0
+_PROGRESS_INTERVAL = 10.0
 _REMEDY = "Correct that and run hand_over again. If a share is lost, the other agents must run replace_agent"
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Hand over all shares of a departing recovery agent to their successor."""
-    warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
+    # Read first, so that an error here cannot fail work that is already done.
+    warnings = task.vault.credential_warnings()
     with task.log.refusals_recorded("hand_over", []):
         task.require_own_machine("share_handover")
-        successor = read_successor(task.params["successor"])
+        successor = parse_successor(task.params["successor"])
         result = _hand_over(task, successor)
         return add_warnings(result, warnings)
 
@@ -46,7 +47,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> TaskResult:
     """Hand over each of the agent's shares that the successor was not yet sent, and return the task's result."""
     own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
-    Members(task.vault).require_own(task.params["agent"], own_id)
+    RecordedMembers(task.vault).require_own_keys(task.params["agent"], own_id)
     already_sent = handovers.find_sent_groups(
         task.vault, paths.handover, to_id=successor.agent_id, signer_id=own_id, replaced_id=own_id, successor=successor
     )
@@ -55,28 +56,28 @@ def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> 
     attempted_key_ids: set[str] = set()
     key_count = 0
     last_report = time.monotonic()
-    for _valid, in_use in current_revisions.walk_present(task.vault):
-        pending: Sound = {}
+    for _valid, in_use in current_revisions.iterate_valid_and_current(task.vault):
+        pending: ValidRevisions = {}
         for key_id, revisions in in_use.items():
             for revision in revisions:
-                if _is_missing(revision, own_id, already_sent):
+                if _has_unsent_share(revision, own_id, already_sent):
                     pending.setdefault(key_id, []).append(revision)
         if pending:
-            results += _hand_over_some(task, own_id, successor, pending)
+            results += _hand_over_batch(task, own_id, successor, pending)
             attempted_key_ids.update(pending)
 
         key_count += len(in_use)
-        if time.monotonic() > last_report + _PAUSE:
+        if time.monotonic() > last_report + _PROGRESS_INTERVAL:
             last_report = time.monotonic()
             task.show(f"share_handover: {key_count} keys so far")
 
     problems = _collect_problems(attempted_key_ids, already_sent, results)
-    result = key_summary.conclude(results, "handed over", problems, _REMEDY, task.check_mode)
+    result = key_summary.build_handover_result(results, "handed over", problems, _REMEDY, task.check_mode)
     return {**result, "successor": successor.name, "successor_id": successor.agent_id}
 
 
 def _collect_problems(
-    attempted_key_ids: set[str], already_sent: set[Place], rows: list[protocol.Row]
+    attempted_key_ids: set[str], already_sent: set[GroupRef], rows: list[protocol.Row]
 ) -> dict[str, str]:
     """Return, by key ID, why a share of the key could not be handed over."""
     sent_key_ids = {key_id for key_id, _number, _group_name in already_sent}
@@ -91,7 +92,7 @@ def _collect_problems(
     return problems
 
 
-def _is_missing(revision: Record, own_id: str, already_sent: set[Place]) -> bool:
+def _has_unsent_share(revision: Record, own_id: str, already_sent: set[GroupRef]) -> bool:
     """Return whether the agent has a share of this revision that they have not yet sent to the successor."""
     for group in revision.groups:
         for agent in group.agents:
@@ -100,8 +101,8 @@ def _is_missing(revision: Record, own_id: str, already_sent: set[Place]) -> bool
     return False
 
 
-def _hand_over_some(
-    task: ControllerTask[protocol.Options], own_id: str, successor: Successor, revisions: Sound
+def _hand_over_batch(
+    task: ControllerTask[protocol.Options], own_id: str, successor: Successor, revisions: ValidRevisions
 ) -> list[protocol.Row]:
     """Have the agent re-encrypt their shares of these revisions to the successor, and store the signed handovers."""
     request = SharesRequest(keys=vault_contents.read_for_agent(task.vault, revisions, own_id))
@@ -113,6 +114,6 @@ def _hand_over_some(
                 keys.append((row["key_id"], f"record {row['record']}: {task.params['agent']} to {successor.name}"))
         # The event is written first, so that the vault has no handover that the log lacks.
         task.log.write("hand_over", "success", keys, f"successor {successor.name} ({successor.agent_id[:16]})")
-        envelopes = [canonical.decode(text) for text in reply.relay["handovers"]]
+        envelopes = [canonical.decode_base64(text) for text in reply.relay["handovers"]]
         handovers.add_handovers(task.vault, paths.handover, successor.agent_id, reply.relay["agent_id"], envelopes)
     return list(reply.results)

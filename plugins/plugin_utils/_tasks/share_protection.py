@@ -20,12 +20,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound, list_agents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
 
 #: The number of keys between two progress messages.
-_SHOWN = 5000
+_PROGRESS_INTERVAL = 5000
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -41,18 +41,18 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             "certificates to the group"
         )
     if not task.check_mode:
-        event_log.require_open(task.vault)
+        event_log.require_not_migrated(task.vault)
 
     coverage = layer_coverage.Coverage(task.vault)
     added: Counter[str] = Counter()
     key_count = 0
     unprotected_count = 0
-    for valid, _in_use in current_revisions.walk_present(task.vault):
-        added += _add_missing(task, valid, recipients)
-        unprotected_count += len(coverage.find_open(valid))
+    for valid, _in_use in current_revisions.iterate_valid_and_current(task.vault):
+        added += _add_missing_layers(task, valid, recipients)
+        unprotected_count += len(coverage.find_unprotected_keys(valid))
         previous_count = key_count
         key_count += len(valid)
-        if key_count // _SHOWN > previous_count // _SHOWN:
+        if key_count // _PROGRESS_INTERVAL > previous_count // _PROGRESS_INTERVAL:
             task.show(f"share_protection: {key_count} keys so far, {added.total()} layers added")
 
     if added and not task.check_mode:
@@ -77,8 +77,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     }
 
 
-def _add_missing(
-    task: ControllerTask[protocol.Options], valid: Sound, recipients: Mapping[str, KemRecipient]
+def _add_missing_layers(
+    task: ControllerTask[protocol.Options], valid: ValidRevisions, recipients: Mapping[str, KemRecipient]
 ) -> Counter[str]:
     """Store a copy with the post-quantum layer for each share that lacks one, and return the counts by agent ID."""
     share_paths = set()

@@ -22,23 +22,24 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, key_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import Sound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandedOver
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import Members
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandoverIndex
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import RecordedMembers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Release this agent's shares to the agent who combines them or, as that agent, compute the successors' shares."""
-    warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
-    with task.log.refusals_recorded(_name_action(task), []):
+    # Read first, so that an error here cannot fail work that is already done.
+    warnings = task.vault.credential_warnings()
+    with task.log.refusals_recorded(_get_action_name(task), []):
         task.require_own_machine("share_repair")
         result = _repair(task)
         return add_warnings(result, warnings)
 
 
-def _name_action(task: ControllerTask[protocol.Options]) -> str:
+def _get_action_name(task: ControllerTask[protocol.Options]) -> str:
     """Return the name of this task's playbook and of its action in the event log."""
     return "reshare" if task.params["new_group"] else "replace_agent"
 
@@ -46,22 +47,24 @@ def _name_action(task: ControllerTask[protocol.Options]) -> str:
 def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Do this agent's part in replacing a lost agent or a group for all archived keys, and return the task's result."""
     params = task.params
-    successor, _kem_certificates = change_options.read(params)
-    replacements = _make_pairs(task, successor)
+    successor, _kem_certificates = change_options.parse_change(params)
+    replacements = _build_replacements(task, successor)
     old_group_id = cast(protocol.LetterOptions, params).get("old_group_id")  # set only by keyops-agent
 
     results: list[protocol.Row] = []
     is_pending = False
-    for _valid, in_use in current_revisions.walk_present(task.vault):
+    for _valid, in_use in current_revisions.iterate_valid_and_current(task.vault):
         if old_group_id:
-            in_use = {key_id: _select(revisions, old_group_id) for key_id, revisions in in_use.items()}
+            in_use = {
+                key_id: _select_revisions_with_group(revisions, old_group_id) for key_id, revisions in in_use.items()
+            }
         for replacement in replacements:
             if not is_pending:
                 is_pending = replacement.is_pending(in_use)
-            replacement.add_agents(in_use)
-            unprocessed = replacement.find_wanted(in_use)
+            replacement.index_releases(in_use)
+            unprocessed = replacement.find_unprocessed(in_use)
             if unprocessed:
-                results += _repair_some(task, unprocessed, replacement)
+                results += _repair_batch(task, unprocessed, replacement)
 
     recipient_ids = {replacement.recipient_id for replacement in replacements if replacement.groups}
     if is_pending and not recipient_ids:
@@ -73,7 +76,9 @@ def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
     problems = {row["key_id"]: row["problem"] for row in results if row["problem"]}
     is_recipient = any(replacement.own_id == replacement.recipient_id for replacement in replacements)
     verb = "handed over" if is_recipient else "released"
-    result = key_summary.conclude(results, verb, problems, _describe_remedy(task, replacements), task.check_mode)
+    result = key_summary.build_handover_result(
+        results, verb, problems, _describe_remedy(task, replacements), task.check_mode
+    )
     return {
         **result,
         "successor": successor.name,
@@ -83,18 +88,18 @@ def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
     }
 
 
-def _describe_remedy(task: ControllerTask[protocol.Options], replacements: list[_Pair]) -> str:
+def _describe_remedy(task: ControllerTask[protocol.Options], replacements: list[_Replacement]) -> str:
     """Return a message about which agents must act if some shares could not be released or computed."""
     awaited: set[str] = set()
     for replacement in replacements:
         awaited |= replacement.awaited
     if not awaited:
-        return f"Another agent of the group must run {_name_action(task)} instead"
+        return f"Another agent of the group must run {_get_action_name(task)} instead"
     names = " or ".join(sorted(awaited))
-    return f"{names} must run {_name_action(task)} first; then {task.params['agent']} runs it again"
+    return f"{names} must run {_get_action_name(task)} first; then {task.params['agent']} runs it again"
 
 
-def _build_group_rows(replacements: list[_Pair]) -> list[protocol.GroupRow]:
+def _build_group_rows(replacements: list[_Replacement]) -> list[protocol.GroupRow]:
     """Return the name, threshold and agents of each recovery group that is to change, for the task's result."""
     groups: set[tuple[str, int, tuple[str, ...]]] = set()
     for replacement in replacements:
@@ -106,21 +111,21 @@ def _build_group_rows(replacements: list[_Pair]) -> list[protocol.GroupRow]:
     return rows
 
 
-def _select(revisions: list[record.Record], group_id: str) -> list[record.Record]:
+def _select_revisions_with_group(revisions: list[record.Record], group_id: str) -> list[record.Record]:
     """Return the revisions that have a recovery group with this ID."""
     selected = []
     for revision in revisions:
-        if any(successions.identify_group(group) == group_id for group in revision.groups):
+        if any(successions.get_group_id(group) == group_id for group in revision.groups):
             selected.append(revision)
     return selected
 
 
-def _make_pairs(task: ControllerTask[protocol.Options], successor: Successor | NewGroup) -> list[_Pair]:
+def _build_replacements(task: ControllerTask[protocol.Options], successor: Successor | NewGroup) -> list[_Replacement]:
     """Resolve the agent names in the options, and return a replacement for each combination of their agent IDs.
 
     A name can have several IDs. All names are checked before any share is released.
     """
-    members = Members(task.vault)
+    members = RecordedMembers(task.vault)
     if isinstance(successor, NewGroup):
         members.require_group("new_group", successor.name)
         lost_ids = {successor.agent_id}
@@ -134,16 +139,16 @@ def _make_pairs(task: ControllerTask[protocol.Options], successor: Successor | N
         raise OptionError("recipient: is the lost agent; choose an agent who still has their keys")
 
     own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
-    members.require_own(task.params["agent"], own_id)
+    members.require_own_keys(task.params["agent"], own_id)
 
     replacements = []
     for lost_id in sorted(lost_ids):
         for recipient_id in sorted(recipient_ids):
-            replacements.append(_Pair(task.vault, successor, own_id, lost_id, recipient_id))
+            replacements.append(_Replacement(task.vault, successor, own_id, lost_id, recipient_id))
     return replacements
 
 
-class _Pair:
+class _Replacement:
     """The progress of replacing one lost agent, or one group, with one recipient who combines the shares.
 
     Attributes:
@@ -167,20 +172,24 @@ class _Pair:
         self.groups: set[tuple[str, int, tuple[str, ...]]] = set()
         self.own_id = own_id
         self.awaited: set[str] = set()
-        self._released = HandedOver(vault, paths.replacement, recipient_id)
+        self._released = HandoverIndex(vault, paths.replacement, recipient_id)
         if own_id == recipient_id:
-            self._done = handovers.find_sent_groups(vault, paths.handover, self.last_id, own_id, lost_id, successor)
+            self._already_sent = handovers.find_sent_groups(
+                vault, paths.handover, self.last_id, own_id, lost_id, successor
+            )
         else:
-            self._done = handovers.find_sent_groups(vault, paths.replacement, recipient_id, own_id, lost_id, successor)
+            self._already_sent = handovers.find_sent_groups(
+                vault, paths.replacement, recipient_id, own_id, lost_id, successor
+            )
 
-    def is_pending(self, in_use: Sound) -> bool:
+    def is_pending(self, in_use: ValidRevisions) -> bool:
         """Return whether any of these revisions still has the lost agent, or the group that is to be replaced."""
         for _group_ref, group in handovers.list_groups(in_use):
-            if successions.is_concerned(group, self.lost_id, self.successor):
+            if successions.is_affected(group, self.lost_id, self.successor):
                 return True
         return False
 
-    def note_awaited(self, revisions: Sound, rows: list[protocol.Row]) -> None:
+    def record_missing_releases(self, revisions: ValidRevisions, rows: list[protocol.Row]) -> None:
         """Remember which agents have not released their shares for the failed rows, if this agent combines shares."""
         if self.own_id != self.recipient_id:
             return
@@ -194,48 +203,50 @@ class _Pair:
                 if agent.agent_id not in releases and agent.agent_id not in (self.own_id, self.lost_id):
                     self.awaited.add(agent.name)
 
-    def add_agents(self, in_use: Sound) -> None:
+    def index_releases(self, in_use: ValidRevisions) -> None:
         """Index the shares that the other agents of these revisions have released, if this agent combines shares."""
         if self.recipient_id != self.own_id:
             return
         member_ids: set[str] = set()
         for revisions in in_use.values():
             for revision in revisions:
-                for group in self._list_groups(revision):
+                for group in self._list_affected_groups(revision):
                     member_ids.update(agent.agent_id for agent in group.agents)
         self._released.add_signers(member_ids - {self.lost_id, self.recipient_id})
 
-    def find_wanted(self, in_use: Sound) -> Sound:
+    def find_unprocessed(self, in_use: ValidRevisions) -> ValidRevisions:
         """Return the revisions for which this agent has yet to release or compute shares, and remember their groups."""
-        unprocessed: Sound = {}
+        unprocessed: ValidRevisions = {}
         for key_id, revisions in in_use.items():
             for revision in revisions:
-                groups = self._list_groups(revision)
+                groups = self._list_affected_groups(revision)
                 for group in groups:
                     agent_names = tuple(sorted(agent.name for agent in group.agents))
                     self.groups.add((group.name, group.threshold, agent_names))
-                if any((revision.key_id, revision.number, group.name) not in self._done for group in groups):
+                if any((revision.key_id, revision.number, group.name) not in self._already_sent for group in groups):
                     unprocessed.setdefault(key_id, []).append(revision)
         return unprocessed
 
-    def _list_groups(self, revision: record.Record) -> list[RecordedGroup]:
+    def _list_affected_groups(self, revision: record.Record) -> list[RecordedGroup]:
         """Return the revision's changing groups that have both this agent and the agent who combines the shares."""
         groups = []
         for group in revision.groups:
-            if not successions.is_concerned(group, self.lost_id, self.successor):
+            if not successions.is_affected(group, self.lost_id, self.successor):
                 continue
             member_ids = {agent.agent_id for agent in group.agents}
             if self.own_id in member_ids and self.recipient_id in member_ids:
                 groups.append(group)
         return groups
 
-    def read_released(self, revisions: Sound) -> dict[str, list[str]]:
+    def read_released(self, revisions: ValidRevisions) -> dict[str, list[str]]:
         """Return the statements in which other agents released shares of these revisions, in base64, by signer ID."""
         group_refs = [group_ref for group_ref, _group in handovers.list_groups(revisions)]
         return self._released.read_encoded(group_refs)
 
 
-def _repair_some(task: ControllerTask[protocol.Options], revisions: Sound, replacement: _Pair) -> list[protocol.Row]:
+def _repair_batch(
+    task: ControllerTask[protocol.Options], revisions: ValidRevisions, replacement: _Replacement
+) -> list[protocol.Row]:
     """Have the agent release or compute the shares of these revisions, and store the signed statements."""
     keys = vault_contents.read_for_agent(task.vault, revisions, replacement.own_id)
     released = replacement.read_released(revisions)
@@ -243,18 +254,18 @@ def _repair_some(task: ControllerTask[protocol.Options], revisions: Sound, repla
         lost_id=replacement.lost_id, recipient_id=replacement.recipient_id, keys=keys, released=released
     )
     reply = task.call(protocol.REPAIR, request)
-    replacement.note_awaited(revisions, reply.results)
+    replacement.record_missing_releases(revisions, reply.results)
 
     changed_keys = [(row["key_id"], f"record {row['record']}") for row in reply.results if row["changed"]]
     if changed_keys and not task.check_mode:
         # The event is written first, so that the vault has no statement that the log lacks.
         detail = f"{_describe_change(task, replacement)}, by {task.params['agent']}"
-        task.log.write(_name_action(task), "success", changed_keys, detail)
+        task.log.write(_get_action_name(task), "success", changed_keys, detail)
         handovers.add_outgoing(task.vault, reply.relay["agent_id"], reply.relay, replacement.last_id)
     return list(reply.results)
 
 
-def _describe_change(task: ControllerTask[protocol.Options], replacement: _Pair) -> str:
+def _describe_change(task: ControllerTask[protocol.Options], replacement: _Replacement) -> str:
     """Describe for the event log which agent or recovery group is replaced, and by whom."""
     successor = replacement.successor
     short_id = replacement.lost_id[:16]

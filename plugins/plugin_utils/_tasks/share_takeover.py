@@ -12,7 +12,7 @@ from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import Place
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_takeover as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
@@ -25,17 +25,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
     handovers,
     missing_steps,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group_takeover import Inbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import Members
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group_takeover import IncomingShares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import RecordedMembers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The number of handovers in one call to the host. Each may have hundreds of shares.
-_HANDOVERS = 4
+_HANDOVERS_PER_CALL = 4
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Verify and accept the shares that this agent has received from a departing agent, or from a resharing."""
-    warnings = task.vault.remarks()  # read first, so that an error here cannot fail work that is already done
+    # Read first, so that an error here cannot fail work that is already done.
+    warnings = task.vault.credential_warnings()
     with task.log.refusals_recorded("take_over", []):
         task.require_own_machine("share_takeover")
         result = _take_over(task)
@@ -49,7 +50,7 @@ def _take_over(task: ControllerTask[protocol.Options]) -> TaskResult:
             "specify either predecessor (the agent you replace) or group (the group that is being reshared)"
         )
     own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
-    result = _take_for_group(task, own_id) if task.params["group"] else _take_from_predecessor(task, own_id)
+    result = _take_from_resharing(task, own_id) if task.params["group"] else _take_from_predecessor(task, own_id)
     return {**result, "agent_id": own_id}
 
 
@@ -60,21 +61,21 @@ def _take_from_predecessor(task: ControllerTask[protocol.Options], own_id: str) 
         ObjectNotFound: The predecessor has handed over no shares to this agent.
     """
     name = task.params["predecessor"] or ""
-    members = Members(task.vault)
+    members = RecordedMembers(task.vault)
     departing_ids = members.resolve("predecessor", name) - {own_id}
 
     has_handover = False
     results: list[protocol.Row] = []
     remaining_key_ids: set[str] = set()
     for departing_id in sorted(departing_ids):
-        outcome = _take_from(task, own_id, departing_id)
+        outcome = _take_from_agent_id(task, own_id, departing_id)
         if outcome is not None:
             rows, key_ids = outcome
             has_handover = True
             results += rows
             remaining_key_ids |= key_ids
     if not has_handover:
-        next_step = missing_steps.explain_nothing_handed(task.vault, members.names, name, departing_ids, own_id)
+        next_step = missing_steps.explain_missing_handover(task.vault, members.names, name, departing_ids, own_id)
         raise ObjectNotFound(f"{name!r} has not handed over any shares to this agent (agent ID {own_id}): {next_step}")
 
     problems = {row["key_id"]: row["problem"] for row in results if row["problem"]}
@@ -83,10 +84,10 @@ def _take_from_predecessor(task: ControllerTask[protocol.Options], own_id: str) 
         f"{name} must run hand_over again; for a lost agent, the others repeat replace_agent (with another recipient "
         "if a share was wrong). Then run take_over again"
     )
-    return key_summary.conclude(results, "taken over", unfinished, remedy, task.check_mode)
+    return key_summary.build_handover_result(results, "taken over", unfinished, remedy, task.check_mode)
 
 
-def _take_from(
+def _take_from_agent_id(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str
 ) -> tuple[list[protocol.Row], set[str]] | None:
     """Accept the shares that were handed over to this agent for one predecessor's agent ID.
@@ -94,14 +95,17 @@ def _take_from(
     Returns:
         The result rows, and the IDs of the keys whose shares are still missing; or None if nothing was handed over.
     """
-    signer_ids, old_digests, needed = _find_shares(task, own_id, predecessor_id)
+    signer_ids, old_digests, needed = _find_predecessor_shares(task, own_id, predecessor_id)
     # Shares are compared by digest, because a successor with renewed certificates gets the same groups' shares again.
-    signed_for = {share.share: share.place for share in handovers.walk_taken(task.vault, predecessor_id, own_id)}
+    signed_for = {
+        share.share: share.group_ref
+        for share in handovers.walk_unverified_accepted_shares(task.vault, predecessor_id, own_id)
+    }
 
     rows: list[protocol.Row] = []
     group_names: set[str] = set()  # in other groups, the predecessor may have another successor
     incoming = _iter_incoming_handovers(task.vault, own_id, predecessor_id, signer_ids)
-    while batch := list(islice(incoming, _HANDOVERS)):
+    while batch := list(islice(incoming, _HANDOVERS_PER_CALL)):
         envelopes = []
         key_ids = set()
         for envelope, shares in batch:
@@ -113,7 +117,7 @@ def _take_from(
                 if has_new_shares:
                     key_ids.add(key_id)
         if envelopes:
-            rows += _take_some(task, own_id, predecessor_id, envelopes, key_ids)
+            rows += _take_over_batch(task, own_id, predecessor_id, envelopes, key_ids)
     if not group_names:
         return None
 
@@ -131,22 +135,22 @@ def _take_from(
 
 def _iter_incoming_handovers(
     vault: Vault, own_id: str, predecessor_id: str, signer_ids: set[str]
-) -> Iterator[tuple[bytes, dict[str, Place]]]:
+) -> Iterator[tuple[bytes, dict[str, GroupRef]]]:
     """Yield each handover of the predecessor's shares to this agent, with the recorded group for each share digest."""
     for signer_id in sorted(signer_ids):
         for _path, envelope, handover in handovers.walk_handovers(vault, paths.handover, own_id, signer_id):
             if handover.agent_id == predecessor_id:
-                yield envelope, {share.digest: share.place for share in handover.shares}
+                yield envelope, {share.digest: share.group_ref for share in handover.shares}
 
 
-def _get_group_ref(row: protocol.Row) -> Place:
+def _get_group_ref(row: protocol.Row) -> GroupRef:
     """Return the key ID, revision number and group name of a result row."""
     return row["key_id"], row["record"], row["group"]
 
 
-def _find_shares(
+def _find_predecessor_shares(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str
-) -> tuple[set[str], dict[Place, str], set[Place]]:
+) -> tuple[set[str], dict[GroupRef, str], set[GroupRef]]:
     """Search all archive records for the predecessor's shares.
 
     Returns:
@@ -154,9 +158,9 @@ def _find_shares(
         group, and the groups in use for which this agent needs that share.
     """
     signer_ids: set[str] = set()
-    digests: dict[Place, str] = {}
-    needed: set[Place] = set()
-    for valid, in_use in current_revisions.walk_present(task.vault):
+    digests: dict[GroupRef, str] = {}
+    needed: set[GroupRef] = set()
+    for valid, in_use in current_revisions.iterate_valid_and_current(task.vault):
         groups_in_use = dict(handovers.list_groups(in_use))
         for group_ref, group in handovers.list_groups(valid):
             digest_by_agent = {agent.agent_id: agent.share for agent in group.agents}
@@ -169,22 +173,22 @@ def _find_shares(
     return signer_ids, digests, needed
 
 
-def _take_some(
+def _take_over_batch(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str, envelopes: list[bytes], key_ids: set[str]
 ) -> list[protocol.Row]:
     """Have the agent verify the shares in these handovers from a predecessor, and store the signed takeovers."""
-    request = _make_relay(task.vault, predecessor_id, envelopes, key_ids)
+    request = _build_request(task.vault, predecessor_id, envelopes, key_ids)
     reply = task.call(protocol.TAKE_OVER, request)
     if reply.relay["takeovers"] and not task.check_mode:
         # The event is written first, so that the vault has no takeover that the log lacks.
         detail = f"{task.params['agent']} ({own_id[:16]}) from {task.params['predecessor']} ({predecessor_id[:16]})"
-        task.log.write("take_over", "success", _list_taken(reply.results), detail)
-        signed = [canonical.decode(text) for text in reply.relay["takeovers"]]
+        task.log.write("take_over", "success", _describe_accepted_shares(reply.results), detail)
+        signed = [canonical.decode_base64(text) for text in reply.relay["takeovers"]]
         handovers.add_takeovers(task.vault, predecessor_id, own_id, signed)
     return list(reply.results)
 
 
-def _take_for_group(task: ControllerTask[protocol.Options], own_id: str) -> TaskResult:
+def _take_from_resharing(task: ControllerTask[protocol.Options], own_id: str) -> TaskResult:
     """Accept this agent's shares from a resharing. The result also names the agents who have yet to accept theirs.
 
     Raises:
@@ -192,9 +196,9 @@ def _take_for_group(task: ControllerTask[protocol.Options], own_id: str) -> Task
         ObjectNotFound: This agent has received no new share.
     """
     name = task.params["group"] or ""
-    group_refs, old_ids = group_takeover.find_places(task.vault, name)
+    group_refs, old_ids = group_takeover.find_recorded_groups(task.vault, name)
     if not old_ids:
-        Members(task.vault).require_group("group", name)
+        RecordedMembers(task.vault).require_group("group", name)
 
     inboxes = _read_inboxes(task, own_id, name, old_ids)
     if not inboxes:
@@ -205,39 +209,42 @@ def _take_for_group(task: ControllerTask[protocol.Options], own_id: str) -> Task
 
     results: list[protocol.Row] = []
     for inbox in inboxes.values():
-        pending = inbox.walk_waiting(group_refs)
-        while batch := list(islice(pending, _HANDOVERS)):
+        pending = inbox.iter_pending_handovers(group_refs)
+        while batch := list(islice(pending, _HANDOVERS_PER_CALL)):
             results += _take_new_shares(task, inbox, batch)
 
-    awaited = group_takeover.find_awaited(task.vault, own_id, inboxes, group_refs, old_ids)
-    result = _conclude_group(task, results, inboxes.values(), awaited["awaited"])
+    awaited = group_takeover.find_pending_agents(task.vault, own_id, inboxes, group_refs, old_ids)
+    result = _build_resharing_result(task, results, inboxes.values(), awaited["awaited"])
     return {**result, **awaited}
 
 
 def _read_inboxes(
     task: ControllerTask[protocol.Options], own_id: str, name: str, old_ids: set[str]
-) -> dict[NewGroup, Inbox]:
+) -> dict[NewGroup, IncomingShares]:
     """Return this agent's incoming shares for each new group with this name for which an old agent has created any."""
     # keyops-agent limits the task to the group whose prover the agent has confirmed.
     confirmed_group = cast(protocol.LetterOptions, task.params).get("confirmed_group")
-    inboxes: dict[NewGroup, Inbox] = {}
+    inboxes: dict[NewGroup, IncomingShares] = {}
     for signer_id in sorted(old_ids):
         for _path, _envelope, handover in handovers.walk_handovers(task.vault, paths.handover, own_id, signer_id):
             new_group = handover.successor
             if not isinstance(new_group, NewGroup) or new_group.name != name or new_group in inboxes:
                 continue
             if confirmed_group is None or confirmed_group == new_group:
-                inboxes[new_group] = Inbox(task.vault, own_id, new_group, old_ids)
+                inboxes[new_group] = IncomingShares(task.vault, own_id, new_group, old_ids)
     return inboxes
 
 
-def _conclude_group(
-    task: ControllerTask[protocol.Options], results: list[protocol.Row], inboxes: Collection[Inbox], awaited: list[str]
+def _build_resharing_result(
+    task: ControllerTask[protocol.Options],
+    results: list[protocol.Row],
+    inboxes: Collection[IncomingShares],
+    awaited: list[str],
 ) -> TaskResult:
     """Return the task's result for a resharing. A rejected share is not a failure if a valid one was also supplied."""
     accepted = {_get_group_ref(row) for row in results if not row["problem"]}
     for inbox in inboxes:
-        accepted |= inbox.taken_places
+        accepted |= inbox.accepted_groups
 
     problems = {}
     for row in results:
@@ -245,13 +252,13 @@ def _conclude_group(
             problems[row["key_id"]] = row["problem"]
 
     remedy = "If a share is wrong, the old agents must repeat reshare with another recipient"
-    if awaited and any(inbox.own_id == inbox.new.prover_id for inbox in inboxes):
+    if awaited and any(inbox.own_id == inbox.new_group.prover_id for inbox in inboxes):
         remedy = f"{', '.join(awaited)} must run take_over first; then run it again. {remedy}"
-    return key_summary.conclude(results, "taken over", problems, remedy, task.check_mode)
+    return key_summary.build_handover_result(results, "taken over", problems, remedy, task.check_mode)
 
 
 def _take_new_shares(
-    task: ControllerTask[protocol.Options], inbox: Inbox, batch: list[tuple[bytes, list[Place]]]
+    task: ControllerTask[protocol.Options], inbox: IncomingShares, batch: list[tuple[bytes, list[GroupRef]]]
 ) -> list[protocol.Row]:
     """Have the agent verify the shares in these handovers from a resharing, and store the statements that they sign."""
     envelopes = []
@@ -261,35 +268,37 @@ def _take_new_shares(
         group_refs += pending_refs
     key_ids = {key_id for key_id, _number, _group_name in group_refs}
 
-    group_id = inbox.new.agent_id
-    relay = _make_relay(task.vault, group_id, envelopes, key_ids)
+    group_id = inbox.new_group.agent_id
+    relay = _build_request(task.vault, group_id, envelopes, key_ids)
     released = inbox.read_released(group_refs)
     request = protocol.TakeOverGroupRequest(**relay, released=released, statements=inbox.statements)
     reply = task.call(protocol.TAKE_OVER_GROUP, request)
 
     if reply.relay["takeovers"] and not task.check_mode:
         # The event is written first, so that the vault has no takeover that the log lacks.
-        verb = "has proven the new shares" if inbox.own_id == inbox.new.prover_id else "has its new shares"
-        detail = f"{task.params['agent']} ({inbox.own_id[:16]}) {verb} of the group {inbox.new.name} ({group_id[:16]})"
-        task.log.write("take_over", "success", _list_taken(reply.results), detail)
+        verb = "has proven the new shares" if inbox.own_id == inbox.new_group.prover_id else "has its new shares"
+        detail = (
+            f"{task.params['agent']} ({inbox.own_id[:16]}) {verb} of the group {inbox.new_group.name} ({group_id[:16]})"
+        )
+        task.log.write("take_over", "success", _describe_accepted_shares(reply.results), detail)
         handovers.add_outgoing(task.vault, inbox.own_id, reply.relay, "")
-        signed = [canonical.decode(text) for text in reply.relay["takeovers"]]
-        handovers.add_takeovers(task.vault, group_id, inbox.own_id, signed, inbox.path_of)
+        signed = [canonical.decode_base64(text) for text in reply.relay["takeovers"]]
+        handovers.add_takeovers(task.vault, group_id, inbox.own_id, signed, inbox.takeover_path)
     return list(reply.results)
 
 
-def _make_relay(
+def _build_request(
     vault: Vault, predecessor_id: str, envelopes: Iterable[bytes], key_ids: set[str]
 ) -> protocol.TakeOverRequest:
     """Return the request for the host side, with these handovers and all valid record revisions of their keys."""
     valid = records.read_valid(vault, key_ids)
     return {
         "predecessor_id": predecessor_id,
-        "handovers": [canonical.encode(envelope) for envelope in envelopes],
+        "handovers": [canonical.encode_base64(envelope) for envelope in envelopes],
         "records": {key_id: vault_contents.encode_records(revisions) for key_id, revisions in valid.items()},
     }
 
 
-def _list_taken(rows: list[protocol.Row]) -> list[tuple[str, str]]:
+def _describe_accepted_shares(rows: list[protocol.Row]) -> list[tuple[str, str]]:
     """Return the key ID and a description of each accepted share, for the event log."""
     return [(row["key_id"], f"record {row['record']}: group {row['group']}") for row in rows if row["changed"]]

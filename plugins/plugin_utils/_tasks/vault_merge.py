@@ -31,18 +31,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import me
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging, thinned_series
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import naming_option
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import rename_option_in_errors
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 #: Values that show that the operator mistook a reason option for a switch.
-_NOT_REASONS = ("", "yes", "no", "y", "n", "true", "false", "on", "off", "0", "1", "none", "null", "reason")
+_SWITCH_VALUES = ("", "yes", "no", "y", "n", "true", "false", "on", "off", "0", "1", "none", "null", "reason")
 _AFTER_ROLLBACK = "Approved destructions can be carried out again: compare decisions and holds in the status first."
 #: The vault prefixes under which agents store their signed statements.
-_FOLDERS = ("approvals/", "lifts/")
+_STATEMENT_PREFIXES = ("approvals/", "lifts/")
 #: The number of statements in memory at once. Some have half a megabyte.
-_PAGE = 8
+_PAGE_SIZE = 8
 #: These objects need no merging, because the next run of the playbook agents writes them again.
-_NOTES_OF_AGENTS = ("freezes/agent/", "freezes/successor/", "freezes/alarm/")
+_REGENERATED_PREFIXES = ("freezes/agent/", "freezes/successor/", "freezes/alarm/")
 
 
 @dataclass
@@ -54,7 +54,7 @@ class _Agent:
 
 
 @dataclass(frozen=True)
-class _Known:
+class _StoredSeries:
     """The state of one numbered series of statements in the vault.
 
     Attributes:
@@ -92,10 +92,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     result: protocol.Result = {"changed": False, "results": [], "rejected": [], "summary": [], "warnings": []}
     if copy_path:
-        with naming_option("copy"):
-            copy = open_vault({"backend": "sqlite", "path": copy_path}, check_mode=True, make=False)
+        with rename_option_in_errors("copy"):
+            copy = open_vault({"backend": "sqlite", "path": copy_path}, check_mode=True, may_create=False)
         with copy:
-            result = _merge(task, copy)
+            result = _merge_copy(task, copy)
 
     if result["rejected"]:
         reasons = {}
@@ -120,7 +120,7 @@ def _read_reasons(params: protocol.Options) -> dict[str, str]:
     for option, reason in given.items():
         if not reason:
             continue
-        if reason.strip().lower() in _NOT_REASONS:
+        if reason.strip().lower() in _SWITCH_VALUES:
             raise OptionError(f"{option}: is a reason for the event log, not a switch; omit it to accept nothing")
         reasons[option] = reason
     return reasons
@@ -132,7 +132,7 @@ def _accept_rollback(task: ControllerTask[protocol.Options], reason: str) -> tup
     Returns:
         Whether there was a rollback, and a line for the summary.
     """
-    lost_heads = known_heads.find_lost(task.vault)
+    lost_heads = known_heads.find_missing_heads(task.vault)
     if not lost_heads:
         return False, "There is no rollback to accept."
 
@@ -167,14 +167,14 @@ def _accept_new_vault(task: ControllerTask[protocol.Options], reason: str) -> tu
 _ACCEPTANCES = {acceptances.ROLLBACK: _accept_rollback, acceptances.NEW_VAULT: _accept_new_vault}
 
 
-def _merge(task: ControllerTask[protocol.Options], copy: Vault) -> protocol.Result:
+def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault) -> protocol.Result:
     """Store the copy's new statements, events, legal holds and destruction marks in the vault, except in check mode."""
     agents = _list_agents(task)
-    statements = _find_new(copy, task.vault, agents)
+    statements = _find_missing_statements(copy, task.vault, agents)
     counts_by_agent = Counter(path.split("/")[-2] for path in statements.new)
-    retention = merged_history.read_missing(copy, task.vault)
+    retention = merged_history.find_retention_changes(copy, task.vault)
     key_states = _describe_key_states(retention)
-    event_objects = merged_history.read_own_events(copy, task.vault)
+    event_objects = merged_history.pack_diverged_events(copy, task.vault)
 
     changed = bool(statements.new or event_objects or key_states)
     if changed and not task.check_mode:
@@ -186,7 +186,7 @@ def _merge(task: ControllerTask[protocol.Options], copy: Vault) -> protocol.Resu
         task.vault.create(event_objects)
         for path in statements.new:
             content = copy.read([path])[path]
-            thinned_series.add(task.vault, _name_series(path), content)
+            thinned_series.add(task.vault, _get_series_prefix(path), content)
         task.vault.create(retention.objects)
 
     rows: list[protocol.Row] = []
@@ -202,7 +202,7 @@ def _merge(task: ControllerTask[protocol.Options], copy: Vault) -> protocol.Resu
     }
 
 
-def _describe_key_states(retention: merged_history.Retention) -> dict[str, str]:
+def _describe_key_states(retention: merged_history.RetentionChanges) -> dict[str, str]:
     """Describe, by key ID, the legal holds or the destruction mark that the merge adds. A mark takes precedence."""
     states = dict.fromkeys(sorted(retention.held), "holds from the copy")
     for key_id, decision_id in retention.marked.items():
@@ -219,7 +219,7 @@ def _build_event_detail(copy: Vault, agents: Mapping[str, _Agent], counts_by_age
 
 
 def _list_warnings(
-    copy: Vault, vault: Vault, statements: _MissingStatements, retention: merged_history.Retention
+    copy: Vault, vault: Vault, statements: _MissingStatements, retention: merged_history.RetentionChanges
 ) -> Iterator[str]:
     """Yield warnings about the copy's objects that are not merged, and about keys that must be destroyed again."""
     unsigned = statements.unsigned
@@ -236,7 +236,7 @@ def _list_warnings(
         yield f"{len(write_offs)} write-off(s) are only in the copy and are not merged; run the playbook status"
 
     only_in_copy = _list_records_and_freezes(copy) - _list_records_and_freezes(vault)
-    unmerged = sorted(path for path in only_in_copy if not path.startswith(_NOTES_OF_AGENTS))
+    unmerged = sorted(path for path in only_in_copy if not path.startswith(_REGENERATED_PREFIXES))
     if unmerged:
         yield (
             f"{len(unmerged)} record(s) or freeze(s) are only in the copy and are not merged, such as {unmerged[0]}; "
@@ -249,7 +249,7 @@ def _list_records_and_freezes(vault: Vault) -> set[str]:
     return set(vault.list("records/") + vault.list("freezes/"))
 
 
-def _name_series(path: str) -> str:
+def _get_series_prefix(path: str) -> str:
     """Return the prefix of a numbered object's series, which is its path without the number."""
     return path.rsplit("/", 1)[0] + "/"
 
@@ -257,7 +257,7 @@ def _name_series(path: str) -> str:
 def _list_agents(task: ControllerTask[protocol.Options]) -> dict[str, _Agent]:
     """Return, by agent ID, the recovery agents of all archive records and of the option ``recovery_groups``."""
     agents: dict[str, _Agent] = {}
-    for valid_revisions, _current_revisions in current_revisions.walk_present(task.vault):
+    for valid_revisions, _current_revisions in current_revisions.iterate_valid_and_current(task.vault):
         for revisions in valid_revisions.values():
             for revision in revisions:
                 for recorded_group in revision.groups:
@@ -279,28 +279,28 @@ def _add_agent(agents: dict[str, _Agent], agent_id: str, name: str, certificate:
     agents[agent_id].certificates.add(certificate)
 
 
-def _find_new(copy: Vault, vault: Vault, agents: Mapping[str, _Agent]) -> _MissingStatements:
+def _find_missing_statements(copy: Vault, vault: Vault, agents: Mapping[str, _Agent]) -> _MissingStatements:
     """Find the agents' statements that the copy has and the vault lacks, and verify their signatures."""
     missing = _MissingStatements()
-    stored_by_series: dict[str, _Known] = {}
-    copy_paths = chain.from_iterable(paging.walk_paths(copy, prefix) for prefix in _FOLDERS)
-    while page := list(islice(copy_paths, _PAGE)):
+    stored_by_series: dict[str, _StoredSeries] = {}
+    copy_paths = chain.from_iterable(paging.walk_paths(copy, prefix) for prefix in _STATEMENT_PREFIXES)
+    while page := list(islice(copy_paths, _PAGE_SIZE)):
         in_copy = copy.read(page)
         in_vault = vault.read(page)
         for path in page:
             if path not in in_copy or in_copy[path] == in_vault.get(path):
                 continue
 
-            series = _name_series(path)
+            series = _get_series_prefix(path)
             if series not in stored_by_series:
-                stored_by_series[series] = _read_known(vault, series)
+                stored_by_series[series] = _read_stored_series(vault, series)
             stored = stored_by_series[series]
 
             if path in stored.names and path not in in_vault:
                 missing.destroyed += 1
             elif canonical.hash_bytes(in_copy[path]) in stored.digests:
                 continue  # the vault has this statement under another number
-            elif _is_signed(path, in_copy[path], agents):
+            elif _is_signed_by_agent(path, in_copy[path], agents):
                 missing.new.append(path)
             else:
                 missing.unsigned.append(path)
@@ -312,16 +312,16 @@ def _find_new(copy: Vault, vault: Vault, agents: Mapping[str, _Agent]) -> _Missi
 def _split_series_and_number(path: str) -> tuple[str, int]:
     """Return the series prefix and the number of a numbered object's path."""
     number = int(path.rsplit("/", 1)[1])
-    return _name_series(path), number
+    return _get_series_prefix(path), number
 
 
-def _read_known(vault: Vault, series: str) -> _Known:
+def _read_stored_series(vault: Vault, series: str) -> _StoredSeries:
     """Read the paths and content digests of one numbered series of statements in the vault."""
     digests = frozenset(canonical.hash_bytes(content) for _path, content in thinned_series.walk(vault, series))
-    return _Known(frozenset(vault.list(series)), digests)
+    return _StoredSeries(frozenset(vault.list(series)), digests)
 
 
-def _is_signed(path: str, envelope: bytes, agents: Mapping[str, _Agent]) -> bool:
+def _is_signed_by_agent(path: str, envelope: bytes, agents: Mapping[str, _Agent]) -> bool:
     """Return whether a statement's path ends with a known agent's ID and a number, and that agent has signed it."""
     agent_id, number = path.split("/")[-2:]
     try:

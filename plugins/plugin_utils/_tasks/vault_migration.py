@@ -30,16 +30,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies.vault_copy import Copier, Count
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies.vault_copy import Copier, ObjectCounts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_check, event_log, moved_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault
 
 #: Seconds between two progress messages.
-_PAUSE = 10.0
+_PROGRESS_INTERVAL = 10.0
 
 #: The numbers of objects found or copied, by top-level prefix.
-_Counts = Mapping[str, Count]
+_Counts = Mapping[str, ObjectCounts]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -56,74 +56,74 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """
     source = task.vaults["source"]
     destination = task.vaults["destination"]
-    if source.place == destination.place:
+    if source.address == destination.address:
         raise OptionError("destination: it is the same vault as the source; give another one")
-    passes = _Walks(source, destination, task.show)
+    passes = _PassRunner(source, destination, task.show)
 
-    counts = passes.all("comparing", Copier.compare)  # 1
+    counts = passes.run_pass("comparing", Copier.compare)  # 1
     missing = _count_copied(counts)
     if task.check_mode:
         return _predict_result(source, destination, counts, missing)
 
     copied: Counter[str] = Counter()
     if missing:
-        counts = passes.all("copying", Copier.copy)  # 2
+        counts = passes.run_pass("copying", Copier.copy)  # 2
         copied += _count_copied(counts)
-        counts = passes.all("verifying", Copier.verify)  # 3
+        counts = passes.run_pass("verifying", Copier.verify)  # 3
         copied += _count_copied(counts)
 
-    head = _find_closing(source, destination)
+    head = _find_migration_head(source, destination)
     if head is None:
-        head = _close(task, counts)  # 4
+        head = _record_migration(task, counts)  # 4
 
-    final_counts = passes.all("completing", Copier.complete)  # 5
+    final_counts = passes.run_pass("completing", Copier.complete)  # 5
     copied += _count_copied(final_counts)
-    _check_closed(source, head)
+    _check_source_unused(source, head)
     warnings = _check_log(source, destination, head)
-    warnings += _warn_of_strangers(source)
+    warnings += _warn_about_invalid_names(source)
 
     # The last pass examines only new objects, so the numbers of destroyed objects come from the pass before it.
     totals = {}
     for prefix, count in final_counts.items():
-        totals[prefix] = Count(objects=count.objects, destroyed=counts[prefix].destroyed)
-    result = _make_result(totals, copied, head, changed=bool(copied))
+        totals[prefix] = ObjectCounts(objects=count.objects, destroyed=counts[prefix].destroyed)
+    result = _build_result(totals, copied, head, changed=bool(copied))
     return {**result, "warnings": warnings}
 
 
 def _predict_result(source: NamedVault, destination: NamedVault, counts: _Counts, missing: Counter[str]) -> TaskResult:
     """Return the result for check mode, which is changed if objects are missing or the source is not yet closed."""
-    closing_head = _find_closing(source, destination)
+    closing_head = _find_migration_head(source, destination)
     if closing_head is None:
-        return _make_result(counts, missing, event_log.read_head(source), changed=True)
-    return _make_result(counts, missing, closing_head, changed=bool(missing))
+        return _build_result(counts, missing, event_log.read_head(source), changed=True)
+    return _build_result(counts, missing, closing_head, changed=bool(missing))
 
 
-class _Walks:
+class _PassRunner:
     """Run passes over all prefixes of both vaults, and show their progress at intervals."""
 
     def __init__(self, source: Vault, destination: Vault, show: Callable[[str], None]) -> None:
-        self._copier = Copier(source, destination, self._tell)
+        self._copier = Copier(source, destination, self._report_progress)
         self._show = show
-        self._doing = ""
-        self._last = time.monotonic()
+        self._activity = ""
+        self._last_report_time = time.monotonic()
 
-    def all(self, activity: str, operation: Callable[[Copier, str], Count]) -> dict[str, Count]:
+    def run_pass(self, activity: str, operation: Callable[[Copier, str], ObjectCounts]) -> dict[str, ObjectCounts]:
         """Apply a ``Copier`` method to every top-level vault prefix, and return the object counts by prefix.
 
         Args:
             activity: The name of the pass in progress messages.
         """
-        self._doing = activity
+        self._activity = activity
         counts = {}
-        for prefix in paths.FOLDERS:
+        for prefix in paths.PREFIXES:
             counts[prefix] = operation(self._copier, prefix)
         return counts
 
-    def _tell(self, prefix: str, object_count: int) -> None:
+    def _report_progress(self, prefix: str, object_count: int) -> None:
         """Show a progress message, unless the previous one is recent."""
-        if time.monotonic() > self._last + _PAUSE:
-            self._last = time.monotonic()
-            self._show(f"vault_migration: {self._doing}, {object_count} objects of {prefix}/ so far")
+        if time.monotonic() > self._last_report_time + _PROGRESS_INTERVAL:
+            self._last_report_time = time.monotonic()
+            self._show(f"vault_migration: {self._activity}, {object_count} objects of {prefix}/ so far")
 
 
 def _count_copied(counts: _Counts) -> Counter[str]:
@@ -131,18 +131,18 @@ def _count_copied(counts: _Counts) -> Counter[str]:
     return Counter({prefix: count.missing for prefix, count in counts.items() if count.missing})
 
 
-def _find_closing(source: NamedVault, destination: NamedVault) -> Head | None:
+def _find_migration_head(source: NamedVault, destination: NamedVault) -> Head | None:
     """Return the head of the source's event log if its last event records a migration to this destination."""
     head = event_log.read_head(source)
     event = _find_event(source, head.number)
     if event is None or event.action != moved_vault.ACTION:
         return None
-    if not event.detail.startswith(f"to {destination.place}: "):
+    if not event.detail.startswith(f"to {destination.address}: "):
         return None
     return head
 
 
-def _close(task: ControllerTask[protocol.Options], counts: _Counts) -> Head:
+def _record_migration(task: ControllerTask[protocol.Options], counts: _Counts) -> Head:
     """Append the event that records the migration to the source's log, and return the log's new head."""
     source = task.vaults["source"]
     destination = task.vaults["destination"]
@@ -153,12 +153,12 @@ def _close(task: ControllerTask[protocol.Options], counts: _Counts) -> Head:
         outcome="success",
         actor=task.actor,
         host=task.host,
-        detail=moved_vault.write_detail(destination.place, source.place, object_count),
+        detail=moved_vault.format_migration_detail(destination.address, source.address, object_count),
         signing_key=task.log_signing_key,
     )
 
 
-def _check_closed(source: NamedVault, closing_head: Head) -> None:
+def _check_source_unused(source: NamedVault, closing_head: Head) -> None:
     """Raise VaultStillUsed if the source's log has an event after the one that records the migration."""
     last_number = event_log.read_head(source).number
     if last_number == closing_head.number:
@@ -187,23 +187,23 @@ def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
     Raises:
         EventLogError: The destination's log has problems, and they differ from those of the source's log.
     """
-    problems = _list_problems(destination, head)
-    if problems and problems != _list_problems(source, head):
+    problems = _list_log_problems(destination, head)
+    if problems and problems != _list_log_problems(source, head):
         raise EventLogError(f"destination: the log does not verify: {problems[0].text}; see lifecycle_log_info")
     return [f"the source's log has a problem, which was copied with it: {problem.text}" for problem in problems[:10]]
 
 
-def _list_problems(vault: Vault, head: Head) -> list[event_check.Problem]:
+def _list_log_problems(vault: Vault, head: Head) -> list[event_check.Problem]:
     """Verify the event log from ``head`` on, and return its problems except invalid names, which are not copied."""
     problems = event_log.verify(vault, [head], since=head.number).problems
     return [problem for problem in problems if problem.kind != "stranger"]
 
 
-def _warn_of_strangers(source: Vault) -> list[str]:
+def _warn_about_invalid_names(source: Vault) -> list[str]:
     """Return a warning if the source has entries whose names are not valid object paths."""
     names = []
-    for prefix in paths.FOLDERS:
-        names += source.strangers(f"{prefix}/", 10)
+    for prefix in paths.PREFIXES:
+        names += source.list_invalid_names(f"{prefix}/", 10)
     if not names:
         return []
 
@@ -211,7 +211,7 @@ def _warn_of_strangers(source: Vault) -> list[str]:
     return [f"the source contains entries that are not vault objects; they were not copied: {examples}"]
 
 
-def _make_result(counts: _Counts, copied: Counter[str], head: Head, changed: bool) -> TaskResult:
+def _build_result(counts: _Counts, copied: Counter[str], head: Head, changed: bool) -> TaskResult:
     """Build the module's result, with one row of object counts for each vault prefix."""
     rows: list[protocol.Row] = []
     for prefix, count in counts.items():

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     VaultError,
     VaultForbidden,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import vault_revocation as protocol
@@ -34,9 +34,9 @@ try:
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-_NAME = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
+_PATH_SEGMENT = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -47,13 +47,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """
     server = task.vault
     mount = task.params["mount"]
-    if not re.fullmatch(f"{_NAME}(?:/{_NAME})*", mount):
+    if not re.fullmatch(f"{_PATH_SEGMENT}(?:/{_PATH_SEGMENT})*", mount):
         raise OptionError("mount: it must consist of letters, digits, '_', '.', '-' and '/'")
     get_issuer_keys = functools.cache(lambda: _read_issuer_keys(server, mount))
 
     def revoke(certificate: x509.Certificate) -> Outcome:
-        stored = _read(server, "get", f"{mount}/cert/{_format_serial(certificate.serial_number)}")
-        if not _is_own(certificate, stored, get_issuer_keys):
+        stored = _read_engine_data(server, "get", f"{mount}/cert/{_format_serial(certificate.serial_number)}")
+        if not _is_issued_by_engine(certificate, stored, get_issuer_keys):
             return Outcome("unknown")
         if stored.get("revocation_time"):
             return Outcome("revoked")
@@ -64,7 +64,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     return revocation_outcomes.revoke_each(task.params["certificates"], revoke)
 
 
-def _is_own(certificate: x509.Certificate, stored: Mapping[str, Any], get_issuer_keys: Callable[[], list[Any]]) -> bool:
+def _is_issued_by_engine(
+    certificate: x509.Certificate, stored: Mapping[str, Any], get_issuer_keys: Callable[[], list[Any]]
+) -> bool:
     """Return whether the PKI engine issued the certificate. ``stored`` is its entry for that serial number, if any."""
     if stored:
         stored_der = revocation_outcomes.read_leaf(str(stored.get("certificate")))
@@ -80,10 +82,10 @@ def _format_serial(serial: int) -> str:
 
 def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
     """Return the public keys of all CAs of the PKI engine."""
-    names = _read(server, "list", f"{mount}/issuers").get("keys") or []
+    names = _read_engine_data(server, "list", f"{mount}/issuers").get("keys") or []
     certificates = []
     for name in names:
-        issuer = _read(server, "get", f"{mount}/issuer/{quote(str(name), safe='')}/json")
+        issuer = _read_engine_data(server, "get", f"{mount}/issuer/{quote(str(name), safe='')}/json")
         certificates.append(str(issuer.get("certificate")))
 
     try:
@@ -92,7 +94,7 @@ def _read_issuer_keys(server: Server, mount: str) -> list[Any]:
         raise VaultError(f"the PKI engine at {mount} has a malformed CA certificate; check its issuers") from error
 
 
-def _read(server: Server, method: str, path: str) -> Mapping[str, Any]:
+def _read_engine_data(server: Server, method: str, path: str) -> Mapping[str, Any]:
     """Return the data at a path of the PKI engine, or an empty mapping if there is none. These paths need no policy."""
     response = server.request(method, path)
     data = response.body.get("data")

@@ -30,27 +30,27 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_readme
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import Answer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.setting_comparison import (
+    is_long_enough,
     is_same_value,
-    lasts,
 )
 
 _PATH = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9_.@-]*(?:/[A-Za-z0-9_-][A-Za-z0-9_.@-]*)+")
-_ALLOWED = ("sys/policies/acl/", "sys/mounts/", "sys/auth/", "sys/audit/", "auth/")
+_ALLOWED_PREFIXES = ("sys/policies/acl/", "sys/mounts/", "sys/auth/", "sys/audit/", "auth/")
 #: The server's built-in mounts. Below them, ``config`` is not the configuration of a key-value engine.
-_RESERVED = ("sys", "auth", "identity", "cubbyhole")
+_RESERVED_MOUNTS = ("sys", "auth", "identity", "cubbyhole")
 #: Paths that create, reveal or revoke credentials instead of configuring something. A name may follow (login/NAME).
-_OPERATION = re.compile(
+_CREDENTIAL_PATH = re.compile(
     r"auth/token(?!/roles/).*"
     r"|auth/.+/(?:login|role-id|(?:custom-)?secret-id[^/]*|(?:lookup|renew|revoke|create|accessor)[^/]*)(?:/[^/]+)?"
 )
-_REMOVABLE = re.compile(r"sys/policies/acl/.+|auth/(?:.+/)?role/[^/]+")
+_REMOVABLE_PATH = re.compile(r"sys/policies/acl/.+|auth/(?:.+/)?role/[^/]+")
 #: Paths that enable a secrets engine, auth method or audit device. The server shows these only in a list (group 1), by
 #: name (group 2), and does not change them once they exist.
-_ENABLED = re.compile(r"(sys/(?:mounts|auth|audit))/(.+)(?<!/tune)")
-_SECRET = "(secret)"  # noqa: S105
-_APPROLE = re.compile(r"auth/(?:[^/]+/)+role/[^/]+")
+_MOUNT_PATH = re.compile(r"(sys/(?:mounts|auth|audit))/(.+)(?<!/tune)")
+_SECRET_MASK = "(secret)"  # noqa: S105
+_APPROLE_PATH = re.compile(r"auth/(?:[^/]+/)+role/[^/]+")
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ class Setting:
     Attributes:
         path: The API path below ``/v1/``.
         data: The desired fields.
-        secret: The names of the fields whose values must not be shown.
+        secret_fields: The names of the fields whose values must not be shown.
         absent: Whether the policy or role is to be removed.
         any_will_do: Whether any existing audit device satisfies the setting, regardless of its name and options.
         at_least: Whether the fields are minimum durations.
@@ -68,7 +68,7 @@ class Setting:
 
     path: str
     data: Mapping[str, Any] = field(repr=False)
-    secret: frozenset[str]
+    secret_fields: frozenset[str]
     absent: bool
     any_will_do: bool
     at_least: bool
@@ -86,12 +86,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     server: Server = task.vault
     mount = server.options.mount
     first_segment = mount.strip("/").split("/")[0]
-    if first_segment in _RESERVED:
+    if first_segment in _RESERVED_MOUNTS:
         raise OptionError(f"vault.mount: {mount[:100]!r} is reserved by the server; specify the secrets engine's path")
 
-    settings = [_check(item, mount) for item in task.params["settings"]]
+    settings = [_parse_setting(item, mount) for item in task.params["settings"]]
     approle = task.params["secret_id_of"]
-    if approle and not (_PATH.fullmatch(approle) and _APPROLE.fullmatch(approle)):
+    if approle and not (_PATH.fullmatch(approle) and _APPROLE_PATH.fullmatch(approle)):
         raise OptionError(
             f"secret_id_of: {approle[:100]!r} is not an AppRole; specify a path like auth/approle/role/NAME"
         )
@@ -99,27 +99,27 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     rows: list[protocol.Row] = []
     diff = []
     for setting in settings:
-        existing = _read(server, setting)
+        existing = _read_setting(server, setting)
         existed = existing is not None
-        differing = _list_differing(setting, existing)
+        differing = _list_differing_fields(setting, existing)
         if setting.absent:
             changed = existed
         else:
             changed = not existed or bool(differing)
 
         if changed:
-            diff.append(_diff(setting, existing, differing))
+            diff.append(_build_diff(setting, existing, differing))
             if not task.check_mode:
-                _write(server, setting, existed)
+                _apply_setting(server, setting, existed)
         rows.append({"path": setting.path, "changed": changed, "existed": existed, "fields": differing})
 
-    readme_outcome = server_readme.Outcome()
+    readme_outcome = server_readme.ReadmeOutcome()
     if task.params["readme"]:
-        readme_outcome = server_readme.settle(server, task.check_mode)
+        readme_outcome = server_readme.update_readme(server, task.check_mode)
 
     secret_id_seconds = None
     if approle and not task.check_mode:
-        secret_id_seconds = _measure_secret_id(server, approle)
+        secret_id_seconds = _measure_secret_id_lifetime(server, approle)
 
     return {
         "changed": bool(diff or readme_outcome.diff),
@@ -130,18 +130,18 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     }
 
 
-def _measure_secret_id(server: Server, approle: str) -> int:
+def _measure_secret_id_lifetime(server: Server, approle: str) -> int:
     """Create and destroy a secret ID of an AppRole, and return its lifetime in seconds (0 for unlimited).
 
     Raises:
         VaultError: The lifetime is shorter than the AppRole specifies. The server shortens it silently.
     """
-    role_config = _read_asked(server, "get", approle)
+    role_config = _call_approle_endpoint(server, "get", approle)
     configured_seconds = int(role_config["secret_id_ttl"])
 
-    created = _read_asked(server, "post", f"{approle}/secret-id", {})
+    created = _call_approle_endpoint(server, "post", f"{approle}/secret-id", {})
     destroy_body = {"secret_id_accessor": created["secret_id_accessor"]}
-    _read_asked(server, "post", f"{approle}/secret-id-accessor/destroy", destroy_body)
+    _call_approle_endpoint(server, "post", f"{approle}/secret-id-accessor/destroy", destroy_body)
 
     seconds = int(created["secret_id_ttl"])
     if seconds and (seconds < configured_seconds or not configured_seconds):
@@ -153,7 +153,9 @@ def _measure_secret_id(server: Server, approle: str) -> int:
     return seconds
 
 
-def _read_asked(server: Server, method: str, path: str, data: Mapping[str, Any] | None = None) -> Mapping[str, Any]:
+def _call_approle_endpoint(
+    server: Server, method: str, path: str, data: Mapping[str, Any] | None = None
+) -> Mapping[str, Any]:
     """Send an HTTP request to an AppRole endpoint and return the response's ``data``. Raise VaultError on failure."""
     response = server.request(method, path, data)
     if response.status == 403:
@@ -169,26 +171,26 @@ def _read_asked(server: Server, method: str, path: str, data: Mapping[str, Any] 
     raise VaultError(f"secret_id_of: the server does not answer {path}: {response.status} {response.errors}")
 
 
-def _check(item: protocol.SettingItem, mount: str) -> Setting:
+def _parse_setting(item: protocol.SettingItem, mount: str) -> Setting:
     """Validate an item of the option ``settings``. Raise OptionError for a forbidden path or conflicting options."""
     path = item["path"]
     data = item["data"] or {}
     secret_fields = frozenset(item["secret"])
 
-    is_allowed = path.startswith(_ALLOWED) or path == f"{mount}/config"
+    is_allowed = path.startswith(_ALLOWED_PREFIXES) or path == f"{mount}/config"
     if not _PATH.fullmatch(path) or not is_allowed:
         raise OptionError(
-            f"settings: {path[:100]!r} is not allowed; a path must be below one of {', '.join(_ALLOWED)}, or be "
-            f"{mount}/config (vault.mount)"
+            f"settings: {path[:100]!r} is not allowed; a path must be below one of {', '.join(_ALLOWED_PREFIXES)}, or "
+            f"be {mount}/config (vault.mount)"
         )
-    if _OPERATION.fullmatch(path):
+    if _CREDENTIAL_PATH.fullmatch(path):
         raise OptionError(
             f"settings: {path[:100]!r} is not allowed, because it creates, reveals or revokes tokens or credentials. "
             "Use the server's own command line"
         )
 
     absent = item["state"] == "absent"
-    if absent and not _REMOVABLE.fullmatch(path):
+    if absent and not _REMOVABLE_PATH.fullmatch(path):
         raise OptionError(f"settings: {path} cannot be removed, only policies and roles can; do it by hand")
     if not absent and not data:
         raise OptionError(f"settings: {path} needs data")
@@ -203,9 +205,9 @@ def _check(item: protocol.SettingItem, mount: str) -> Setting:
     return Setting(path, data, secret_fields, absent, item["any_will_do"], item["at_least"])
 
 
-def _read(server: Server, setting: Setting) -> Mapping[str, Any] | None:
+def _read_setting(server: Server, setting: Setting) -> Mapping[str, Any] | None:
     """Return the current fields of a setting on the vault server, or None if the setting does not exist."""
-    mount_match = _ENABLED.fullmatch(setting.path)
+    mount_match = _MOUNT_PATH.fullmatch(setting.path)
     read_path = mount_match.group(1) if mount_match else setting.path
     response = server.request("get", read_path)
     if response.status == 404:
@@ -216,7 +218,7 @@ def _read(server: Server, setting: Setting) -> Mapping[str, Any] | None:
 
     data = response.body.get("data")
     if response.status != 200 or not isinstance(data, Mapping):
-        raise _explain_refusal(setting, response, "read")
+        raise _build_response_error(setting, response, "read")
     if not mount_match:
         return data
 
@@ -226,26 +228,26 @@ def _read(server: Server, setting: Setting) -> Mapping[str, Any] | None:
     return mount if isinstance(mount, Mapping) else None
 
 
-def _list_differing(setting: Setting, existing: Mapping[str, Any] | None) -> list[str]:
+def _list_differing_fields(setting: Setting, existing: Mapping[str, Any] | None) -> list[str]:
     """Return the sorted names of the fields that differ on the server; all names if the setting does not exist."""
     if setting.absent:
         return []
     if existing is None:
         return sorted(setting.data)
 
-    is_satisfied = lasts if setting.at_least else is_same_value
+    is_satisfied = is_long_enough if setting.at_least else is_same_value
     differing = []
     for name, desired in setting.data.items():
-        if name in setting.secret and name not in existing:
+        if name in setting.secret_fields and name not in existing:
             continue  # A secret that the server does not return cannot be compared.
         if not is_satisfied(desired, existing.get(name)):
             differing.append(name)
     return sorted(differing)
 
 
-def _write(server: Server, setting: Setting, existed: bool) -> None:
+def _apply_setting(server: Server, setting: Setting, existed: bool) -> None:
     """Create, update or remove a setting on the vault server."""
-    if existed and _ENABLED.fullmatch(setting.path):
+    if existed and _MOUNT_PATH.fullmatch(setting.path):
         raise VaultError(
             f"settings: {setting.path} exists with different fields, which the server cannot change; adapt the "
             "setting, or choose another path"
@@ -258,10 +260,10 @@ def _write(server: Server, setting: Setting, existed: bool) -> None:
         action = "write"
         response = server.submit("post", setting.path, dict(setting.data))
     if response.status not in (200, 204):
-        raise _explain_refusal(setting, response, action)
+        raise _build_response_error(setting, response, action)
 
 
-def _explain_refusal(setting: Setting, response: Answer, action: str) -> VaultError:
+def _build_response_error(setting: Setting, response: ServerResponse, action: str) -> VaultError:
     """Return the error for a setting that the server refuses. A server message with a secret value is masked."""
     if response.status == 403:
         return VaultForbidden(
@@ -271,13 +273,13 @@ def _explain_refusal(setting: Setting, response: Answer, action: str) -> VaultEr
         )
 
     errors = response.errors
-    if any(str(setting.data[name]) in errors for name in setting.secret):
-        errors = _SECRET
+    if any(str(setting.data[name]) in errors for name in setting.secret_fields):
+        errors = _SECRET_MASK
     error_class = DeclarativeOnly if "declarative" in errors else VaultError
     return error_class(f"settings: the server does not {action} {setting.path}: {response.status} {errors}")
 
 
-def _diff(setting: Setting, existing: Mapping[str, Any] | None, differing: list[str]) -> Diff:
+def _build_diff(setting: Setting, existing: Mapping[str, Any] | None, differing: list[str]) -> Diff:
     """Return the Ansible diff for a setting that changes."""
     path = setting.path
     if setting.absent:
@@ -292,10 +294,15 @@ def _diff(setting: Setting, existing: Mapping[str, Any] | None, differing: list[
     after = dict(before or {})
     for name in differing:
         after[name] = setting.data[name]
-    return Diff(before_header=path, after_header=path, before=_show(setting, before), after=_show(setting, after))
+    return Diff(
+        before_header=path,
+        after_header=path,
+        before=_format_for_diff(setting, before),
+        after=_format_for_diff(setting, after),
+    )
 
 
-def _show(setting: Setting, data: Mapping[str, Any] | None) -> object:
+def _format_for_diff(setting: Setting, data: Mapping[str, Any] | None) -> object:
     """Return one side of a diff: the text of a policy, or else the fields with secret values masked."""
     if data is None:
         return ""
@@ -304,6 +311,6 @@ def _show(setting: Setting, data: Mapping[str, Any] | None) -> object:
 
     masked = dict(data)
     for name in data:
-        if name in setting.secret:
-            masked[name] = _SECRET
+        if name in setting.secret_fields:
+            masked[name] = _SECRET_MASK
     return masked

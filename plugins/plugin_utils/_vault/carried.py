@@ -23,16 +23,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 _FORMAT = "keyops-carried/1"
 #: The maximum file size in bytes, which is enough for a few hundred keys.
-_LIMIT = 64 * 1024 * 1024
-REQUEST = ".request"
-APPROVAL = ".approval"
+_MAX_FILE_SIZE = 64 * 1024 * 1024
+REQUEST_SUFFIX = ".request"
+APPROVAL_SUFFIX = ".approval"
 #: The vault prefixes under which agents store their signed statements.
 AGENTS_PREFIXES = ("approvals/", "lifts/")
 
 
 def dump(objects: Mapping[str, bytes]) -> bytes:
     """Serialize vault objects, given by path, as the content of a request file or an approval file."""
-    encoded = {path: canonical.encode(content) for path, content in objects.items()}
+    encoded = {path: canonical.encode_base64(content) for path, content in objects.items()}
     return canonical.dumps({"format": _FORMAT, "objects": encoded})
 
 
@@ -43,10 +43,10 @@ def load(path: str) -> dict[str, bytes]:
         FileError: The file cannot be read.
         FormatError: The file is of another kind, or was damaged in transit.
     """
-    content = safe_files.read_file(path, _LIMIT)
+    content = safe_files.read_file(path, _MAX_FILE_SIZE)
     try:
         document = canonical.load_object(_undo_transport_changes(content), _FORMAT, {"objects": dict})
-        return {name: canonical.decode(encoded) for name, encoded in document["objects"].items()}
+        return {name: canonical.decode_base64(encoded) for name, encoded in document["objects"].items()}
     except FormatError as error:
         raise FormatError(
             f"{path}: not a complete recovery request or approval ({error}); have it sent again"
@@ -55,7 +55,7 @@ def load(path: str) -> dict[str, bytes]:
 
 def _undo_transport_changes(content: bytes) -> bytes:
     """Undo the re-encoding, line wrapping and quoting that a mail or chat program may have applied."""
-    text = pem.remove_nuls(content)
+    text = pem.normalize_text(content)
     for byte_order_mark in (b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"):
         text = text.removeprefix(byte_order_mark)
     return text.translate(None, b" \t\r\n>`")
@@ -67,14 +67,14 @@ def open_request(path: object, writable: bool) -> CarriedVault:
     Raises:
         OptionError: ``path`` is not the absolute path of a request file.
     """
-    if not isinstance(path, str) or not os.path.isabs(path) or not path.endswith(REQUEST):
+    if not isinstance(path, str) or not os.path.isabs(path) or not path.endswith(REQUEST_SUFFIX):
         raise OptionError(
             "vault.path (keyops_request_file of the playbook): give the absolute path of the file that was sent to "
-            f"you, NAME{REQUEST}"
+            f"you, NAME{REQUEST_SUFFIX}"
         )
     objects = load(path)
 
-    approval_path = path.removesuffix(REQUEST) + APPROVAL
+    approval_path = path.removesuffix(REQUEST_SUFFIX) + APPROVAL_SUFFIX
     approvals = {}
     if os.path.lexists(approval_path):
         approvals = load(approval_path)
@@ -97,7 +97,7 @@ class CarriedVault(Vault):
     The callback ``on_create`` receives the agent's new statements, by path.
     """
 
-    place = "request_file in memory"
+    address = "request_file in memory"
 
     def __init__(self, objects: dict[str, bytes], on_create: Callable[[dict[str, bytes]], None]) -> None:
         self._objects = objects
@@ -137,7 +137,7 @@ class CarriedVault(Vault):
         raise VaultReadOnly("nothing can be destroyed in a request file")
 
 
-class RememberingVault(Vault):
+class CachingVault(Vault):
     """A read-only cache that fetches each vault object once, however many agents receive it.
 
     Attributes:

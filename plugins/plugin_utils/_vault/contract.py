@@ -37,7 +37,7 @@ _PREFIX = re.compile(r"[a-z]{1,32}/(?:[0-9a-z]{1,64}/){0,3}")
 CONTENT_LIMIT = 700_000
 
 #: The number of names per page in the search for invalid names.
-_PAGE = 1000
+_PAGE_SIZE = 1000
 
 #: An alias for annotations inside vault classes, where the method ``list`` hides the built-in type.
 Paths = list[str]
@@ -49,12 +49,12 @@ class Vault(ABC):
     Backends implement the abstract methods, which receive validated, unique and sorted paths.
 
     Attributes:
-        place: The vault's backend and location, without any credential (see named.py). It is empty if unknown.
+        address: The vault's backend and location, without any credential (see named.py). It is empty if unknown.
     """
 
-    place = ""
+    address = ""
     #: The objects that ``read_ahead`` has fetched and ``read`` has not returned yet.
-    _kept: dict[str, bytes] | None = None
+    _prefetched: dict[str, bytes] | None = None
 
     def create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
         """Store a batch of objects durably, and return the paths that were newly created.
@@ -66,27 +66,27 @@ class Vault(ABC):
         for path, content in objects.items():
             if not isinstance(content, bytes) or len(content) > CONTENT_LIMIT:
                 raise ObjectNameError(f"the object {path[:200]!r} is not bytes, or longer than {CONTENT_LIMIT} bytes")
-        sorted_paths = _checked(objects)
+        sorted_paths = _validate_paths(objects)
         if not sorted_paths:
             return frozenset()
         return self._create({path: objects[path] for path in sorted_paths})
 
     def exists(self, paths: Iterable[str]) -> frozenset[str]:
         """Return the given paths whose objects exist. A destroyed object does not exist."""
-        sorted_paths = _checked(paths)
+        sorted_paths = _validate_paths(paths)
         if not sorted_paths:
             return frozenset()
         return self._exists(sorted_paths)
 
     def read(self, paths: Iterable[str]) -> dict[str, bytes]:
         """Return the contents of the given objects by path, omitting objects that do not exist."""
-        unread = _checked(paths)
+        unread = _validate_paths(paths)
 
         prefetched = {}
-        if self._kept:
+        if self._prefetched:
             for path in unread:
-                if path in self._kept:
-                    prefetched[path] = self._kept.pop(path)
+                if path in self._prefetched:
+                    prefetched[path] = self._prefetched.pop(path)
             unread = [path for path in unread if path not in prefetched]
 
         if not unread:
@@ -99,7 +99,7 @@ class Vault(ABC):
     def read_ahead(self, paths: Iterable[str]) -> dict[str, bytes]:
         """Read objects that are never destroyed, and serve the next ``read`` of each of them from memory."""
         contents = self.read(paths)
-        self._kept = dict(contents)
+        self._prefetched = dict(contents)
         return contents
 
     def list(self, prefix: str, after: str = "", limit: int | None = None) -> Paths:
@@ -113,7 +113,7 @@ class Vault(ABC):
         if not _PREFIX.fullmatch(prefix):
             raise ObjectNameError(f"{prefix[:200]!r} is not a valid vault object prefix")
         if after:
-            _checked([after])
+            _validate_paths([after])
 
         names: Paths = []
         cursor = after or ""
@@ -124,13 +124,13 @@ class Vault(ABC):
             cursor = page[-1]
         return names[:limit]
 
-    def strangers(self, prefix: str, limit: int = 100) -> Paths:
+    def list_invalid_names(self, prefix: str, limit: int = 100) -> Paths:
         """Return up to ``limit`` entries under a prefix whose names are not valid object paths, for reporting only."""
         names: Paths = []
         cursor = ""
-        while page := self._list(prefix, cursor, _PAGE):
+        while page := self._list(prefix, cursor, _PAGE_SIZE):
             names += [path for path in page if not _PATH.fullmatch(path)]
-            if len(page) < _PAGE or len(names) >= limit:
+            if len(page) < _PAGE_SIZE or len(names) >= limit:
                 break
             cursor = page[-1]
         return names[:limit]
@@ -140,7 +140,7 @@ class Vault(ABC):
 
         Call this only for objects whose destruction was approved under dual control.
         """
-        sorted_paths = _checked(paths)
+        sorted_paths = _validate_paths(paths)
         if sorted_paths:
             self._destroy(sorted_paths)
 
@@ -172,7 +172,7 @@ class Vault(ABC):
         """Return the storage warnings that every task reports. This sends no request, and works after ``close``."""
         return []
 
-    def remarks(self) -> list[str]:  # type: ignore[valid-type]  # ``list`` is the method here
+    def credential_warnings(self) -> list[str]:  # type: ignore[valid-type]  # ``list`` is the method here
         """Return warnings about the credential in use, such as its approaching expiry, one sentence each."""
         return []
 
@@ -209,7 +209,7 @@ class Vault(ABC):
         """Destroy the contents of the given objects, and keep their names taken."""
 
 
-def _checked(paths: Iterable[str]) -> Paths:
+def _validate_paths(paths: Iterable[str]) -> Paths:
     """Return the object paths sorted and without duplicates; raise ObjectNameError if one is invalid."""
     unique = set(paths)
     for path in unique:

@@ -21,11 +21,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 
 _SUBOPTIONS = "|".join(_options.VAULT["vault"]["options"])
 #: Matches "vault" in ``vault.path`` and the like, and in a leading ``vault:``, but not in vault.example.com.
-_OPTION = re.compile(rf"\bvault(?=\.(?:{_SUBOPTIONS})\b)|^vault(?=:)")
+_OPTION_NAME = re.compile(rf"\bvault(?=\.(?:{_SUBOPTIONS})\b)|^vault(?=:)")
 
 
 @contextmanager
-def naming_option(name: str, always: bool = False) -> Iterator[None]:
+def rename_option_in_errors(name: str, always: bool = False) -> Iterator[None]:
     """Replace the option name ``vault`` with ``name`` in the messages of errors that the block raises.
 
     Args:
@@ -34,14 +34,14 @@ def naming_option(name: str, always: bool = False) -> Iterator[None]:
     try:
         yield
     except KeyopsError as error:
-        message = _OPTION.sub(name, str(error))
+        message = _OPTION_NAME.sub(name, str(error))
         if always and not message.startswith(name):
             message = f"{name}: {message}"
         error.args = (message, *error.args[1:])
         raise
 
 
-def place_of(options: Mapping[str, object]) -> str:
+def describe_address(options: Mapping[str, object]) -> str:
     """Return a vault's backend and location as text for messages and the event log, without any credential.
 
     Raises:
@@ -64,7 +64,7 @@ class NamedVault(Vault):
 
     def __init__(self, vault: Vault, name: str, address: str) -> None:
         self.name = name
-        self.place = address
+        self.address = address
         self._vault = vault
 
     def close(self) -> None:
@@ -72,34 +72,34 @@ class NamedVault(Vault):
 
     def require_writable(self) -> None:
         """Raise VaultError if the wrapped vault is read-only."""
-        with naming_option(self.name, always=True):
+        with rename_option_in_errors(self.name, always=True):
             self._vault.require_writable()
 
     def warnings(self) -> Paths:
         """Return the wrapped vault's storage warnings, with this vault's option name in them."""
-        return [_OPTION.sub(self.name, text) for text in self._vault.warnings()]
+        return [_OPTION_NAME.sub(self.name, text) for text in self._vault.warnings()]
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
-        with naming_option(self.name, always=True):
+        with rename_option_in_errors(self.name, always=True):
             return self._vault.create(objects)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
-        with naming_option(self.name, always=True):
+        with rename_option_in_errors(self.name, always=True):
             return self._vault.exists(paths)
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
-        with naming_option(self.name, always=True):
+        with rename_option_in_errors(self.name, always=True):
             return self._vault.read(paths)
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
-        with naming_option(self.name, always=True):
+        with rename_option_in_errors(self.name, always=True):
             return self._vault.list(prefix, after, limit)
 
-    def strangers(self, prefix: str, limit: int = 100) -> Paths:
+    def list_invalid_names(self, prefix: str, limit: int = 100) -> Paths:
         """Return up to ``limit`` entries under a prefix whose names are not valid object paths."""
-        with naming_option(self.name, always=True):
-            return self._vault.strangers(prefix, limit)
+        with rename_option_in_errors(self.name, always=True):
+            return self._vault.list_invalid_names(prefix, limit)
 
     def _destroy(self, paths: Paths) -> None:
-        with naming_option(self.name, always=True):
+        with rename_option_in_errors(self.name, always=True):
             self._vault.destroy(paths)

@@ -18,14 +18,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import De
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Returns an object's path, given the name of its series and its number.
-PathOf = Callable[[str, int], str]
+PathBuilder = Callable[[str, int], str]
 #: The number of large objects that are read in one call.
-_AT_ONCE = 4
+_BATCH_SIZE = 4
 #: The most numbers of one series that are tried in one round. The first round tries one, and each round doubles that.
 _MAX_WINDOW = 64
 
 
-def read(vault: Vault, path_of: PathOf, names: Iterable[str]) -> dict[str, list[bytes]]:
+def read(vault: Vault, path_of: PathBuilder, names: Iterable[str]) -> dict[str, list[bytes]]:
     """Return the contents of each named series, from number 1 up to the first gap.
 
     Each round reads from all series in one call. A series that does not exist has an empty list.
@@ -52,8 +52,8 @@ def read(vault: Vault, path_of: PathOf, names: Iterable[str]) -> dict[str, list[
 
 def walk(vault: Vault, path_of: Callable[[int], str]) -> Iterator[tuple[str, bytes]]:
     """Yield the path and content of each object in one series of large objects, reading a few at a time."""
-    for start in count(1, _AT_ONCE):
-        paths = [path_of(number) for number in range(start, start + _AT_ONCE)]
+    for start in count(1, _BATCH_SIZE):
+        paths = [path_of(number) for number in range(start, start + _BATCH_SIZE)]
         objects = vault.read(paths)
         for path in paths:
             if path not in objects:
@@ -61,7 +61,7 @@ def walk(vault: Vault, path_of: Callable[[int], str]) -> Iterator[tuple[str, byt
             yield path, objects[path]
 
 
-def add(vault: Vault, path_of: PathOf, contents: Mapping[str, Callable[[int], bytes]]) -> dict[str, int]:
+def add(vault: Vault, path_of: PathBuilder, contents: Mapping[str, Callable[[int], bytes]]) -> dict[str, int]:
     """Append one object to each series, and return the new objects' numbers by series name.
 
     Args:
@@ -74,7 +74,7 @@ def add(vault: Vault, path_of: PathOf, contents: Mapping[str, Callable[[int], by
     destroyed: list[str] = []
     pending = dict.fromkeys(contents, 1)
     while pending:
-        numbers = _find_first_free(vault, path_of, pending)
+        numbers = _find_first_free_numbers(vault, path_of, pending)
         names_by_path = {path_of(name, number): name for name, number in numbers.items()}
         objects = {}
         for path, name in names_by_path.items():
@@ -106,7 +106,7 @@ def add(vault: Vault, path_of: PathOf, contents: Mapping[str, Callable[[int], by
     return assigned
 
 
-def _find_first_free(vault: Vault, path_of: PathOf, starts: Mapping[str, int]) -> dict[str, int]:
+def _find_first_free_numbers(vault: Vault, path_of: PathBuilder, starts: Mapping[str, int]) -> dict[str, int]:
     """Return, for each series, the first number at or after its start number under which no object exists."""
     free: dict[str, int] = {}
     pending = dict(starts)

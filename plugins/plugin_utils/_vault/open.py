@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import sqlite_file
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import open_request
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import place_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import describe_address
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
@@ -29,14 +29,14 @@ if importlib.util.find_spec("hvac"):
 
 
 def open_vault(
-    options: Mapping[str, object] | None, check_mode: bool = False, make: bool = True, allow_missing: bool = False
+    options: Mapping[str, object] | None, check_mode: bool = False, may_create: bool = True, allow_missing: bool = False
 ) -> Vault:
     """Open and return the vault that the option ``vault`` specifies.
 
     Args:
         options: The validated value of the option ``vault``.
         check_mode: Open the vault read-only, and create nothing.
-        make: Create a missing SQLite vault; in check mode, treat it as empty. If false, the vault must exist, so
+        may_create: Create a missing SQLite vault; in check mode, treat it as empty. If false, the vault must exist, so
             that a mistyped path is not mistaken for an empty vault.
         allow_missing: Return an ``EmptyVault`` for a missing SQLite vault instead of creating it.
 
@@ -50,16 +50,16 @@ def open_vault(
     if options.get("backend") == "openbao":
         vault = _open_openbao(options, check_mode)
     elif options.get("backend") == "request_file":
-        vault = _open_carried(options, check_mode)
+        vault = _open_request_file(options, check_mode)
     elif options.get("url"):
         raise OptionError("vault.url: it is for a vault server; set vault.backend to openbao, or remove it")
     else:
-        vault = _open_sqlite(options, check_mode, make, allow_missing)
-    vault.place = place_of(options)
+        vault = _open_sqlite(options, check_mode, may_create, allow_missing)
+    vault.address = describe_address(options)
     return vault
 
 
-def _open_carried(options: Mapping[str, object], check_mode: bool) -> Vault:
+def _open_request_file(options: Mapping[str, object], check_mode: bool) -> Vault:
     """Open a recovery request file as a vault."""
     return open_request(options.get("path"), writable=not check_mode)
 
@@ -76,13 +76,13 @@ def find_path_to_create(options: Mapping[str, object]) -> str | None:
     """Return the path of a SQLite vault that is missing and may be created; None for any other vault."""
     if options.get("backend") != "sqlite" or options.get("url") or options.get("create") is False:
         return None
-    path = _read_path(options)
-    if _exists(path):
+    path = _get_sqlite_path(options)
+    if _sqlite_vault_exists(path):
         return None
     return path
 
 
-def _read_path(options: Mapping[str, object]) -> str:
+def _get_sqlite_path(options: Mapping[str, object]) -> str:
     """Return the normalized path of a SQLite vault's file; raise OptionError unless it is an absolute file path."""
     path = options.get("path")
     if not isinstance(path, str) or not os.path.isabs(path) or path.endswith("/") or "\0" in path:
@@ -90,7 +90,7 @@ def _read_path(options: Mapping[str, object]) -> str:
     return os.path.normpath(path)
 
 
-def _exists(path: str) -> bool:
+def _sqlite_vault_exists(path: str) -> bool:
     """Return whether a non-empty SQLite vault file exists; raise VaultUnsafe if other users could tamper with it."""
     # A run that was killed before it created the tables leaves an empty file.
     return sqlite_file.check(path) and os.path.getsize(path) > 0
@@ -98,8 +98,8 @@ def _exists(path: str) -> bool:
 
 def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bool, allow_missing: bool) -> Vault:
     """Open a SQLite vault. If it is missing, create it, treat it as empty or fail, as ``open_vault`` describes."""
-    path = _read_path(options)
-    if _exists(path):
+    path = _get_sqlite_path(options)
+    if _sqlite_vault_exists(path):
         return SqliteVault(path, writable=not check_mode)
 
     if options.get("create") is False:
@@ -112,12 +112,12 @@ def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bo
     if not may_create:
         raise explain_missing(path)
 
-    sqlite_file.make(path)
+    sqlite_file.create(path)
     sqlite_file.check(path)
     return SqliteVault(path)
 
 
-def announce_creation(path: str, check_mode: bool) -> str:
+def build_creation_warning(path: str, check_mode: bool) -> str:
     """Return the warning that a task has created a new, empty vault, or would create one in check mode."""
     action = "would be created" if check_mode else "was created"
     return (

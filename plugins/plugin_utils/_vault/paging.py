@@ -12,12 +12,12 @@ from itertools import islice
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The number of paths that one call lists.
-_NAMES = 5000
+_PAGE_SIZE = 5000
 
 
 def walk_paths(vault: Vault, prefix: str, after: str = "") -> Iterator[str]:
     """Yield the sorted paths under a prefix that are greater than ``after``, including those of destroyed objects."""
-    while page := vault.list(prefix, after=after, limit=_NAMES):
+    while page := vault.list(prefix, after=after, limit=_PAGE_SIZE):
         yield from page
         after = page[-1]
 

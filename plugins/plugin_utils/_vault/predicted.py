@@ -16,7 +16,7 @@ class PredictedVault(Vault):
     """A view of a vault with additional objects, which are held in memory and never written."""
 
     def __init__(self, vault: Vault, objects: Mapping[str, bytes]) -> None:
-        self.place = vault.place
+        self.address = vault.address
         self._vault = vault
         self._objects = dict(objects)
 

@@ -17,9 +17,9 @@ from collections.abc import Mapping
 from functools import lru_cache
 from pathlib import Path
 
-_PAGES = Path(__file__).with_name("pages")
+_PAGES_DIRECTORY = Path(__file__).with_name("pages")
 #: The pages' names, in reading order.
-NAMES = ("break-glass.md", "break-glass-special.md", "formats.md")
+PAGE_NAMES = ("break-glass.md", "break-glass-special.md", "formats.md")
 
 #: The formats that are needed to recover a key. No release drops one, so pages that mention more of them are newer.
 _FORMAT = re.compile(r"keyops-(?:record|share)/[0-9]+")
@@ -31,14 +31,14 @@ _TABLE = """CREATE TABLE IF NOT EXISTS README (
 
 
 @lru_cache(maxsize=1)
-def write_pages() -> dict[str, str]:
+def load_pages() -> dict[str, str]:
     """Return this release's recovery instructions, as text by page name."""
-    return {name: (_PAGES / f"{name}.txt").read_text(encoding="utf-8") for name in NAMES}
+    return {name: (_PAGES_DIRECTORY / f"{name}.txt").read_text(encoding="utf-8") for name in PAGE_NAMES}
 
 
-def is_due(stored_pages: Mapping[str, object]) -> bool:
+def needs_update(stored_pages: Mapping[str, object]) -> bool:
     """Return whether a vault's recovery instructions differ from this release's and are not from a newer release."""
-    own_pages = write_pages()
+    own_pages = load_pages()
     if stored_pages == own_pages:
         return False
     return _list_formats(stored_pages) <= _list_formats(own_pages)
@@ -48,9 +48,9 @@ def write(connection: sqlite3.Connection) -> None:
     """Store the recovery instructions in a SQLite vault if they are missing or outdated, in the open transaction."""
     connection.execute(_TABLE)
     stored_pages = dict(connection.execute("SELECT page, text FROM README"))
-    if is_due(stored_pages):
+    if needs_update(stored_pages):
         connection.execute("DELETE FROM README")
-        connection.executemany("INSERT INTO README VALUES (?, ?)", write_pages().items())
+        connection.executemany("INSERT INTO README VALUES (?, ?)", load_pages().items())
 
 
 def _list_formats(pages: Mapping[str, object]) -> set[str]:

@@ -44,9 +44,9 @@ APPLICATION_ID = 0x6B6F7631  # "kov1"
 SCHEMA_VERSION = 1
 
 #: Seconds to wait for other writers before giving up.
-PATIENCE = 120.0
+LOCK_TIMEOUT = 120.0
 #: Seconds to wait for others to close the file before a destruction is refused.
-READER_PATIENCE = 5.0
+READER_TIMEOUT = 5.0
 _NOT_ERASED = "the objects were deleted, but their bytes are not erased yet"
 
 #: Old builds of SQLite accept at most 999 variables in a statement.
@@ -55,7 +55,7 @@ _PATHS_PER_QUERY = 500
 #: The WAL size in bytes above which a writer checkpoints, if it has the file to itself. Names are digests, so among a
 #: million objects each new one changes a different index page. The longer the WAL, the more of its pages supersede
 #: earlier ones, which then need not be written back. With 64 MiB, adding a record took 1.3 times as long.
-LOG_LIMIT = 256 << 20
+WAL_SIZE_LIMIT = 256 << 20
 
 #: ``content`` is stored in creation order and the index holds only names, so a query for names reads no content.
 #: REPLACE deletes without firing DELETE triggers, so the INSERT trigger ignores rows whose name or number is taken.
@@ -85,7 +85,7 @@ _SCHEMA = (
 
 #: Each row has a part of a SQLite error message, the error class to raise for it, and the remedy.
 _REMEDIES = (
-    ("lock", VaultUnavailable, f"other processes have kept it busy for {PATIENCE:.0f} seconds; try again later"),
+    ("lock", VaultUnavailable, f"other processes have kept it busy for {LOCK_TIMEOUT:.0f} seconds; try again later"),
     ("full", VaultFull, "the disk is full; free some space and run again, nothing is lost"),
     ("not a database", NotAVault, "the file is not a SQLite database; name the vault file, or a new one"),
     ("malformed", NotAVault, "the file is damaged; restore a backup and verify its event log"),
@@ -115,7 +115,7 @@ class SqliteVault(Vault):
                 f"file://{quote(path)}?mode=rw", uri=True, isolation_level=None, timeout=0
             )
         except sqlite3.Error as error:
-            raise self._translate(error) from error
+            raise self._translate_error(error) from error
         try:
             self._run(self._prepare)
         except BaseException:
@@ -137,7 +137,7 @@ class SqliteVault(Vault):
         """Raise VaultReadOnly unless the file is writable. SQLite itself reports that only at the first write."""
         self._refuse_unless_writable()
         if not os.access(self._path, os.W_OK, effective_ids=True):
-            raise self._translate(sqlite3.OperationalError("readonly database"))
+            raise self._translate_error(sqlite3.OperationalError("readonly database"))
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
         """Insert the objects whose names are not taken, in one transaction, and return their paths."""
@@ -145,7 +145,7 @@ class SqliteVault(Vault):
         def insert_objects(connection: sqlite3.Connection) -> frozenset[str]:
             statement = "INSERT OR IGNORE INTO object (path, content) VALUES (?, ?)"
             inserted = []
-            with _writing(connection):
+            with _write_transaction(connection):
                 for path, content in objects.items():
                     cursor = connection.execute(statement, (path, content))
                     if cursor.rowcount > 0:
@@ -163,7 +163,7 @@ class SqliteVault(Vault):
         created = self._run(insert_objects)
         if created:
             self._has_readme = True
-        self._shorten_log()
+        self._checkpoint_large_wal()
         return created
 
     def _exists(self, paths: Paths) -> frozenset[str]:
@@ -187,7 +187,7 @@ class SqliteVault(Vault):
         """Delete the objects and record their names as destroyed. Outside ``destroying``, also erase their bytes."""
 
         def delete_objects(connection: sqlite3.Connection) -> None:
-            with _writing(connection):
+            with _write_transaction(connection):
                 for path in paths:
                     connection.execute("INSERT INTO condemned SELECT path FROM object WHERE path = ?", (path,))
                     connection.execute("DELETE FROM object WHERE path = ?", (path,))
@@ -195,7 +195,7 @@ class SqliteVault(Vault):
         self._refuse_unless_writable()
         self._run(delete_objects)
         if not self._is_destroying:
-            self._erase_log(PATIENCE, _NOT_ERASED)
+            self._erase_deleted_content(LOCK_TIMEOUT, _NOT_ERASED)
 
     @contextmanager
     def destroying(self) -> Iterator[None]:
@@ -204,15 +204,15 @@ class SqliteVault(Vault):
         Deleted bytes are erased once, at the end, so a reader that opens the file later does not interrupt the block.
         """
         self._refuse_unless_writable()
-        self._erase_log(READER_PATIENCE, "nothing was destroyed")
+        self._erase_deleted_content(READER_TIMEOUT, "nothing was destroyed")
         self._is_destroying = True
         try:
             yield
         finally:
             self._is_destroying = False
-        self._erase_log(PATIENCE, _NOT_ERASED)
+        self._erase_deleted_content(LOCK_TIMEOUT, _NOT_ERASED)
 
-    def _erase_log(self, timeout: float, outcome: str) -> None:
+    def _erase_deleted_content(self, timeout: float, outcome: str) -> None:
         """Checkpoint the write-ahead log, which overwrites deleted content with zeros (``secure_delete``).
 
         Args:
@@ -220,7 +220,7 @@ class SqliteVault(Vault):
             outcome: The consequence of a timeout, for the error message.
         """
         try:
-            self._run(_write_log_back, timeout)
+            self._run(_checkpoint_wal, timeout)
         except VaultUnavailable as error:
             if "lock" not in str(error.__cause__):
                 raise
@@ -229,18 +229,18 @@ class SqliteVault(Vault):
                 "or another play) and run again"
             ) from error
 
-    def _shorten_log(self) -> None:
+    def _checkpoint_large_wal(self) -> None:
         """Checkpoint an oversized write-ahead log, unless another connection is open; the last one to close does it."""
         wal_path = f"{self._path}-wal"
-        if not os.path.exists(wal_path) or os.path.getsize(wal_path) <= LOG_LIMIT:
+        if not os.path.exists(wal_path) or os.path.getsize(wal_path) <= WAL_SIZE_LIMIT:
             return
 
         try:
-            _write_log_back(self._connection)
+            _checkpoint_wal(self._connection)
         except sqlite3.OperationalError as error:
             if "lock" not in str(error):
-                raise self._translate(error) from error
-        self._run(_use_log)
+                raise self._translate_error(error) from error
+        self._run(_enable_wal)
 
     def _select(self, columns: str, paths: Paths) -> list[tuple[Any, ...]]:
         """Return the given columns of the objects with these paths."""
@@ -266,31 +266,31 @@ class SqliteVault(Vault):
         connection.execute("PRAGMA wal_autocheckpoint = 0")  # never checkpoint while other connections are open
 
         if self._writable and self._is_new(connection):
-            with _writing(connection):
+            with _write_transaction(connection):
                 if self._is_new(connection):  # another process may have created the schema before this one got the lock
                     for statement in _SCHEMA:
                         connection.execute(statement)
-        self._check_kind(connection)
+        self._check_format(connection)
 
         if self._writable:
-            _use_log(connection)
+            _enable_wal(connection)
         else:
             connection.execute("PRAGMA query_only = ON")
 
     def _is_new(self, connection: sqlite3.Connection) -> bool:
         """Return whether the database has no schema, application ID or schema version yet."""
         schema_entries = connection.execute("SELECT count(*) FROM sqlite_master").fetchone()[0]
-        return self._read_kind(connection) == (0, 0) and schema_entries == 0
+        return self._read_format(connection) == (0, 0) and schema_entries == 0
 
-    def _read_kind(self, connection: sqlite3.Connection) -> tuple[int, int]:
+    def _read_format(self, connection: sqlite3.Connection) -> tuple[int, int]:
         """Return the database's application ID and schema version."""
         application_id = connection.execute("PRAGMA application_id").fetchone()[0]
         version = connection.execute("PRAGMA user_version").fetchone()[0]
         return application_id, version
 
-    def _check_kind(self, connection: sqlite3.Connection) -> None:
+    def _check_format(self, connection: sqlite3.Connection) -> None:
         """Raise NotAVault unless the database is a vault with this release's schema version."""
-        application_id, version = self._read_kind(connection)
+        application_id, version = self._read_format(connection)
         if application_id != APPLICATION_ID:
             raise NotAVault(
                 f"vault.path: {self._path} is another application's database; name the vault file or a new one"
@@ -310,19 +310,19 @@ class SqliteVault(Vault):
         if os.getpid() != self._process:
             raise VaultError("an open vault cannot be passed to another process; open it there")
 
-        deadline = time.monotonic() + (timeout or PATIENCE)
+        deadline = time.monotonic() + (timeout or LOCK_TIMEOUT)
         pause = 0.001
         while True:
             try:
                 return operation(self._connection)
             except sqlite3.Error as error:
                 if "lock" not in str(error) or time.monotonic() > deadline:
-                    raise self._translate(error) from error
+                    raise self._translate_error(error) from error
             # SQLite's own busy handler sleeps for up to 100 ms, which leaves the disk idle with many short writers.
             time.sleep(pause * random.uniform(0.5, 1.5))  # noqa: S311
             pause = min(pause * 1.5, 0.02)
 
-    def _translate(self, error: sqlite3.Error) -> VaultError:
+    def _translate_error(self, error: sqlite3.Error) -> VaultError:
         """Convert a SQLite error to the matching VaultError, with a remedy in its message."""
         for fragment, error_class, remedy in _REMEDIES:
             if fragment in str(error):
@@ -330,24 +330,24 @@ class SqliteVault(Vault):
         return VaultError(f"vault.path: {self._path}: {error}; check the disk, and that it is a local file system")
 
 
-def _write_log_back(connection: sqlite3.Connection) -> None:
+def _checkpoint_wal(connection: sqlite3.Connection) -> None:
     """Checkpoint and remove the write-ahead log by leaving WAL mode, which needs an exclusive lock on the whole file.
 
     Raises:
         sqlite3.OperationalError: The database is locked, because another connection is open.
     """
     connection.execute("PRAGMA journal_mode = DELETE")
-    _use_log(connection)
+    _enable_wal(connection)
 
 
-def _use_log(connection: sqlite3.Connection) -> None:
+def _enable_wal(connection: sqlite3.Connection) -> None:
     """Switch the database to write-ahead logging, unless it is already in that mode."""
     if connection.execute("PRAGMA journal_mode").fetchone()[0] != "wal":
         connection.execute("PRAGMA journal_mode = WAL")
 
 
 @contextmanager
-def _writing(connection: sqlite3.Connection) -> Iterator[None]:
+def _write_transaction(connection: sqlite3.Connection) -> Iterator[None]:
     """Run the block in a transaction that holds the write lock from its start, so that no check in it becomes stale."""
     connection.execute("BEGIN IMMEDIATE")
     try:

@@ -61,7 +61,7 @@ def check(path: str) -> bool:
     """
     directory = os.path.dirname(path)
     try:
-        _check_folder(directory, os.stat(directory))
+        _check_directory(directory, os.stat(directory))
         status = os.lstat(path)
     except FileNotFoundError:
         return False
@@ -71,7 +71,7 @@ def check(path: str) -> bool:
     return True
 
 
-def make(path: str) -> None:
+def create(path: str) -> None:
     """Durably create an empty vault file with mode 0600, and its directory with mode 0700. Keep an existing file.
 
     Raises:
@@ -79,14 +79,14 @@ def make(path: str) -> None:
     """
     directory = os.path.dirname(path)
     try:
-        _make_folders(directory)
-        _check_folder(directory, os.stat(directory))
+        _create_directories(directory)
+        _check_directory(directory, os.stat(directory))
         # Other users never have access, the owner has it under any umask, and a planted link is not followed.
         descriptor = os.open(path, os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_WRONLY | os.O_CLOEXEC, 0o600)
         os.fchmod(descriptor, 0o600)
         # This process cannot hold a lock on a file that did not exist, so closing the descriptor drops none.
         os.close(descriptor)
-        _sync_folder(directory)
+        _sync_directory(directory)
     except FileExistsError:
         return  # another process created it first
     except NotADirectoryError as error:
@@ -98,24 +98,24 @@ def make(path: str) -> None:
         ) from error
 
 
-def _make_folders(directory: str) -> None:
+def _create_directories(directory: str) -> None:
     """Durably create a directory and its missing parents, each with mode 0700."""
     if os.path.isdir(directory):
         return
 
     parent = os.path.dirname(directory)
     if parent != directory:
-        _make_folders(parent)
+        _create_directories(parent)
     try:
         os.mkdir(directory, 0o700)
     except FileExistsError:
         if not os.path.isdir(directory):
             raise NotADirectoryError(directory) from None
         return
-    _sync_folder(parent)
+    _sync_directory(parent)
 
 
-def _sync_folder(directory: str) -> None:
+def _sync_directory(directory: str) -> None:
     """Flush a directory's entries to disk."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
@@ -124,7 +124,7 @@ def _sync_folder(directory: str) -> None:
         os.close(descriptor)
 
 
-def _check_folder(directory: str, status: os.stat_result) -> None:
+def _check_directory(directory: str, status: os.stat_result) -> None:
     """Raise an error unless the vault's directory belongs to root or this user, and only its owner can write it."""
     if not stat.S_ISDIR(status.st_mode):
         raise OptionError(f"vault.path: {directory} is not a directory; specify a file in a directory")

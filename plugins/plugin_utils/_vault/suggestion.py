@@ -25,11 +25,11 @@ def list_unknown(typed: Iterable[object], known: Iterable[object]) -> list[str]:
     for value in typed:
         name = str(value)
         if name not in known_names:
-            unknown.append(name + _suggest_alike(name, known_names))
+            unknown.append(name + _suggest_equivalent(name, known_names))
     return unknown
 
 
-def _suggest_alike(typed: str, names: set[str]) -> str:
+def _suggest_equivalent(typed: str, names: set[str]) -> str:
     """Return a "did you mean" suffix, preferring a name that differs only in case, white space or DNS domain."""
     normalized = typed.strip().lower()
     equivalent = []

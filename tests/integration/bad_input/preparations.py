@@ -28,8 +28,10 @@ def make_material(folder: Path) -> None:
     """Certificates that do not fit, for agents and keys."""
     folder.mkdir()
     for name, algorithm in (("rsa-1024", "RSA:1024"), ("secp256k1", "EC:secp256k1"), ("p-224", "EC:P-224")):
-        story.make_certificate(folder / f"{name}.key", folder / f"{name}.pem", name, algorithm, "keyAgreement")
-    story.make_certificate(folder / "good.key", folder / "good.pem", "good", "EC:P-256", "keyAgreement")
+        story.create_key_and_certificate(
+            folder / f"{name}.key", folder / f"{name}.pem", name, algorithm, "keyAgreement"
+        )
+    story.create_key_and_certificate(folder / "good.key", folder / "good.pem", "good", "EC:P-256", "keyAgreement")
     openssl("genpkey", "-algorithm", "X25519", "-out", folder / "x25519.key")
     openssl("pkey", "-in", folder / "x25519.key", "-pubout", "-out", folder / "x25519.pub")
     signed = ("-key", folder / "good.key", "-subj", "/CN=x", "-days", 30)
@@ -162,7 +164,7 @@ def dual(bench: Bench) -> None:
     """A certificate for both jobs."""
     folder = bench.scene.folder.parent / "material"
     usage = "keyAgreement,digitalSignature"
-    story.make_certificate(folder / "dual.key", folder / "dual.pem", "dual", "EC:P-256", usage)
+    story.create_key_and_certificate(folder / "dual.key", folder / "dual.pem", "dual", "EC:P-256", usage)
 
 
 def agent_pem(number: int, kind: str) -> Callable[[Bench], str]:

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import No
 
 @pytest.fixture(scope="module")
 def scene(tmp_path_factory: pytest.TempPathFactory) -> story.Scene:
-    return story.make_scene(tmp_path_factory.mktemp("deliver"))
+    return story.create_scene(tmp_path_factory.mktemp("deliver"))
 
 
 def delivered(path: Path, kind: str, usage: str | None) -> list[dict]:

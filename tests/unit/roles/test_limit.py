@@ -133,7 +133,7 @@ def run(directory: Path, playbook: str, *arguments: str, strategy: str = "linear
 @pytest.fixture
 def fleet(tmp_path: Path) -> Path:
     """Return a directory with an inventory without localhost: mail1 has an archived key, and mail2 has none."""
-    scene = story.make_scene(tmp_path / "scene")
+    scene = story.create_scene(tmp_path / "scene")
     host = scene.machine("mail1")
     key_id = scene.generate(host)
     scene.archive(host)

@@ -13,7 +13,7 @@ import pytest
 import yaml
 from ansible.plugins.filter import core, mathstuff
 from ansible.plugins.test import core as tests
-from counted_calls import calls_of
+from counted_calls import count_calls
 from jinja2.nativetypes import NativeEnvironment
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
@@ -74,7 +74,7 @@ def test_ten_times_the_keys_are_ten_times_the_work(
         keys = [Counted(item) for item in keys_of(number)]
         names = {"keyops_keys": keys, "keyops_issuer": {}, **variables(keys)}
         made = []
-        calls = calls_of(lambda: made.extend(template.render(names)))
+        calls = count_calls(lambda: made.extend(template.render(names)))
         assert len(made) == number
         return calls
 

@@ -17,7 +17,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from job_place import GOOD, RUNNER, Place
+from job_place import GOOD_STATISTICS, RUNNER, ScheduledJob
 
 NO_STATISTICS, NOT_WRITTEN, UNUSABLE = 70, 74, 78
 DIGEST = "0" * 64
@@ -33,7 +33,7 @@ MALFORMED = [
 
 @pytest.mark.parametrize("numbers", MALFORMED, ids=lambda numbers: numbers[:40])
 def test_malformed_numbers_count_as_none(tmp_path: Path, numbers: str) -> None:
-    place = Place(tmp_path, numbers)
+    place = ScheduledJob(tmp_path, numbers)
     assert place.run()[0] == NO_STATISTICS
     assert "ignoring the statistics" in place.read("log/job/job.log")
     assert place.read("told") == f"statistics {NO_STATISTICS}\n"
@@ -42,7 +42,7 @@ def test_malformed_numbers_count_as_none(tmp_path: Path, numbers: str) -> None:
 
 
 def test_a_failed_run_with_malformed_numbers_keeps_its_status(tmp_path: Path) -> None:
-    place = Place(tmp_path, MALFORMED[0], status=2)
+    place = ScheduledJob(tmp_path, MALFORMED[0], status=2)
     assert place.run()[0] == 2
     assert place.read("told") == "failed 2\n" and "ignoring the statistics" in place.read("log/job/job.log")
 
@@ -51,7 +51,7 @@ def test_a_failed_run_with_malformed_numbers_keeps_its_status(tmp_path: Path) ->
     "state", ['{"head": "x"}', '{"last_success": "x"}', '{"head": {"number": "1", "digest": ""}}', "["]
 )
 def test_a_malformed_state_is_told(tmp_path: Path, state: str) -> None:
-    place = Place(tmp_path, json.dumps(GOOD))
+    place = ScheduledJob(tmp_path, json.dumps(GOOD_STATISTICS))
     (tmp_path / "state/job/state.json").write_text(state)
     assert place.run()[0] == UNUSABLE
     assert place.read("told") == f"configuration {UNUSABLE}\n" and str(UNUSABLE) in place.read(
@@ -61,7 +61,7 @@ def test_a_malformed_state_is_told(tmp_path: Path, state: str) -> None:
 
 def test_good_numbers_and_a_shorter_metric(tmp_path: Path) -> None:
     head = {"number": 7, "digest": DIGEST}
-    place = Place(tmp_path, json.dumps({**GOOD, "log": {"valid": True, "problems": 0, "head": head}}))
+    place = ScheduledJob(tmp_path, json.dumps({**GOOD_STATISTICS, "log": {"valid": True, "problems": 0, "head": head}}))
     metric = tmp_path / "metrics/keyops_job.prom"
     metric.write_text("x" * 9000)
     metric.chmod(0o644)
@@ -75,7 +75,7 @@ def test_good_numbers_and_a_shorter_metric(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("status", "expected"), [(0, NOT_WRITTEN), (4, 4)])
 def test_a_metric_that_cannot_be_written_is_always_logged(tmp_path: Path, status: int, expected: int) -> None:
     """Also when the run has failed already."""
-    place = Place(tmp_path, json.dumps(GOOD), status)
+    place = ScheduledJob(tmp_path, json.dumps(GOOD_STATISTICS), status)
     (tmp_path / "metrics").rmdir()
     assert place.run()[0] == expected
     assert "keyops_job.prom cannot be written: No such file" in place.read("log/job/job.log")
@@ -84,7 +84,7 @@ def test_a_metric_that_cannot_be_written_is_always_logged(tmp_path: Path, status
 
 @pytest.mark.parametrize("kind", ["link", "folder", "pipe"])
 def test_a_metric_that_is_no_file_is_left_alone(tmp_path: Path, kind: str) -> None:
-    place = Place(tmp_path, json.dumps(GOOD))
+    place = ScheduledJob(tmp_path, json.dumps(GOOD_STATISTICS))
     metric, other = tmp_path / "metrics/keyops_job.prom", tmp_path / "other"
     other.write_text("kept")
     {"link": lambda: metric.symlink_to(other), "folder": metric.mkdir, "pipe": lambda: os.mkfifo(metric)}[kind]()
@@ -93,14 +93,14 @@ def test_a_metric_that_is_no_file_is_left_alone(tmp_path: Path, kind: str) -> No
 
 
 def test_a_state_that_cannot_be_written_is_no_success(tmp_path: Path) -> None:
-    place = Place(tmp_path, json.dumps(GOOD))
+    place = ScheduledJob(tmp_path, json.dumps(GOOD_STATISTICS))
     (tmp_path / "state/job/.state.json.tmp").mkdir()
     assert place.run()[0] == NOT_WRITTEN
     assert 'last_success_timestamp_seconds{name="job"} 0\n' in place.read("metrics/keyops_job.prom")
     assert place.read("told") == f"metric {NOT_WRITTEN}\n"
 
 
-def tried(place: Place, **options: object) -> tuple[int, str]:
+def tried(place: ScheduledJob, **options: object) -> tuple[int, str]:
     """What the role learns of a job before it schedules it."""
     job = {**json.loads(place.read("job.json")), **options}
     (place.folder / "metrics/keyops_job.prom").touch()  # the role makes it
@@ -112,7 +112,7 @@ def tried(place: Place, **options: object) -> tuple[int, str]:
 
 @pytest.mark.parametrize("by_systemd", [False, True])
 def test_a_job_that_can_run_is_tried_and_leaves_nothing(tmp_path: Path, by_systemd: bool) -> None:
-    place = Place(tmp_path, BAO_SECRET_ID="credential")
+    place = ScheduledJob(tmp_path, BAO_SECRET_ID="credential")
     assert tried(place, credential=by_systemd) == (0, "")
     assert place.read("used") == "credential"
     assert not list((tmp_path / "state/job").iterdir())
@@ -129,7 +129,7 @@ def test_a_job_that_can_run_is_tried_and_leaves_nothing(tmp_path: Path, by_syste
     ],
 )
 def test_a_job_that_cannot_run_says_why(tmp_path: Path, output: str, cause: str) -> None:
-    place = Place(tmp_path)
+    place = ScheduledJob(tmp_path)
     (tmp_path / "output").write_text(output)
     (tmp_path / "playbook").write_text(f"#!/bin/sh\ncat {tmp_path}/output\nexit 4\n")
     status, text = tried(place)
@@ -150,19 +150,19 @@ def test_a_job_that_cannot_run_says_why(tmp_path: Path, output: str, cause: str)
     ids=str,
 )
 def test_what_the_jobs_user_cannot_use_is_named(tmp_path: Path, options: dict) -> None:
-    status, text = tried(Place(tmp_path), **options)
+    status, text = tried(ScheduledJob(tmp_path), **options)
     assert status == 78
     assert "/nowhere" in text
 
 
 def test_numbers_that_are_missing_are_told_before_the_first_run(tmp_path: Path) -> None:
-    place = Place(tmp_path)
+    place = ScheduledJob(tmp_path)
     (tmp_path / "playbook").write_text("#!/bin/sh\n")
     assert "wrote no statistics" in tried(place)[1]
 
 
 def test_a_verification_without_a_head_fails(tmp_path: Path) -> None:
-    place = Place(tmp_path, json.dumps({"log": {"valid": True, "problems": 0, "head": None}}))
+    place = ScheduledJob(tmp_path, json.dumps({"log": {"valid": True, "problems": 0, "head": None}}))
     earlier = {"module": "lifecycle_log_info", "valid": True, "head": {"number": 1, "digest": "a" * 64}}
     (tmp_path / "state/job/ids.jsonl").write_text(json.dumps(earlier))
     assert place.run()[0] == 70

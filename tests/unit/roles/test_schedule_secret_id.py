@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 import pytest
-from job_place import Place
+from job_place import ScheduledJob
 
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._vault.scripted_server import (
     Request,
@@ -47,8 +47,8 @@ class Issuer:
         return 204, {}
 
 
-def placed(folder: Path, server: ScriptedServer) -> Place:
-    return Place(folder, BAO_ADDR=server.url, BAO_ROLE_ID="role", BAO_SECRET_ID="first")
+def placed(folder: Path, server: ScriptedServer) -> ScheduledJob:
+    return ScheduledJob(folder, BAO_ADDR=server.url, BAO_ROLE_ID="role", BAO_SECRET_ID="first")
 
 
 @pytest.mark.parametrize("number", range(1, 8))
@@ -119,5 +119,5 @@ def test_a_server_that_is_away_fails_no_run(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("address", ["http://vault.example.com:8200", "ftp://127.0.0.1", "nothing"])
 def test_no_credential_goes_in_clear(tmp_path: Path, address: str) -> None:
-    place = Place(tmp_path, BAO_ADDR=address, BAO_ROLE_ID="role", BAO_SECRET_ID="first")
+    place = ScheduledJob(tmp_path, BAO_ADDR=address, BAO_ROLE_ID="role", BAO_SECRET_ID="first")
     assert place.run()[0] == 0 and "the secret ID was not renewed: ValueError" in place.read("log/job/job.log")

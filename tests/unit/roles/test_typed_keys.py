@@ -12,14 +12,14 @@ import sys
 from pathlib import Path
 
 import story
-from outside import look_at_vault
+from outside import inspect_vault
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 
 
 def provision(folder: Path, **variables: object) -> tuple[int, str]:
     """Exit status and output."""
-    agents = [agent.option() for agent in story.make_scene(folder / "agents").agents]
+    agents = [agent.option() for agent in story.create_scene(folder / "agents").agents]
     common = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
@@ -51,7 +51,7 @@ def test_what_is_meant_is_made_and_archived(tmp_path: Path) -> None:
     status, output = provision(tmp_path, keyops_keys=keys, keyops_key_owner=750)
     assert status == 0, output
     assert all((tmp_path / f"{name}.key").exists() for name in typed)
-    records = look_at_vault(tmp_path / "vault" / "vault.db").records()
+    records = inspect_vault(tmp_path / "vault" / "vault.db").records()
     assert {Path(record["place"]).stem for record in records} == {"mail", "files"}
     assert {record["key_owner"] for record in records} == {"750"} and "is read as '750'" in output
 

@@ -9,8 +9,8 @@ converts small structures to DER. This module only returns byte offsets, and con
 message.
 
 The work is linear in the size of the message, whatever its length fields claim, and the nesting depth is limited. So is
-the number of elements visited (``Bounded``): an element of indefinite length is scanned to find its end, is scanned
-again for each element that encloses it, and may contain millions of empty elements.
+the number of elements visited (``ElementBudget``): an element of indefinite length is scanned to find its end, is
+scanned again for each element that encloses it, and may contain millions of empty elements.
 
 The loops here are tuned to a tight CPU limit (test_millions_of_empty_pieces_are_no_work). That is why they use plain
 tuples and repeat some code inline. Add no call or other work per element.
@@ -31,23 +31,23 @@ Buffer = Union[bytes, memoryview]
 Element = tuple[int, int, int, int]
 
 CONSTRUCTED = 0x20
-OCTETS = 0x04
-_DEEPEST = 32
+OCTET_STRING = 0x04
+_MAX_DEPTH = 32
 #: OpenSSL does not read octet strings whose pieces are nested more deeply.
-_DEEPEST_PIECES = 5
+_MAX_PIECE_DEPTH = 5
 #: Real programs write pieces of at least 1,000 bytes.
-_MOST_PIECES = 1_000_000
+_MAX_PIECES = 1_000_000
 
 #: The limit for element visits per message. The largest supported message, in pieces of 1,000 bytes, needs a sixth.
-_MOST_STEPS = 5_000_000
+_MAX_STEPS = 5_000_000
 #: The scan for an end-of-contents marker charges its steps to the budget in batches of this size.
-_SPENT_AT_ONCE = 1024
-_TOO_MANY = "the message has too many elements"
+_STEP_BATCH_SIZE = 1024
+_TOO_MANY_ELEMENTS = "the message has too many elements"
 #: The remaining steps, in a list of one item so that they can be updated in place. None means no limit.
-_LEFT: ContextVar[list[int] | None] = ContextVar("elements_left", default=None)
+_STEPS_LEFT: ContextVar[list[int] | None] = ContextVar("elements_left", default=None)
 
 
-class Bounded:
+class ElementBudget:
     """A context that limits how many BER elements are visited in a CMS message, or in all messages of one email.
 
     Exceeding the limit raises DataTooLarge. Nested contexts share the budget of the outermost one.
@@ -56,21 +56,21 @@ class Bounded:
     _token: Any = None
 
     def __enter__(self) -> None:
-        if _LEFT.get() is None:
-            self._token = _LEFT.set([_MOST_STEPS])
+        if _STEPS_LEFT.get() is None:
+            self._token = _STEPS_LEFT.set([_MAX_STEPS])
 
     def __exit__(self, *_exception: object) -> None:
         if self._token is not None:
-            _LEFT.reset(self._token)
+            _STEPS_LEFT.reset(self._token)
 
 
-def _spend(steps: int) -> None:
+def _charge_steps(steps: int) -> None:
     """Subtract visited elements from the current budget, and raise DataTooLarge if the budget is exceeded."""
-    steps_left = _LEFT.get()
+    steps_left = _STEPS_LEFT.get()
     if steps_left is not None:
         steps_left[0] -= steps
         if steps_left[0] < 0:
-            raise DataTooLarge(_TOO_MANY)
+            raise DataTooLarge(_TOO_MANY_ELEMENTS)
 
 
 def read_element(data: Buffer, offset: int, limit: int) -> Element:
@@ -78,14 +78,14 @@ def read_element(data: Buffer, offset: int, limit: int) -> Element:
 
     Raises:
         DataDamaged: The element extends beyond the offset ``limit``, or is not valid BER.
-        DataTooLarge: Too many elements have been visited (``Bounded``).
+        DataTooLarge: Too many elements have been visited (``ElementBudget``).
     """
-    # This is ``_spend`` for one step, without the cost of a call.
-    steps_left = _LEFT.get()
+    # This is ``_charge_steps`` for one step, without the cost of a call.
+    steps_left = _STEPS_LEFT.get()
     if steps_left is not None:
         steps_left[0] -= 1
         if steps_left[0] < 0:
-            raise DataTooLarge(_TOO_MANY)
+            raise DataTooLarge(_TOO_MANY_ELEMENTS)
 
     # Most elements have a tag and a length of one byte each. This shortcut gives the same result as ``read_header``.
     if limit >= offset + 2 and data[offset + 1] < 0x80 and data[offset] & 0x1F != 0x1F:
@@ -96,7 +96,7 @@ def read_element(data: Buffer, offset: int, limit: int) -> Element:
     tag, start, stop = read_header(data, offset, limit)
     if stop is not None:
         return tag, start, stop, stop
-    stop = _find_end_mark(data, start, limit)
+    stop = _find_end_of_contents(data, start, limit)
     return tag, start, stop, stop + 2
 
 
@@ -113,7 +113,7 @@ def walk_children(data: Buffer, start: int, stop: int) -> Iterator[Element]:
         offset = child[3]  # the end of the child
 
 
-def read_octets(data: Buffer, octet_string: Element) -> list[Buffer]:
+def read_octet_string(data: Buffer, octet_string: Element) -> list[Buffer]:
     """Return the pieces of a primitive or constructed octet string, which may have an implicit tag.
 
     If ``data`` is a memoryview, so are the pieces.
@@ -126,24 +126,24 @@ def read_octets(data: Buffer, octet_string: Element) -> list[Buffer]:
     if not tag & CONSTRUCTED:
         return [data[start:stop]]
     pieces: list[Buffer] = []
-    _gather(data, start, stop, pieces, 1)
+    _gather_pieces(data, start, stop, pieces, 1)
     return pieces
 
 
-def _gather(data: Buffer, start: int, stop: int, pieces: list[Buffer], depth: int) -> None:
+def _gather_pieces(data: Buffer, start: int, stop: int, pieces: list[Buffer], depth: int) -> None:
     """Append the content of each primitive octet string between two offsets to ``pieces``, including nested ones."""
     offset = start
     while offset < stop:
         tag, piece_start, piece_stop, offset = read_element(data, offset, stop)
-        if tag == OCTETS:
+        if tag == OCTET_STRING:
             pieces.append(data[piece_start:piece_stop])
-        elif tag == OCTETS | CONSTRUCTED and depth < _DEEPEST_PIECES:
+        elif tag == OCTET_STRING | CONSTRUCTED and depth < _MAX_PIECE_DEPTH:
             if piece_start == piece_stop:
                 continue
-            _gather(data, piece_start, piece_stop, pieces, depth + 1)
+            _gather_pieces(data, piece_start, piece_stop, pieces, depth + 1)
         else:
             raise DataDamaged("a constructed octet string contains an element of another type")
-        if len(pieces) > _MOST_PIECES:
+        if len(pieces) > _MAX_PIECES:
             raise DataTooLarge("the content is split into too many pieces")
 
 
@@ -180,20 +180,20 @@ def read_header(data: Buffer, offset: int, limit: int, content_limit: int | None
     return tag, start, stop
 
 
-def _find_end_mark(data: Buffer, offset: int, limit: int) -> int:
+def _find_end_of_contents(data: Buffer, offset: int, limit: int) -> int:
     """Return the offset of the end-of-contents marker of the indefinite-length content that starts at ``offset``."""
     depth = 1
     steps = 0
     while True:
         steps += 1
-        if steps == _SPENT_AT_ONCE:
-            _spend(steps)
+        if steps == _STEP_BATCH_SIZE:
+            _charge_steps(steps)
             steps = 0
 
         if limit >= offset + 2 and data[offset] == 0 and data[offset + 1] == 0:  # an end-of-contents marker
             depth -= 1
             if not depth:
-                _spend(steps)
+                _charge_steps(steps)
                 return offset
             offset += 2
             continue
@@ -208,7 +208,7 @@ def _find_end_mark(data: Buffer, offset: int, limit: int) -> int:
         _tag, start, stop = read_header(data, offset, limit)
         if stop is None:
             depth += 1
-            if depth > _DEEPEST:
+            if depth > _MAX_DEPTH:
                 raise DataDamaged("the message is nested too deeply")
             offset = start
         else:

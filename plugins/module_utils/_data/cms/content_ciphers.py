@@ -21,30 +21,32 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataNotOpened,
     DataTooLarge,
     DataUnsupported,
-    note_missing_library,
+    record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, old_ciphers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, legacy_ciphers
 
 try:
     from cryptography.exceptions import InvalidTag, UnsupportedAlgorithm
     from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: The only message for a failed decryption; see the module's docstring.
-NOT_OPENED = "the content cannot be decrypted: it was altered, or is encrypted with a key other than the recipient's"
-_AES = "2.16.840.1.101.3.4.1."
+DECRYPTION_FAILED = (
+    "the content cannot be decrypted: it was altered, or is encrypted with a key other than the recipient's"
+)
+_AES_ARC = "2.16.840.1.101.3.4.1."
 #: By OID, the cipher's name and its key size in bytes (0 if it is variable).
-_KINDS: dict[bytes, tuple[str, int]] = {
-    der.oid(f"{_AES}2"): ("aes-cbc", 16),
-    der.oid(f"{_AES}22"): ("aes-cbc", 24),
-    der.oid(f"{_AES}42"): ("aes-cbc", 32),
-    der.oid(f"{_AES}6"): ("aes-gcm", 16),
-    der.oid(f"{_AES}26"): ("aes-gcm", 24),
-    der.oid(f"{_AES}46"): ("aes-gcm", 32),
-    der.oid(f"{_AES}7"): ("aes-ccm", 16),
-    der.oid(f"{_AES}27"): ("aes-ccm", 24),
-    der.oid(f"{_AES}47"): ("aes-ccm", 32),
+_CIPHERS: dict[bytes, tuple[str, int]] = {
+    der.oid(f"{_AES_ARC}2"): ("aes-cbc", 16),
+    der.oid(f"{_AES_ARC}22"): ("aes-cbc", 24),
+    der.oid(f"{_AES_ARC}42"): ("aes-cbc", 32),
+    der.oid(f"{_AES_ARC}6"): ("aes-gcm", 16),
+    der.oid(f"{_AES_ARC}26"): ("aes-gcm", 24),
+    der.oid(f"{_AES_ARC}46"): ("aes-gcm", 32),
+    der.oid(f"{_AES_ARC}7"): ("aes-ccm", 16),
+    der.oid(f"{_AES_ARC}27"): ("aes-ccm", 24),
+    der.oid(f"{_AES_ARC}47"): ("aes-ccm", 32),
     der.oid("1.2.840.113549.1.9.16.3.18"): ("chacha20-poly1305", 32),
     der.oid("1.2.840.113549.3.7"): ("3des", 24),
     der.oid("1.2.840.113549.3.2"): ("rc2", 0),
@@ -54,9 +56,9 @@ _KINDS: dict[bytes, tuple[str, int]] = {
     der.oid("1.2.392.200011.61.1.1.1.3"): ("camellia", 24),
     der.oid("1.2.392.200011.61.1.1.1.4"): ("camellia", 32),
 }
-_AUTHENTICATED = ("aes-gcm", "aes-ccm", "chacha20-poly1305")
+_AEAD_CIPHERS = ("aes-gcm", "aes-ccm", "chacha20-poly1305")
 #: Block sizes in bytes. The other CBC ciphers have blocks of 8 bytes.
-_BLOCK = {"aes-cbc": 16, "camellia": 16}
+_BLOCK_SIZES = {"aes-cbc": 16, "camellia": 16}
 #: By RC2 parameter version, the effective key length in bits (RFC 2268 section 6).
 _RC2_BITS = {160: 40, 120: 64, 58: 128}
 
@@ -66,35 +68,35 @@ class ContentCipher:
     """A content encryption algorithm with its parameters.
 
     Attributes:
-        kind: The cipher's name, such as ``aes-cbc``.
+        name: The cipher's name, such as ``aes-cbc``.
         key_size: The key size in bytes; 0 if it is variable.
-        start: The nonce or initialization vector.
-        bits: The effective key length of RC2.
+        iv: The nonce or initialization vector.
+        effective_key_bits: The effective key length of RC2.
         tag_size: The size of the authentication tag in bytes, as the message states it.
     """
 
-    kind: str
+    name: str
     key_size: int
-    start: bytes
-    bits: int = 0
+    iv: bytes
+    effective_key_bits: int = 0
     tag_size: int = 0
 
     @property
     def authenticated(self) -> bool:
         """Whether this is an AEAD cipher."""
-        return self.kind in _AUTHENTICATED
+        return self.name in _AEAD_CIPHERS
 
 
-def read(oid: bytes, parameters: der.Element | None) -> ContentCipher:
+def parse_algorithm(oid: bytes, parameters: der.Element | None) -> ContentCipher:
     """Return the content cipher that the OID and parameters of an AlgorithmIdentifier describe.
 
     Raises:
         DataUnsupported: The cipher is not supported.
         DataDamaged: The parameters are missing or malformed.
     """
-    if oid not in _KINDS:
-        raise DataUnsupported(f"the content is encrypted with an unsupported cipher ({_read_dotted(oid)})")
-    name, key_size = _KINDS[oid]
+    if oid not in _CIPHERS:
+        raise DataUnsupported(f"the content is encrypted with an unsupported cipher ({_format_oid(oid)})")
+    name, key_size = _CIPHERS[oid]
     if parameters is None:
         raise DataDamaged("the content cipher has no parameters")
 
@@ -115,7 +117,7 @@ def read(oid: bytes, parameters: der.Element | None) -> ContentCipher:
         raise DataUnsupported("the content is encrypted with CAST5, which is unsupported")
 
     iv = parameters.expect(der.OCTET_STRING).body
-    if len(iv) != _BLOCK.get(name, 8):
+    if len(iv) != _BLOCK_SIZES.get(name, 8):
         raise DataDamaged("the content's initialisation vector has the wrong size for the cipher")
     return ContentCipher(name, key_size, iv)
 
@@ -133,53 +135,53 @@ def decrypt(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer], tag: by
         DataUnsupported: The libraries on this host do not provide the cipher.
     """
     try:
-        if cipher.kind == "aes-gcm":
+        if cipher.name == "aes-gcm":
             return _decrypt_gcm(cipher, key, pieces, tag, aad)
         if cipher.authenticated:
-            return _aead(cipher, key, b"".join(pieces), tag, aad)
-        padded = _decrypt_blocks(cipher, key, pieces)
-        return _remove_padding(padded, _BLOCK.get(cipher.kind, 8))
+            return _decrypt_ccm_or_chacha20(cipher, key, b"".join(pieces), tag, aad)
+        padded = _decrypt_cbc_pieces(cipher, key, pieces)
+        return _remove_padding(padded, _BLOCK_SIZES.get(cipher.name, 8))
     except (ValueError, InvalidTag) as error:
-        raise DataNotOpened(NOT_OPENED) from error
+        raise DataNotOpened(DECRYPTION_FAILED) from error
     except UnsupportedAlgorithm as error:
         raise DataUnsupported(
-            f"the content is encrypted with {cipher.kind}, which this host does not support"
+            f"the content is encrypted with {cipher.name}, which this host does not support"
         ) from error
 
 
-class _Stream:
+class StreamDecryptor:
     """An incremental CBC or AES-GCM decryption. Its output must not be trusted until ``finish`` has succeeded."""
 
     def __init__(self, cipher: ContentCipher, key: bytes, tag: bytes, aad: bytes) -> None:
         self._tag = tag
         # The last bytes are held back. In CBC mode, they are plaintext that ends with the padding. In GCM mode without
         # a separate tag, they are the tag.
-        self._held = b""
+        self._held_back = b""
         self._decryptor: Any
         if cipher.authenticated:
-            self._block = 0
-            self._kept = 0 if tag else 16
-            self._decryptor = Cipher(algorithms.AES(key), modes.GCM(cipher.start, min_tag_length=12)).decryptor()
+            self._block_size = 0
+            self._hold_back_size = 0 if tag else 16
+            self._decryptor = Cipher(algorithms.AES(key), modes.GCM(cipher.iv, min_tag_length=12)).decryptor()
             self._decryptor.authenticate_additional_data(aad)
         else:
-            self._block = _BLOCK.get(cipher.kind, 8)
-            self._kept = self._block
-            self._decryptor = Cipher(_find_algorithm(cipher.kind, key), modes.CBC(cipher.start)).decryptor()
+            self._block_size = _BLOCK_SIZES.get(cipher.name, 8)
+            self._hold_back_size = self._block_size
+            self._decryptor = Cipher(_build_block_cipher(cipher.name, key), modes.CBC(cipher.iv)).decryptor()
 
     def update(self, piece: bytes) -> bytes:
         """Decrypt the next piece of ciphertext, and return the plaintext that is available so far."""
-        if not self._kept:
+        if not self._hold_back_size:
             return bytes(self._decryptor.update(piece))
 
-        if self._block:
-            plaintext = self._held + self._decryptor.update(piece)
-            cut = max(0, len(plaintext) - self._kept)
-            self._held = plaintext[cut:]
+        if self._block_size:
+            plaintext = self._held_back + self._decryptor.update(piece)
+            cut = max(0, len(plaintext) - self._hold_back_size)
+            self._held_back = plaintext[cut:]
             return plaintext[:cut]
 
-        ciphertext = self._held + piece
-        cut = max(0, len(ciphertext) - self._kept)
-        self._held = ciphertext[cut:]
+        ciphertext = self._held_back + piece
+        cut = max(0, len(ciphertext) - self._hold_back_size)
+        self._held_back = ciphertext[cut:]
         return bytes(self._decryptor.update(ciphertext[:cut]))
 
     def finish(self) -> bytes:
@@ -189,14 +191,14 @@ class _Stream:
             DataNotOpened: The key is wrong, or the message was altered.
         """
         try:
-            if self._block:
-                return _remove_padding(self._held + self._decryptor.finalize(), self._block)
-            return bytes(self._decryptor.finalize_with_tag(self._tag or self._held))
+            if self._block_size:
+                return _remove_padding(self._held_back + self._decryptor.finalize(), self._block_size)
+            return bytes(self._decryptor.finalize_with_tag(self._tag or self._held_back))
         except (ValueError, InvalidTag) as error:
-            raise DataNotOpened(NOT_OPENED) from error
+            raise DataNotOpened(DECRYPTION_FAILED) from error
 
 
-def open_stream(cipher: ContentCipher, key: bytes, tag: bytes, aad: bytes) -> _Stream:
+def start_stream_decryption(cipher: ContentCipher, key: bytes, tag: bytes, aad: bytes) -> StreamDecryptor:
     """Start the incremental decryption of content that is too large for memory.
 
     If ``tag`` is empty, the authentication tag of an AEAD cipher is expected at the end of the ciphertext.
@@ -204,14 +206,14 @@ def open_stream(cipher: ContentCipher, key: bytes, tag: bytes, aad: bytes) -> _S
     Raises:
         DataTooLarge: The cipher is not supported for incremental decryption.
     """
-    if cipher.kind not in ("aes-cbc", "aes-gcm", "3des", "camellia"):
-        raise DataTooLarge(f"the file is too large to be decrypted with {cipher.kind}: use openssl cms -decrypt")
-    return _Stream(cipher, key, tag, aad)
+    if cipher.name not in ("aes-cbc", "aes-gcm", "3des", "camellia"):
+        raise DataTooLarge(f"the file is too large to be decrypted with {cipher.name}: use openssl cms -decrypt")
+    return StreamDecryptor(cipher, key, tag, aad)
 
 
 def decrypt_cbc(cipher_name: str, key: bytes, iv: bytes, ciphertext: bytes) -> bytes:
     """Decrypt whole blocks in CBC mode, without checking or removing any padding."""
-    return _decrypt_blocks(ContentCipher(cipher_name, len(key), iv), key, [ciphertext])
+    return _decrypt_cbc_pieces(ContentCipher(cipher_name, len(key), iv), key, [ciphertext])
 
 
 def _decrypt_gcm(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer], tag: bytes, aad: bytes) -> bytes:
@@ -220,7 +222,7 @@ def _decrypt_gcm(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer], ta
     if not 12 <= len(tag) <= 16 or len(tag) != cipher.tag_size:
         raise ValueError("tag")
 
-    mode = modes.GCM(cipher.start, tag, min_tag_length=len(tag))
+    mode = modes.GCM(cipher.iv, tag, min_tag_length=len(tag))
     decryptor = Cipher(algorithms.AES(key), mode).decryptor()
     decryptor.authenticate_additional_data(aad)
     plaintext_pieces = [decryptor.update(piece) for piece in pieces]
@@ -230,51 +232,51 @@ def _decrypt_gcm(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer], ta
     return b"".join(plaintext_pieces)
 
 
-def _aead(cipher: ContentCipher, key: bytes, ciphertext: bytes, tag: bytes, aad: bytes) -> bytes:
+def _decrypt_ccm_or_chacha20(cipher: ContentCipher, key: bytes, ciphertext: bytes, tag: bytes, aad: bytes) -> bytes:
     """Decrypt and authenticate AES-CCM or ChaCha20-Poly1305 ciphertext."""
     # Imported lazily, because hardly any message uses these ciphers.
     from cryptography.hazmat.primitives.ciphers.aead import AESCCM, ChaCha20Poly1305
 
     if len(tag) != cipher.tag_size or len(tag) < 8:
         raise ValueError("tag")
-    aead: Any = AESCCM(key, len(tag)) if cipher.kind == "aes-ccm" else ChaCha20Poly1305(key)
-    return aead.decrypt(cipher.start, ciphertext + tag, aad or None)
+    aead: Any = AESCCM(key, len(tag)) if cipher.name == "aes-ccm" else ChaCha20Poly1305(key)
+    return aead.decrypt(cipher.iv, ciphertext + tag, aad or None)
 
 
-def _decrypt_blocks(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer]) -> bytes:
+def _decrypt_cbc_pieces(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer]) -> bytes:
     """Decrypt the concatenated ciphertext pieces in CBC mode, and return the plaintext with its padding."""
-    if cipher.kind in ("rc2", "des"):
-        return _decrypt_old_blocks(cipher, key, b"".join(pieces))
+    if cipher.name in ("rc2", "des"):
+        return _decrypt_des_or_rc2(cipher, key, b"".join(pieces))
 
-    decryptor = Cipher(_find_algorithm(cipher.kind, key), modes.CBC(cipher.start)).decryptor()
+    decryptor = Cipher(_build_block_cipher(cipher.name, key), modes.CBC(cipher.iv)).decryptor()
     plaintext_pieces = [decryptor.update(piece) for piece in pieces]
     plaintext_pieces.append(decryptor.finalize())
     return b"".join(plaintext_pieces)
 
 
-def _find_algorithm(cipher_name: str, key: bytes) -> Any:
+def _build_block_cipher(cipher_name: str, key: bytes) -> Any:
     """Return the cryptography library's AES, 3DES or Camellia algorithm object for a key."""
     if cipher_name == "aes-cbc":
         return algorithms.AES(key)
-    loaders = {"3des": old_ciphers.load_triple_des, "camellia": old_ciphers.load_camellia}
+    loaders = {"3des": legacy_ciphers.load_triple_des, "camellia": legacy_ciphers.load_camellia}
     return loaders[cipher_name](key)
 
 
-def _decrypt_old_blocks(cipher: ContentCipher, key: bytes, ciphertext: bytes) -> bytes:
+def _decrypt_des_or_rc2(cipher: ContentCipher, key: bytes, ciphertext: bytes) -> bytes:
     """Decrypt single DES or RC2 in CBC mode with the optional library PyCryptodome, and keep the padding."""
     try:
         from Cryptodome.Cipher import ARC2, DES
     except ImportError as error:
         raise DataUnsupported(
-            f"the content is encrypted with {cipher.kind.upper()}, which requires python3-pycryptodome: install it "
+            f"the content is encrypted with {cipher.name.upper()}, which requires python3-pycryptodome: install it "
             "and run again"
         ) from error
 
-    if cipher.kind == "des":
-        return DES.new(key, DES.MODE_CBC, iv=cipher.start).decrypt(ciphertext)  # noqa: S304 - old mail
-    if cipher.bits not in range(40, 1025):
+    if cipher.name == "des":
+        return DES.new(key, DES.MODE_CBC, iv=cipher.iv).decrypt(ciphertext)  # noqa: S304 - old mail
+    if cipher.effective_key_bits not in range(40, 1025):
         raise DataUnsupported("the content is encrypted with RC2 of fewer than 40 bits, which is unsupported")
-    rc2 = ARC2.new(key, ARC2.MODE_CBC, iv=cipher.start, effective_keylen=cipher.bits)  # noqa: S304
+    rc2 = ARC2.new(key, ARC2.MODE_CBC, iv=cipher.iv, effective_keylen=cipher.effective_key_bits)  # noqa: S304
     return rc2.decrypt(ciphertext)
 
 
@@ -292,6 +294,6 @@ def _remove_padding(padded: bytes, block_size: int) -> bytes:
     return padded[:-size]
 
 
-def _read_dotted(oid: bytes) -> str:
+def _format_oid(oid: bytes) -> str:
     """Return a DER-encoded OID in dotted notation."""
-    return der.read_dotted(der.read(oid))
+    return der.read_oid(der.read(oid))

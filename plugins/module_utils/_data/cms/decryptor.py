@@ -28,17 +28,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataUnsupported,
     FormatError,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import NO_PKCS1
+from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import PKCS1_REFUSED_MESSAGE
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import padding, rsa
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 RSA_PKCS1 = "RSA PKCS#1 v1.5"
 RSA_OAEP = "RSA-OAEP"
@@ -70,20 +70,20 @@ class EncryptedKey:
     Attributes:
         recipient: The recipient identifier.
         scheme: RSA_PKCS1, RSA_OAEP or ECDH.
-        encrypted: The encrypted (RSA) or wrapped (ECDH) key.
+        ciphertext: The encrypted (RSA) or wrapped (ECDH) key.
         hash_name: The hash algorithm of RSA-OAEP, named as in ``hashlib``.
         mask_hash_name: The hash algorithm of RSA-OAEP's mask generation function.
         label: The label of RSA-OAEP.
-        agreed: The parameters of ECDH.
+        agreement: The parameters of ECDH.
     """
 
     recipient: RecipientId
     scheme: str
-    encrypted: bytes = field(repr=False)
+    ciphertext: bytes = field(repr=False)
     hash_name: str = "sha1"
     mask_hash_name: str = "sha1"
     label: bytes = b""
-    agreed: key_agreement.Agreed | None = None
+    agreement: key_agreement.AgreementParameters | None = None
 
 
 class Decryptor:
@@ -117,19 +117,19 @@ class Decryptor:
         self._is_rsa = isinstance(private_key.public_key(), rsa.RSAPublicKey)
 
         public_key_bits = der.read_sequence(spki)[1].bits()
-        self._identifiers = {_hash_sha1(public_key_bits)}  # RFC 5280 section 4.2.1.2, method 1
-        self._names: set[tuple[bytes, bytes]] = set()
+        self._key_identifiers = {_hash_sha1(public_key_bits)}  # RFC 5280 section 4.2.1.2, method 1
+        self._issuers_and_serials: set[tuple[bytes, bytes]] = set()
         self._thumbprints = {_hash_sha1(certificate) for certificate in self.certificates}
         for certificate in self.certificates:
-            self._add(certificate, spki)
+            self._add_certificate(certificate, spki)
 
     def __repr__(self) -> str:
         return f"Decryptor({self.name!r}, {self.key_id[:16]}...)"
 
-    def _add(self, certificate: bytes, spki: bytes) -> None:
+    def _add_certificate(self, certificate: bytes, spki: bytes) -> None:
         """Check that a certificate belongs to this key, and record its issuer, serial number and key identifier."""
         try:
-            issuer, serial, certified_spki, key_identifier = _read_parts(certificate)
+            issuer, serial, certified_spki, key_identifier = _read_certificate_identifiers(certificate)
             if certified_spki != spki:  # it may be another encoding of the same key
                 certified_spki = _encode_public_key(serialization.load_der_public_key(certified_spki))
         except (FormatError, ValueError, TypeError, UnsupportedAlgorithm) as error:
@@ -137,11 +137,11 @@ class Decryptor:
         if certified_spki != spki:
             raise OptionError(f"certificates: a certificate for {self.name} belongs to another key")
 
-        self._names.add((issuer, serial))
+        self._issuers_and_serials.add((issuer, serial))
         if key_identifier:
-            self._identifiers.add(key_identifier)
+            self._key_identifiers.add(key_identifier)
 
-    def serves(self, encrypted_key: EncryptedKey) -> bool | None:
+    def matches_recipient(self, encrypted_key: EncryptedKey) -> bool | None:
         """Return whether this key is the recipient of an encrypted content key.
 
         None means that it may be, and can be tried: it is not named, but none of its certificates is known.
@@ -151,15 +151,18 @@ class Decryptor:
             return False
 
         recipient = encrypted_key.recipient
-        if (recipient.issuer, recipient.serial) in self._names or recipient.thumbprint in self._thumbprints:
+        if (
+            recipient.issuer,
+            recipient.serial,
+        ) in self._issuers_and_serials or recipient.thumbprint in self._thumbprints:
             return True
-        if recipient.key_identifier in self._identifiers:
+        if recipient.key_identifier in self._key_identifiers:
             return True
         if self.certificates:
             return False
         return None
 
-    def fits(self, encrypted_key: EncryptedKey) -> bool:
+    def matches_type_and_size(self, encrypted_key: EncryptedKey) -> bool:
         """Return whether this key has the right type and, for RSA, the right size to decrypt a content key."""
         needs_rsa = encrypted_key.scheme != ECDH
         if self._is_rsa != needs_rsa:
@@ -167,13 +170,13 @@ class Decryptor:
         if not self._is_rsa:
             return True
         modulus_size = (self.private_key.public_key().key_size + 7) // 8
-        return len(encrypted_key.encrypted) == modulus_size
+        return len(encrypted_key.ciphertext) == modulus_size
 
     def has_serial(self, serial: bytes) -> bool:
         """Return whether one of the key's certificates has this serial number, regardless of its issuer."""
-        return any(own_serial == serial for _issuer, own_serial in self._names)
+        return any(own_serial == serial for _issuer, own_serial in self._issuers_and_serials)
 
-    def open(self, encrypted_key: EncryptedKey, size: int) -> bytes:
+    def decrypt_content_key(self, encrypted_key: EncryptedKey, size: int) -> bytes:
         """Return the decrypted content key, or a random key if the decryption fails, to avoid a padding oracle.
 
         Args:
@@ -183,10 +186,10 @@ class Decryptor:
             DataUnsupported: The library or the token does not support the scheme or its parameters.
             TokenError: The token failed.
         """
-        content_key, _was_decrypted = self.try_open(encrypted_key, size)
+        content_key, _was_decrypted = self.try_decrypt_content_key(encrypted_key, size)
         return content_key
 
-    def try_open(self, encrypted_key: EncryptedKey, size: int) -> tuple[bytes, bool]:
+    def try_decrypt_content_key(self, encrypted_key: EncryptedKey, size: int) -> tuple[bytes, bool]:
         """Return the decrypted content key and True, or a random key and False if the decryption visibly fails.
 
         A library with implicit rejection may hide a failure. Use the flag only to choose between several keys that seem
@@ -194,7 +197,9 @@ class Decryptor:
         """
         is_key_agreement = encrypted_key.scheme == ECDH
         try:
-            content_key = self._agree(encrypted_key) if is_key_agreement else self._decrypt(encrypted_key)
+            content_key = (
+                self._unwrap_with_ecdh(encrypted_key) if is_key_agreement else self._decrypt_with_rsa(encrypted_key)
+            )
         except UnsupportedAlgorithm as error:
             raise DataUnsupported(
                 f"{encrypted_key.scheme} is used with parameters that this host does not support"
@@ -207,7 +212,7 @@ class Decryptor:
         return random_key, False
 
     @cached_property
-    def _has_pkcs1(self) -> bool:
+    def _is_pkcs1_permitted(self) -> bool:
         """Whether this host permits RSA PKCS#1 v1.5 decryption.
 
         A refusal cannot be distinguished from bad padding. Testing a message of our own avoids a padding oracle.
@@ -219,26 +224,28 @@ class Decryptor:
             return False
         return True
 
-    def _decrypt(self, encrypted_key: EncryptedKey) -> bytes:
+    def _decrypt_with_rsa(self, encrypted_key: EncryptedKey) -> bytes:
         """Decrypt a content key with RSA PKCS#1 v1.5 or RSA-OAEP. Return empty bytes if the padding is invalid."""
-        if encrypted_key.scheme == RSA_PKCS1 and not self.on_token and not self._has_pkcs1:
-            raise DataUnsupported(f"{NO_PKCS1}; decrypt on a host that is not in FIPS mode")
+        if encrypted_key.scheme == RSA_PKCS1 and not self.on_token and not self._is_pkcs1_permitted:
+            raise DataUnsupported(f"{PKCS1_REFUSED_MESSAGE}; decrypt on a host that is not in FIPS mode")
 
         rsa_padding: Any = padding.PKCS1v15()
         if encrypted_key.scheme == RSA_OAEP:
-            mask = padding.MGF1(_hash(encrypted_key.mask_hash_name))
-            rsa_padding = padding.OAEP(mask, _hash(encrypted_key.hash_name), encrypted_key.label or None)
+            mask = padding.MGF1(_build_hash_algorithm(encrypted_key.mask_hash_name))
+            rsa_padding = padding.OAEP(
+                mask, _build_hash_algorithm(encrypted_key.hash_name), encrypted_key.label or None
+            )
         try:
-            return bytes(self.private_key.decrypt(encrypted_key.encrypted, rsa_padding))
+            return bytes(self.private_key.decrypt(encrypted_key.ciphertext, rsa_padding))
         except ValueError:
             return b""
 
-    def _agree(self, encrypted_key: EncryptedKey) -> bytes:
+    def _unwrap_with_ecdh(self, encrypted_key: EncryptedKey) -> bytes:
         """Unwrap a content key with a key derived by ECDH. Return empty bytes if it does not unwrap."""
-        if encrypted_key.agreed is None:
+        if encrypted_key.agreement is None:
             raise AssertionError("an ECDH recipient has no parameters")
         try:
-            return key_agreement.unwrap(self.private_key, encrypted_key.agreed, encrypted_key.encrypted)
+            return key_agreement.unwrap(self.private_key, encrypted_key.agreement, encrypted_key.ciphertext)
         except ValueError:
             return b""
 
@@ -247,7 +254,7 @@ def _hash_sha1(data: bytes) -> bytes:
     return hashlib.sha1(data).digest()  # noqa: S324 - only an identifier, which the message formats prescribe
 
 
-def _hash(name: str) -> Any:
+def _build_hash_algorithm(name: str) -> Any:
     """Return the cryptography library's hash algorithm object for a ``hashlib`` name."""
     return getattr(hashes, name.upper())()
 
@@ -257,7 +264,7 @@ def _encode_public_key(public_key: Any) -> bytes:
     return bytes(public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo))
 
 
-def _read_parts(certificate: bytes) -> tuple[bytes, bytes, bytes, bytes]:
+def _read_certificate_identifiers(certificate: bytes) -> tuple[bytes, bytes, bytes, bytes]:
     """Return a certificate's issuer (DER), serial number, public key (DER) and subject key identifier (or b"")."""
     parts = certificate_parts.read(certificate, tolerant=True)
     if parts.kind != certificate_parts.CERTIFICATE:

@@ -31,9 +31,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 
 #: Each try costs a private key operation and a decryption of the whole content, so large messages get fewer tries.
-MOST_TRIES = 64
-_FEWEST_TRIES = 16
-_MOST_BYTES_TRIED = 1 << 30
+MAX_TRIES = 64
+_MIN_TRIES = 16
+_MAX_BYTES_TRIED = 1 << 30
 
 #: An encrypted content key, and a private key that may decrypt it.
 Candidate = tuple[EncryptedKey, Decryptor]
@@ -47,38 +47,38 @@ class Envelope:
 
     Attributes:
         keys: The encrypted content key of each supported recipient.
-        passed_over: A description of each unsupported recipient.
+        unsupported_recipients: A description of each unsupported recipient.
         content_type: The DER-encoded OID of the encrypted content's type.
         cipher: The content encryption algorithm.
         pieces: The ciphertext.
         tag: The authentication tag of an AEAD cipher.
-        bound: The additional authenticated data of an AEAD cipher.
+        aad: The additional authenticated data of an AEAD cipher.
     """
 
     keys: tuple[EncryptedKey, ...]
-    passed_over: tuple[str, ...]
+    unsupported_recipients: tuple[str, ...]
     content_type: bytes
     cipher: content_ciphers.ContentCipher
     pieces: Sequence[Buffer] = field(repr=False)
     tag: bytes = b""
-    bound: bytes = field(default=b"", repr=False)
+    aad: bytes = field(default=b"", repr=False)
 
 
 @dataclass(frozen=True)
-class Opened:
+class DecryptedMessage:
     """A decrypted message.
 
     Attributes:
         content: The plaintext.
         content_type: The DER-encoded OID of the plaintext's type.
-        by: The private key that decrypted the message.
-        made: The result of the caller's ``ContentParser``, if there was one.
+        decrypted_by: The private key that decrypted the message.
+        parsed: The result of the caller's ``ContentParser``, if there was one.
     """
 
     content: bytes = field(repr=False)
     content_type: bytes
-    by: Decryptor
-    made: Any = field(default=None, repr=False)
+    decrypted_by: Decryptor
+    parsed: Any = field(default=None, repr=False)
 
 
 class _Plausibility(NamedTuple):
@@ -88,7 +88,7 @@ class _Plausibility(NamedTuple):
     padding_size: int
 
 
-class Attempt:
+class KeySearch:
     """A search that decrypts a message with one key after another, and keeps the most plausible plaintext.
 
     Without authentication, one in 256 wrong keys yields random bytes with a valid padding. So a result ranks higher if
@@ -97,19 +97,19 @@ class Attempt:
     decrypt it.
 
     Attributes:
-        is_sure: Whether the best result is certain enough to try no further group of keys.
+        is_certain: Whether the best result is certain enough to try no further group of keys.
     """
 
     def __init__(self, envelope: Envelope, parse_content: ContentParser | None) -> None:
         self._envelope = envelope
-        self._read_as = parse_content
-        self._size = sum(len(piece) for piece in envelope.pieces)
-        self._best: Opened | None = None
-        self._rank = _Plausibility(key_was_decrypted=False, padding_size=0)
+        self._parse_content = parse_content
+        self._ciphertext_size = sum(len(piece) for piece in envelope.pieces)
+        self._best: DecryptedMessage | None = None
+        self._best_plausibility = _Plausibility(key_was_decrypted=False, padding_size=0)
         self._failure: KeyopsError | None = None
-        self.is_sure = False
+        self.is_certain = False
 
-    def all(self, candidates: Sequence[Candidate], named: bool) -> None:
+    def try_keys(self, candidates: Sequence[Candidate], named: bool) -> None:
         """Decrypt the message with each candidate key in turn, until a result is conclusive.
 
         Args:
@@ -117,48 +117,52 @@ class Attempt:
         """
         cipher = self._envelope.cipher
         failure: KeyopsError | None = None
-        for encrypted_key, key in candidates[: self._count_tries()]:
+        for encrypted_key, key in candidates[: self._compute_max_tries()]:
             try:
-                self._try(encrypted_key, key)
+                self._try_key(encrypted_key, key)
             except (DataError, TokenError) as error:
                 # Of named keys, report the first failure, unless a token fails later. Of other keys, report the last.
                 if failure is None or not named or isinstance(error, TokenError):
                     failure = error
 
-            is_conclusive = cipher.authenticated or (named and cipher.key_size and self._rank.key_was_decrypted)
+            is_conclusive = cipher.authenticated or (
+                named and cipher.key_size and self._best_plausibility.key_was_decrypted
+            )
             if self._best and is_conclusive:
                 break
 
         if self._failure is None:
             self._failure = failure
-        self.is_sure = self._best is not None and (cipher.authenticated or self._rank.key_was_decrypted)
+        self.is_certain = self._best is not None and (cipher.authenticated or self._best_plausibility.key_was_decrypted)
 
-    def guess(self, candidates: Sequence[Candidate]) -> None:
+    def try_unnamed_keys(self, candidates: Sequence[Candidate]) -> None:
         """Try private keys whose certificates the message does not name, those with a matching serial number first.
 
         Only a content key that is really decrypted counts. Any other outcome means that the message is for other keys.
         """
-        compatible = [(encrypted_key, key) for encrypted_key, key in candidates if key.fits(encrypted_key)]
+        compatible = [
+            (encrypted_key, key) for encrypted_key, key in candidates if key.matches_type_and_size(encrypted_key)
+        ]
         compatible.sort(key=_has_other_serial)
-        for encrypted_key, key in compatible[: self._count_tries()]:
+        for encrypted_key, key in compatible[: self._compute_max_tries()]:
             try:
-                self._try(encrypted_key, key, guessed=True)
+                self._try_key(encrypted_key, key, guessed=True)
             except DataNotOpened:
                 continue
             except DataError as error:
                 if self._failure is None:
                     self._failure = error
 
-            if self._best and self._rank.key_was_decrypted:
-                self.is_sure = True
+            if self._best and self._best_plausibility.key_was_decrypted:
+                self.is_certain = True
                 return
 
-    def _count_tries(self) -> int:
+    def _compute_max_tries(self) -> int:
         """Return how many keys of one group may be tried, which depends on the size of the ciphertext."""
-        affordable = _MOST_BYTES_TRIED // (self._size + 1)
-        return max(_FEWEST_TRIES, min(MOST_TRIES, affordable))
+        affordable = _MAX_BYTES_TRIED // (self._ciphertext_size + 1)
+        return max(_MIN_TRIES, min(MAX_TRIES, affordable))
 
-    def _try(self, encrypted_key: EncryptedKey, key: Decryptor, guessed: bool = False) -> None:
+    def _try_key(self, encrypted_key: EncryptedKey, key: Decryptor, guessed: bool = False) -> None:
         """Decrypt the message with one private key, and keep the plaintext if it is the most plausible so far.
 
         Args:
@@ -166,21 +170,21 @@ class Attempt:
                 the content key can be decrypted.
         """
         envelope = self._envelope
-        content_key, key_was_decrypted = key.try_open(encrypted_key, envelope.cipher.key_size)
+        content_key, key_was_decrypted = key.try_decrypt_content_key(encrypted_key, envelope.cipher.key_size)
         if guessed and not key_was_decrypted:
             return
 
-        content = content_ciphers.decrypt(envelope.cipher, content_key, envelope.pieces, envelope.tag, envelope.bound)
+        content = content_ciphers.decrypt(envelope.cipher, content_key, envelope.pieces, envelope.tag, envelope.aad)
         parsed = None
-        if self._read_as:
-            parsed = self._read_as(content, envelope.content_type)
+        if self._parse_content:
+            parsed = self._parse_content(content, envelope.content_type)
 
-        plausibility = _Plausibility(key_was_decrypted, padding_size=self._size - len(content))
-        if self._best is None or plausibility > self._rank:
-            self._best = Opened(content, envelope.content_type, key, parsed)
-            self._rank = plausibility
+        plausibility = _Plausibility(key_was_decrypted, padding_size=self._ciphertext_size - len(content))
+        if self._best is None or plausibility > self._best_plausibility:
+            self._best = DecryptedMessage(content, envelope.content_type, key, parsed)
+            self._best_plausibility = plausibility
 
-    def result(self) -> Opened:
+    def get_best_result(self) -> DecryptedMessage:
         """Return the most plausible plaintext, or raise the error that explains why there is none.
 
         Raises:
@@ -188,11 +192,11 @@ class Attempt:
         """
         # If the token with the right key has failed, the doubtful result of another key must not hide that.
         token_failed = isinstance(self._failure, TokenError)
-        if self._best is not None and (self.is_sure or not token_failed):
+        if self._best is not None and (self.is_certain or not token_failed):
             return self._best
         if self._failure is not None:
             raise self._failure
-        raise explain_recipients(self._envelope.keys, self._envelope.passed_over)
+        raise build_no_key_error(self._envelope.keys, self._envelope.unsupported_recipients)
 
 
 def _has_other_serial(candidate: Candidate) -> bool:
@@ -201,20 +205,20 @@ def _has_other_serial(candidate: Candidate) -> bool:
     return not key.has_serial(encrypted_key.recipient.serial)
 
 
-def explain_recipients(encrypted_keys: Sequence[EncryptedKey], unsupported_recipients: Sequence[str]) -> NoKeyForData:
+def build_no_key_error(encrypted_keys: Sequence[EncryptedKey], unsupported_recipients: Sequence[str]) -> NoKeyForData:
     """Return the error for a message that is encrypted to none of the available keys, listing its recipients."""
     if not encrypted_keys:
         others = ", ".join(sorted(set(unsupported_recipients))) or "nobody"
         return NoKeyForData(f"it is encrypted to {others}, not to a public key")
 
-    descriptions = {_name_recipient(encrypted_key.recipient) for encrypted_key in encrypted_keys}
+    descriptions = {_describe_recipient(encrypted_key.recipient) for encrypted_key in encrypted_keys}
     listed = "; ".join(sorted(descriptions)[:5])
     return NoKeyForData(
         f"it is encrypted to none of the given keys (recipients: {listed}): an older or newer key may be needed"
     )
 
 
-def _name_recipient(recipient: RecipientId) -> str:
+def _describe_recipient(recipient: RecipientId) -> str:
     """Return a recipient's serial number or key identifier as text for an error message."""
     if recipient.serial:
         serial = recipient.serial.hex().lstrip("0") or "0"

@@ -17,9 +17,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD, can_only_agree
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME, can_only_agree
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import content_ciphers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported, note_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 try:
@@ -29,7 +29,7 @@ try:
     from cryptography.hazmat.primitives.kdf.x963kdf import X963KDF
     from cryptography.hazmat.primitives.keywrap import InvalidUnwrap, aes_key_unwrap
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: By the OID of a key agreement scheme, its hash algorithm and key derivation function.
 SCHEMES = {
@@ -63,34 +63,34 @@ _TRIPLE_DES_WRAP_IV = bytes.fromhex("4adda22c79e82105")
 
 
 @dataclass(frozen=True)
-class Agreed:
+class AgreementParameters:
     """The inputs of a key agreement, other than the recipient's private key.
 
     Attributes:
         point: The sender's ephemeral public key: an encoded point, or the bytes of an X25519 or X448 key.
         scheme: The DER-encoded OID of the scheme; one of SCHEMES.
-        wrap: The DER-encoded AlgorithmIdentifier of the key wrap, as the message has it.
-        wrap_name: The DER-encoded OID of the key wrap; one of WRAPS.
+        wrap_algorithm: The DER-encoded AlgorithmIdentifier of the key wrap, as the message has it.
+        wrap_oid: The DER-encoded OID of the key wrap; one of WRAPS.
         user_material: The user keying material (ukm), if any.
     """
 
     point: bytes = field(repr=False)
     scheme: bytes
-    wrap: bytes
-    wrap_name: bytes
+    wrap_algorithm: bytes
+    wrap_oid: bytes
     user_material: bytes | None = None
 
 
-def unwrap(private_key: Any, parameters: Agreed, wrapped_key: bytes) -> bytes:
+def unwrap(private_key: Any, parameters: AgreementParameters, wrapped_key: bytes) -> bytes:
     """Derive the key-encryption key by ECDH, and return the unwrapped content key.
 
     Raises:
         ValueError: The sender's point is not on the key's curve, or the content key does not unwrap.
         DataUnsupported: Key agreement is not supported for this type of private key.
     """
-    key_size, is_aes = WRAPS[parameters.wrap_name]
-    secret = _agree_on_secret(private_key, parameters.point)
-    for wrapping_key in _derive_keys(secret, parameters, key_size):
+    key_size, is_aes = WRAPS[parameters.wrap_oid]
+    secret = _compute_shared_secret(private_key, parameters.point)
+    for wrapping_key in _derive_wrapping_keys(secret, parameters, key_size):
         with contextlib.suppress(ValueError, InvalidUnwrap):  # the wrap's integrity check rejects a wrong key
             if is_aes:
                 return aes_key_unwrap(wrapping_key, wrapped_key)
@@ -98,7 +98,7 @@ def unwrap(private_key: Any, parameters: Agreed, wrapped_key: bytes) -> bytes:
     raise ValueError("not wrapped with this key")
 
 
-def _agree_on_secret(private_key: Any, point: bytes) -> bytes:
+def _compute_shared_secret(private_key: Any, point: bytes) -> bytes:
     """Return the ECDH, X25519 or X448 shared secret of a private key and the sender's encoded public key."""
     public_key = private_key.public_key()
     if isinstance(public_key, ec.EllipticCurvePublicKey):
@@ -106,16 +106,16 @@ def _agree_on_secret(private_key: Any, point: bytes) -> bytes:
         peer = ec.EllipticCurvePublicKey.from_encoded_point(public_key.curve, point)
         return bytes(private_key.exchange(ec.ECDH(), peer))
 
-    for algorithm in BY_WORD:
+    for algorithm in BY_NAME:
         if not can_only_agree(algorithm):
             continue
-        public_key_class = BY_WORD[algorithm].keys("Public")
+        public_key_class = BY_NAME[algorithm].get_key_class("Public")
         if isinstance(public_key, public_key_class):
             return bytes(private_key.exchange(public_key_class.from_public_bytes(point)))
     raise DataUnsupported("ECDH with this key type is unsupported")
 
 
-def _derive_keys(secret: bytes, parameters: Agreed, key_size: int) -> Iterator[bytes]:
+def _derive_wrapping_keys(secret: bytes, parameters: AgreementParameters, key_size: int) -> Iterator[bytes]:
     """Yield each key-encryption key that the sender may have derived from an ECDH shared secret.
 
     There is only one, except for HKDF with user keying material. RFC 8418 section 2.2 uses the material as the salt.
@@ -137,9 +137,9 @@ def _derive_keys(secret: bytes, parameters: Agreed, key_size: int) -> Iterator[b
         yield HKDF(algorithm, key_size, salt, shared_info).derive(secret)
 
 
-def _encode_shared_info(parameters: Agreed, key_size: int, user_material: bytes | None) -> bytes:
+def _encode_shared_info(parameters: AgreementParameters, key_size: int, user_material: bytes | None) -> bytes:
     """Return the DER encoding of ECC-CMS-SharedInfo, an input of the key derivation (RFC 5753 section 7.2)."""
-    fields = [parameters.wrap]
+    fields = [parameters.wrap_algorithm]
     if user_material is not None:
         fields.append(der.write(0xA0, der.write(der.OCTET_STRING, user_material)))  # entityUInfo
     key_bits = (key_size * 8).to_bytes(4, "big")

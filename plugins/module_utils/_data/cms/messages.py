@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import 
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.envelopes import Envelope, Opened
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.envelopes import DecryptedMessage, Envelope
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataDamaged,
     DataUnsupported,
@@ -38,38 +38,38 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
-_PKCS7 = "1.2.840.113549.1.7."
-DATA = der.oid(f"{_PKCS7}1")
-SIGNED_DATA = der.oid(f"{_PKCS7}2")
-ENVELOPED_DATA = der.oid(f"{_PKCS7}3")
+_PKCS7_ARC = "1.2.840.113549.1.7."
+DATA = der.oid(f"{_PKCS7_ARC}1")
+SIGNED_DATA = der.oid(f"{_PKCS7_ARC}2")
+ENVELOPED_DATA = der.oid(f"{_PKCS7_ARC}3")
 AUTH_ENVELOPED_DATA = der.oid("1.2.840.113549.1.9.16.1.23")
 COMPRESSED_DATA = der.oid("1.2.840.113549.1.9.16.1.9")
 #: The known content types that this module does not decrypt, with their descriptions for error messages.
-_OTHERS = {
+_OTHER_TYPES = {
     SIGNED_DATA: "signed",
     DATA: "plain data",
-    der.oid(f"{_PKCS7}4"): "signed and enveloped (PKCS#7 1.4)",
-    der.oid(f"{_PKCS7}5"): "a digest",
-    der.oid(f"{_PKCS7}6"): "encrypted with a key that is not in the message",
+    der.oid(f"{_PKCS7_ARC}4"): "signed and enveloped (PKCS#7 1.4)",
+    der.oid(f"{_PKCS7_ARC}5"): "a digest",
+    der.oid(f"{_PKCS7_ARC}6"): "encrypted with a key that is not in the message",
     der.oid("1.2.840.113549.1.9.16.1.2"): "authenticated, not encrypted",
     COMPRESSED_DATA: "compressed",
 }
 #: The encrypted types among them: SignedAndEnvelopedData and EncryptedData.
-_UNREADABLE = (der.oid(f"{_PKCS7}4"), der.oid(f"{_PKCS7}6"))
+_UNSUPPORTED_ENCRYPTED_TYPES = (der.oid(f"{_PKCS7_ARC}4"), der.oid(f"{_PKCS7_ARC}6"))
 _TAG_SIZE = 16
 #: A parsed ContentInfo: the DER-encoded OID of its content type, and its content if it has any.
-Info = tuple[bytes, Optional[ber_walk.Element]]
+ContentInfo = tuple[bytes, Optional[ber_walk.Element]]
 _PEM_BEGIN = re.compile(rb"-----BEGIN ([A-Z0-9 #]{1,40})-----")
 #: The bytes of byte-order marks and white space, which may precede a text.
-_BEFORE = b"\xef\xbb\xbf\xfe\xff \t\r\n"
+_LEADING_BYTES = b"\xef\xbb\xbf\xfe\xff \t\r\n"
 
 
 def decrypt(
     message: Buffer,
     keys: Sequence[Decryptor],
     parse_content: envelopes.ContentParser | None = None,
-    content_info: Info | None = None,
-) -> Opened:
+    content_info: ContentInfo | None = None,
+) -> DecryptedMessage:
     """Decrypt a DER or BER CMS message with one of these private keys.
 
     Args:
@@ -84,8 +84,8 @@ def decrypt(
         DataDamaged, DataUnsupported, DataTooLarge: The message is malformed, is unsupported, or exceeds a limit.
         TokenError: A token failed.
     """
-    envelope = read(message, content_info)
-    return open_envelope(envelope, keys, parse_content)
+    envelope = parse_envelope(message, content_info)
+    return decrypt_envelope(envelope, keys, parse_content)
 
 
 def remove_armor(data: bytes) -> memoryview:
@@ -113,7 +113,7 @@ def looks_like_base64(data: bytes) -> bool:
     return re.fullmatch(rb"M[A-Za-z0-9+/=\s]+", _trim_text(data)) is not None
 
 
-def read_beginning(data: bytes) -> bytes:
+def decode_first_bytes(data: bytes) -> bytes:
     """Return the first decoded bytes of a PEM or base64 file, for detecting its type. Other data is returned as is."""
     text = _trim_text(data[:4096])
     begin_line = _PEM_BEGIN.match(text)
@@ -137,22 +137,22 @@ def _trim_text(data: bytes) -> bytes:
     """
     if b"\0" in data[:8]:
         data = data.replace(b"\0", b"")
-    return data.lstrip(_BEFORE)
+    return data.lstrip(_LEADING_BYTES)
 
 
-def wrap(content: bytes, content_type: bytes) -> bytes:
+def wrap_in_content_info(content: bytes, content_type: bytes) -> bytes:
     """Wrap CMS content in a ContentInfo, so that other tools can read it. Plain data is returned unchanged."""
     if content_type == DATA:
         return content
     return der.write(der.SEQUENCE, content_type, der.write(0xA0, content))
 
 
-def is_plain(content_type: bytes) -> bool:
+def is_unencrypted_type(content_type: bytes) -> bool:
     """Return whether a DER-encoded OID is a known CMS content type that is not encrypted."""
-    return content_type in _OTHERS and content_type not in _UNREADABLE
+    return content_type in _OTHER_TYPES and content_type not in _UNSUPPORTED_ENCRYPTED_TYPES
 
 
-def read(message: Buffer, content_info: Info | None = None) -> Envelope:
+def parse_envelope(message: Buffer, content_info: ContentInfo | None = None) -> Envelope:
     """Parse an EnvelopedData or AuthEnvelopedData message without decrypting it.
 
     Args:
@@ -161,13 +161,13 @@ def read(message: Buffer, content_info: Info | None = None) -> Envelope:
     Raises:
         NotEncrypted, DataDamaged, DataUnsupported, DataTooLarge: See ``decrypt``.
     """
-    with ber_walk.Bounded():
+    with ber_walk.ElementBudget():
         if content_info is None:
             content_info = read_content_info(message)
-        return _read(message, content_info)
+        return _parse_enveloped_content(message, content_info)
 
 
-def _read(message: Buffer, content_info: Info) -> Envelope:
+def _parse_enveloped_content(message: Buffer, content_info: ContentInfo) -> Envelope:
     """Parse the enveloped data in a ContentInfo, and translate parser exceptions to DataDamaged."""
     message_type, content = content_info
     require_enveloped(message_type)
@@ -175,7 +175,7 @@ def _read(message: Buffer, content_info: Info) -> Envelope:
         raise DataDamaged("the message has no content")
 
     try:
-        return _read_envelope(message, content, message_type == AUTH_ENVELOPED_DATA)
+        return _read_envelope_fields(message, content, message_type == AUTH_ENVELOPED_DATA)
     except FormatError as error:
         raise DataDamaged(f"the message cannot be read ({error})") from error
     except (IndexError, ValueError) as error:
@@ -184,17 +184,17 @@ def _read(message: Buffer, content_info: Info) -> Envelope:
 
 def require_enveloped(content_type: bytes) -> None:
     """Raise NotEncrypted or DataUnsupported unless a CMS content type is EnvelopedData or AuthEnvelopedData."""
-    if content_type in _OTHERS and content_type not in _UNREADABLE:
-        raise NotEncrypted(f"there is nothing to decrypt: it is {_OTHERS[content_type]}")
-    if content_type in _UNREADABLE:
-        raise DataUnsupported(f"it is {_OTHERS[content_type]}, which is unsupported")
+    if content_type in _OTHER_TYPES and content_type not in _UNSUPPORTED_ENCRYPTED_TYPES:
+        raise NotEncrypted(f"there is nothing to decrypt: it is {_OTHER_TYPES[content_type]}")
+    if content_type in _UNSUPPORTED_ENCRYPTED_TYPES:
+        raise DataUnsupported(f"it is {_OTHER_TYPES[content_type]}, which is unsupported")
     if content_type not in (ENVELOPED_DATA, AUTH_ENVELOPED_DATA):
-        raise DataUnsupported(f"the message type is unsupported ({recipients.show(content_type)})")
+        raise DataUnsupported(f"the message type is unsupported ({recipients.format_oid(content_type)})")
 
 
-def open_envelope(
+def decrypt_envelope(
     envelope: Envelope, keys: Sequence[Decryptor], parse_content: envelopes.ContentParser | None = None
-) -> Opened:
+) -> DecryptedMessage:
     """Decrypt a parsed CMS message, first with the keys that it names, then with keys that have no certificates.
 
     If it names no key, the remaining keys are tried as well: a certificate may have been renewed for the same key, or
@@ -208,7 +208,7 @@ def open_envelope(
     not_named: list[envelopes.Candidate] = []
     for encrypted_key in envelope.keys:
         for key in keys:
-            is_recipient = key.serves(encrypted_key)
+            is_recipient = key.matches_recipient(encrypted_key)
             if is_recipient is None:
                 without_certificates.append((encrypted_key, key))
             elif is_recipient:
@@ -216,13 +216,13 @@ def open_envelope(
             else:
                 not_named.append((encrypted_key, key))
 
-    search = envelopes.Attempt(envelope, parse_content)
-    search.all(named, named=True)
-    if not search.is_sure:
-        search.all(without_certificates, named=False)
-    if not search.is_sure and not named:
-        search.guess(not_named)
-    return search.result()
+    search = envelopes.KeySearch(envelope, parse_content)
+    search.try_keys(named, named=True)
+    if not search.is_certain:
+        search.try_keys(without_certificates, named=False)
+    if not search.is_certain and not named:
+        search.try_unnamed_keys(not_named)
+    return search.get_best_result()
 
 
 # --- Parsing ---------------------------------------------------------------------------------------------------------
@@ -248,7 +248,7 @@ def _decode_base64(text: bytes) -> bytes:
         raise DataDamaged("the message's base64 is truncated or altered") from error
 
 
-def read_content_info(message: Buffer) -> Info:
+def read_content_info(message: Buffer) -> ContentInfo:
     """Return the content type of a CMS message as a DER-encoded OID, and the position of its content, if any.
 
     Raises:
@@ -270,10 +270,10 @@ def read_content_info(message: Buffer) -> Info:
     return content_type, ber_walk.read_element(message, content_start, content_stop)
 
 
-def _read_envelope(data: Buffer, content: ber_walk.Element, is_auth_enveloped: bool) -> Envelope:
+def _read_envelope_fields(data: Buffer, content: ber_walk.Element, is_auth_enveloped: bool) -> Envelope:
     """Parse the fields of EnvelopedData (RFC 5652 section 6.1) or AuthEnvelopedData (RFC 5083 section 2.1)."""
     tag, start, stop, _end = content
-    fields = list(recipients.walk_with_starts(data, start, stop))
+    fields = list(recipients.walk_fields(data, start, stop))
     if tag != der.SEQUENCE or not fields or fields[0].tag != der.INTEGER:
         raise DataDamaged("it is not an encrypted message")
 
@@ -284,7 +284,7 @@ def _read_envelope(data: Buffer, content: ber_walk.Element, is_auth_enveloped: b
         raise DataDamaged("it is not an encrypted message")
     recipient_infos, encrypted_content_info, *trailing_fields = fields
 
-    encrypted_keys, unsupported_recipients = recipients.read(data, recipient_infos.element)
+    encrypted_keys, unsupported_recipients = recipients.read_recipient_infos(data, recipient_infos.element)
     content_type, cipher, pieces = _read_encrypted_content(data, encrypted_content_info)
 
     auth_tag = b""
@@ -294,12 +294,12 @@ def _read_envelope(data: Buffer, content: ber_walk.Element, is_auth_enveloped: b
             raise DataDamaged("the content cipher is invalid for this message type")
         auth_tag, aad = read_authentication(data, trailing_fields)
     elif cipher.authenticated:  # BouncyCastle writes this, with the tag appended to the ciphertext
-        pieces, auth_tag = _split_tag(pieces)
+        pieces, auth_tag = _split_off_auth_tag(pieces)
         cipher = replace(cipher, tag_size=len(auth_tag))
     return Envelope(tuple(encrypted_keys), tuple(unsupported_recipients), content_type, cipher, pieces, auth_tag, aad)
 
 
-def _split_tag(pieces: Sequence[Buffer]) -> tuple[Sequence[Buffer], bytes]:
+def _split_off_auth_tag(pieces: Sequence[Buffer]) -> tuple[Sequence[Buffer], bytes]:
     """Return the ciphertext pieces without their last 16 bytes, and these bytes as the authentication tag.
 
     The tag size in the cipher's parameters is ignored.
@@ -323,24 +323,24 @@ def _read_encrypted_content(
 ) -> tuple[bytes, content_ciphers.ContentCipher, Sequence[Buffer]]:
     """Return the content type, the cipher and the ciphertext pieces of an EncryptedContentInfo."""
     _tag, start, stop, _end = encrypted_content_info.element
-    fields = list(recipients.walk_with_starts(data, start, stop))
+    fields = list(recipients.walk_fields(data, start, stop))
     if len(fields) < 2 or fields[0].tag != der.OID or fields[1].tag != der.SEQUENCE:
         raise DataDamaged("the encrypted content has no cipher")
 
     content_type = bytes(data[fields[0].start : fields[0].end])
-    algorithm = recipients.read_small(data, fields[1].start, fields[1].end)
+    algorithm = recipients.parse_small_element(data, fields[1].start, fields[1].end)
     cipher = read_content_cipher(algorithm)
 
     if len(fields) < 3 or fields[2].tag & ~ber_walk.CONSTRUCTED != 0x80:
         raise DataDamaged("the message has no encrypted content: the content is detached or truncated")
-    return content_type, cipher, ber_walk.read_octets(data, fields[2].element)
+    return content_type, cipher, ber_walk.read_octet_string(data, fields[2].element)
 
 
 def read_content_cipher(algorithm_identifier: der.Element) -> content_ciphers.ContentCipher:
     """Return the content cipher that a ContentEncryptionAlgorithmIdentifier describes."""
     fields = algorithm_identifier.children()
     parameters = fields[1] if len(fields) > 1 else None
-    return content_ciphers.read(fields[0].whole, parameters)
+    return content_ciphers.parse_algorithm(fields[0].whole, parameters)
 
 
 def read_authentication(data: Buffer, trailing_fields: Sequence[tuple[int, int, int, int, int]]) -> tuple[bytes, bytes]:
@@ -354,10 +354,10 @@ def read_authentication(data: Buffer, trailing_fields: Sequence[tuple[int, int, 
     aad = b""
     if fields and fields[0].tag == 0xA1:
         auth_attrs = fields.pop(0)
-        attributes = recipients.read_small(data, auth_attrs.start, auth_attrs.end)
+        attributes = recipients.parse_small_element(data, auth_attrs.start, auth_attrs.end)
         aad = der.write(der.SET, attributes.body)  # they are authenticated with the tag of a SET
 
     if not fields or fields[0].tag & ~ber_walk.CONSTRUCTED != der.OCTET_STRING:
         raise DataDamaged("the message has no authentication tag")
-    auth_tag = b"".join(bytes(piece) for piece in ber_walk.read_octets(data, fields[0].element))
+    auth_tag = b"".join(bytes(piece) for piece in ber_walk.read_octet_string(data, fields[0].element))
     return auth_tag, aad

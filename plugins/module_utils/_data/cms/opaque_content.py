@@ -16,27 +16,27 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_wal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataTooLarge, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
-_UNWRAPPED: ContextVar[bool] = ContextVar("signatures_unwrapped", default=False)
+_REMOVE_SIGNATURES: ContextVar[bool] = ContextVar("signatures_unwrapped", default=False)
 #: The limit for decompressed content, in bytes. Mail servers accept no larger emails.
-_MOST = 128 << 20
+_MAX_DECOMPRESSED_SIZE = 128 << 20
 
 
 @contextmanager
-def unwrapped(enabled: bool) -> Iterator[None]:
+def set_signature_removal(enabled: bool) -> Iterator[None]:
     """Set, for this context, whether opaque S/MIME signatures in decrypted email are replaced by the signed content."""
-    token = _UNWRAPPED.set(enabled)
+    token = _REMOVE_SIGNATURES.set(enabled)
     try:
         yield
     finally:
-        _UNWRAPPED.reset(token)
+        _REMOVE_SIGNATURES.reset(token)
 
 
-def are_unwrapped() -> bool:
+def is_signature_removal_enabled() -> bool:
     """Return whether opaque S/MIME signatures in decrypted email are to be replaced by the signed content."""
-    return _UNWRAPPED.get()
+    return _REMOVE_SIGNATURES.get()
 
 
-def content_of(message: Buffer, message_type: bytes) -> bytes | None:
+def extract_content(message: Buffer, message_type: bytes) -> bytes | None:
     """Return the content of a SignedData or CompressedData message, or None if it is detached or cannot be found.
 
     Content that is itself a CMS structure is returned in a ContentInfo.
@@ -44,14 +44,14 @@ def content_of(message: Buffer, message_type: bytes) -> bytes | None:
     Raises:
         DataDamaged, DataTooLarge: The compressed content is malformed or too large.
     """
-    encapsulated = _read_content(message)
+    encapsulated = _read_encapsulated_content(message)
     if encapsulated is None:
         return None
 
     content_type, content = encapsulated
     if message_type == messages.COMPRESSED_DATA:
         content = _decompress(content)
-    return messages.wrap(content, content_type)
+    return messages.wrap_in_content_info(content, content_type)
 
 
 def find_fields(message: Buffer) -> tuple[int, int]:
@@ -67,7 +67,7 @@ def find_fields(message: Buffer) -> tuple[int, int]:
     return start, stop
 
 
-def _read_content(message: Buffer) -> tuple[bytes, bytes] | None:
+def _read_encapsulated_content(message: Buffer) -> tuple[bytes, bytes] | None:
     """Return the content type and content in a message's EncapsulatedContentInfo, or None if there is no content."""
     start, stop = find_fields(message)
     try:
@@ -78,7 +78,7 @@ def _read_content(message: Buffer) -> tuple[bytes, bytes] | None:
 
         _tag, start, stop, _end = content_field
         octet_string = ber_walk.read_element(message, start, stop)
-        pieces = ber_walk.read_octets(message, octet_string)
+        pieces = ber_walk.read_octet_string(message, octet_string)
 
         _tag, start, stop, _end = type_field
         content_type = bytes(message[start - 2 : stop])  # with its tag and length
@@ -91,7 +91,7 @@ def _decompress(compressed: bytes) -> bytes:
     """Decompress a complete zlib stream, and raise DataTooLarge if the result exceeds the size limit."""
     decompressor = zlib.decompressobj()
     try:
-        content = decompressor.decompress(compressed, _MOST)
+        content = decompressor.decompress(compressed, _MAX_DECOMPRESSED_SIZE)
     except zlib.error as error:
         raise DataDamaged("the compressed content of the message is truncated or altered") from error
     if decompressor.unconsumed_tail:

@@ -40,15 +40,15 @@ _HASHES = {
 #: The tags of the supported choices of RecipientInfo, and the descriptions of the others.
 _KEY_TRANSPORT = der.SEQUENCE
 _KEY_AGREEMENT = 0xA1
-_KINDS_OF_RECIPIENTS = {0xA2: "a key-encryption key", 0xA3: "a password", 0xA4: "another kind of recipient"}
+_UNSUPPORTED_RECIPIENTS = {0xA2: "a key-encryption key", 0xA3: "a password", 0xA4: "another kind of recipient"}
 #: No real email has more recipients, and each one must be parsed.
-_MOST_RECIPIENTS = 5_000
+_MAX_RECIPIENTS = 5_000
 #: The limit for the fields of a message or of a recipient. Valid ones have at most seven.
-_MOST_PARTS = 17
+_MAX_FIELDS = 17
 #: The size limit for any part of a message, except its content and a KeyAgreeRecipientInfo.
-_LARGEST_PART = 64 * 1024
+_MAX_PART_SIZE = 64 * 1024
 #: The size limit for a KeyAgreeRecipientInfo, which may hold all recipients.
-_LARGEST_AGREEMENT = 4 * 1024 * 1024
+_MAX_AGREEMENT_SIZE = 4 * 1024 * 1024
 
 
 class Field(NamedTuple):
@@ -66,22 +66,22 @@ class Field(NamedTuple):
         return self.tag, self.content_start, self.content_stop, self.end
 
 
-def show(oid: bytes) -> str:
+def format_oid(oid: bytes) -> str:
     """Return a DER-encoded OID in dotted notation for an error message, or a placeholder if it is malformed."""
     try:
-        return der.read_dotted(der.read(oid))
+        return der.read_oid(der.read(oid))
     except FormatError:
         return "no object identifier"
 
 
-def read_small(data: Buffer, start: int, end: int, max_size: int = _LARGEST_PART) -> der.Element:
+def parse_small_element(data: Buffer, start: int, end: int, max_size: int = _MAX_PART_SIZE) -> der.Element:
     """Parse the BER or DER element between two offsets of a message, or raise DataTooLarge if it is not small."""
     if end - start > max_size:
         raise DataTooLarge("a part of the message is too large")
-    return as_der(bytes(data[start:end]))
+    return parse_as_der(bytes(data[start:end]))
 
 
-def as_der(encoded: bytes) -> der.Element:
+def parse_as_der(encoded: bytes) -> der.Element:
     """Parse a small ASN.1 element, converting it from BER to DER if necessary."""
     try:
         return der.read(encoded)
@@ -92,20 +92,20 @@ def as_der(encoded: bytes) -> der.Element:
         return der.read(ber.to_der(encoded))
 
 
-def walk_with_starts(data: Buffer, start: int, stop: int) -> Iterator[Field]:
+def walk_fields(data: Buffer, start: int, stop: int) -> Iterator[Field]:
     """Yield the fields of a CMS structure between two offsets, and raise DataDamaged if there are implausibly many."""
     offset = start
     count = 0
     while offset < stop:
         count += 1
-        if count > _MOST_PARTS:
+        if count > _MAX_FIELDS:
             raise DataDamaged("the message has too many parts")
         tag, content_start, content_stop, end = ber_walk.read_element(data, offset, stop)
         yield Field(tag, content_start, content_stop, end, offset)
         offset = end
 
 
-def read(data: Buffer, recipient_infos: ber_walk.Element) -> tuple[list[EncryptedKey], list[str]]:
+def read_recipient_infos(data: Buffer, recipient_infos: ber_walk.Element) -> tuple[list[EncryptedKey], list[str]]:
     """Return the encrypted content key of each supported recipient of a message, and a description of each other one.
 
     Args:
@@ -123,54 +123,54 @@ def read(data: Buffer, recipient_infos: ber_walk.Element) -> tuple[list[Encrypte
     for tag, content_start, content_stop, end in ber_walk.walk_children(data, start, stop):
         try:
             if tag == _KEY_TRANSPORT:
-                encrypted_keys.append(_read_transport(data, content_start, content_stop))
+                encrypted_keys.append(_read_key_transport(data, content_start, content_stop))
             elif tag == _KEY_AGREEMENT:
-                encrypted_keys += _read_agreement(read_small(data, offset, end, _LARGEST_AGREEMENT))
+                encrypted_keys += _read_key_agreement(parse_small_element(data, offset, end, _MAX_AGREEMENT_SIZE))
             else:
-                unsupported.append(_KINDS_OF_RECIPIENTS.get(tag, "an unknown kind of recipient"))
+                unsupported.append(_UNSUPPORTED_RECIPIENTS.get(tag, "an unknown kind of recipient"))
         except DataUnsupported as error:
             unsupported.append(str(error))
 
         offset = end
-        if len(encrypted_keys) + len(unsupported) > _MOST_RECIPIENTS:
+        if len(encrypted_keys) + len(unsupported) > _MAX_RECIPIENTS:
             raise DataTooLarge("the message has too many recipients")
     return encrypted_keys, unsupported
 
 
-def _read_transport(data: Buffer, start: int, stop: int) -> EncryptedKey:
+def _read_key_transport(data: Buffer, start: int, stop: int) -> EncryptedKey:
     """Parse the KeyTransRecipientInfo whose fields are between two offsets (RFC 5652 section 6.2.1)."""
-    if stop - start > _LARGEST_PART:
+    if stop - start > _MAX_PART_SIZE:
         raise DataTooLarge("a part of the message is too large")
-    version, identifier, algorithm, encrypted_key = walk_with_starts(data, start, stop)
+    version, identifier, algorithm, encrypted_key = walk_fields(data, start, stop)
     if version.tag != der.INTEGER or encrypted_key.tag & ~ber_walk.CONSTRUCTED != der.OCTET_STRING:
         raise DataDamaged("a recipient of the message cannot be read")
 
-    recipient = _recipient_of(bytes(data[identifier.start : identifier.end]))
-    ciphertext = b"".join([bytes(piece) for piece in ber_walk.read_octets(data, encrypted_key.element)])
-    algorithm_fields = _fields_of(bytes(data[algorithm.start : algorithm.end]))
+    recipient = _parse_recipient_id_cached(bytes(data[identifier.start : identifier.end]))
+    ciphertext = b"".join([bytes(piece) for piece in ber_walk.read_octet_string(data, encrypted_key.element)])
+    algorithm_fields = _parse_algorithm_cached(bytes(data[algorithm.start : algorithm.end]))
     oid = algorithm_fields[0].whole
     if oid == _RSA:
         return EncryptedKey(recipient, decryptors.RSA_PKCS1, ciphertext)
     if oid != _OAEP:
-        raise DataUnsupported(f"a recipient with an unsupported algorithm ({show(oid)})")
+        raise DataUnsupported(f"a recipient with an unsupported algorithm ({format_oid(oid)})")
 
-    hash_name, mask_hash_name, label = _read_oaep(list(algorithm_fields[1:]))
+    hash_name, mask_hash_name, label = _read_oaep_parameters(list(algorithm_fields[1:]))
     return EncryptedKey(recipient, decryptors.RSA_OAEP, ciphertext, hash_name, mask_hash_name, label)
 
 
 @functools.lru_cache(maxsize=256)  # all emails of one owner name the same few recipients
-def _recipient_of(encoded: bytes) -> RecipientId:
+def _parse_recipient_id_cached(encoded: bytes) -> RecipientId:
     """Parse an encoded RecipientIdentifier, and cache the result."""
-    return _read_recipient(as_der(encoded))
+    return _read_recipient_id(parse_as_der(encoded))
 
 
 @functools.lru_cache(maxsize=64)
-def _fields_of(encoded: bytes) -> tuple[der.Element, ...]:
+def _parse_algorithm_cached(encoded: bytes) -> tuple[der.Element, ...]:
     """Return the OID and the parameters of an encoded AlgorithmIdentifier, and cache the result."""
-    return tuple(as_der(encoded).children())
+    return tuple(parse_as_der(encoded).children())
 
 
-def _read_recipient(identifier: der.Element) -> RecipientId:
+def _read_recipient_id(identifier: der.Element) -> RecipientId:
     """Parse a RecipientIdentifier, which is an issuer and serial number or a subject key identifier."""
     if identifier.tag == der.SEQUENCE:
         issuer, serial = identifier.children()
@@ -178,7 +178,7 @@ def _read_recipient(identifier: der.Element) -> RecipientId:
     return RecipientId(key_identifier=identifier.expect(0x80).body)
 
 
-def _read_oaep(parameters: list[der.Element]) -> tuple[str, str, bytes]:
+def _read_oaep_parameters(parameters: list[der.Element]) -> tuple[str, str, bytes]:
     """Return the hash name, MGF1 hash name and label of RSA-OAEP, or their defaults (RFC 4055 section 4.1).
 
     Args:
@@ -191,7 +191,7 @@ def _read_oaep(parameters: list[der.Element]) -> tuple[str, str, bytes]:
 
     hash_name = "sha1"
     if 0xA0 in by_tag:  # hashFunc
-        hash_name = read_hash(by_tag[0xA0])
+        hash_name = read_hash_name(by_tag[0xA0])
 
     mask_hash_name = "sha1"
     if 0xA1 in by_tag:  # maskGenFunc
@@ -199,7 +199,7 @@ def _read_oaep(parameters: list[der.Element]) -> tuple[str, str, bytes]:
         if fields[0].whole != _MGF1:
             raise DataUnsupported("an RSA-OAEP recipient with a mask function other than MGF1")
         if len(fields) > 1:
-            mask_hash_name = read_hash(fields[1])
+            mask_hash_name = read_hash_name(fields[1])
 
     label = b""
     if 0xA2 in by_tag:  # pSourceFunc
@@ -211,7 +211,7 @@ def _read_oaep(parameters: list[der.Element]) -> tuple[str, str, bytes]:
     return hash_name, mask_hash_name, label
 
 
-def read_hash(algorithm_identifier: der.Element) -> str:
+def read_hash_name(algorithm_identifier: der.Element) -> str:
     """Return the ``hashlib`` name of the hash algorithm in an AlgorithmIdentifier.
 
     Raises:
@@ -219,11 +219,11 @@ def read_hash(algorithm_identifier: der.Element) -> str:
     """
     oid = algorithm_identifier.children()[0].whole
     if oid not in _HASHES:
-        raise DataUnsupported(f"an unsupported hash algorithm ({show(oid)})")
+        raise DataUnsupported(f"an unsupported hash algorithm ({format_oid(oid)})")
     return _HASHES[oid]
 
 
-def _read_agreement(recipient_info: der.Element) -> list[EncryptedKey]:
+def _read_key_agreement(recipient_info: der.Element) -> list[EncryptedKey]:
     """Return each recipient's wrapped content key in a KeyAgreeRecipientInfo (RFC 5652 section 6.2.2, RFC 5753)."""
     fields = recipient_info.children()[1:]  # after the version
     originator = fields[0].children()[0]
@@ -238,38 +238,38 @@ def _read_agreement(recipient_info: der.Element) -> list[EncryptedKey]:
     if originator.tag != 0xA1:  # originatorKey
         raise DataUnsupported("a key agreement with the sender's certified key, which is not in the message")
     ephemeral_key = originator.children()[1].bits()
-    scheme_oid, wrap_algorithm, wrap_oid = _read_scheme(algorithm.whole)
-    parameters = key_agreement.Agreed(ephemeral_key, scheme_oid, wrap_algorithm, wrap_oid, user_material)
-    return [_read_agreed_recipient(entry, parameters) for entry in recipient_keys.children()]
+    scheme_oid, wrap_algorithm, wrap_oid = _read_agreement_algorithm(algorithm.whole)
+    parameters = key_agreement.AgreementParameters(ephemeral_key, scheme_oid, wrap_algorithm, wrap_oid, user_material)
+    return [_read_recipient_encrypted_key(entry, parameters) for entry in recipient_keys.children()]
 
 
 @functools.lru_cache(maxsize=64)
-def _read_scheme(encoded_algorithm: bytes) -> tuple[bytes, bytes, bytes]:
+def _read_agreement_algorithm(encoded_algorithm: bytes) -> tuple[bytes, bytes, bytes]:
     """Return the scheme's OID, and the key wrap's AlgorithmIdentifier and OID, of an encoded key agreement algorithm.
 
     Raises:
         DataUnsupported: The scheme or the key wrap is not supported.
     """
-    fields = as_der(encoded_algorithm).children()
+    fields = parse_as_der(encoded_algorithm).children()
     scheme_oid = fields[0].whole
     if scheme_oid not in key_agreement.SCHEMES or len(fields) < 2:
-        raise DataUnsupported(f"an unsupported key agreement algorithm ({show(scheme_oid)})")
+        raise DataUnsupported(f"an unsupported key agreement algorithm ({format_oid(scheme_oid)})")
 
     wrap_algorithm = fields[1]
     wrap_oid = wrap_algorithm.children()[0].whole
     if wrap_oid not in key_agreement.WRAPS:
-        raise DataUnsupported(f"a key agreement with an unsupported key wrap algorithm ({show(wrap_oid)})")
+        raise DataUnsupported(f"a key agreement with an unsupported key wrap algorithm ({format_oid(wrap_oid)})")
     return scheme_oid, wrap_algorithm.whole, wrap_oid
 
 
-def _read_agreed_recipient(entry: der.Element, parameters: key_agreement.Agreed) -> EncryptedKey:
+def _read_recipient_encrypted_key(entry: der.Element, parameters: key_agreement.AgreementParameters) -> EncryptedKey:
     """Parse a RecipientEncryptedKey, which is one recipient's entry in a KeyAgreeRecipientInfo."""
     identifier, encrypted_key = entry.children()
     if identifier.tag == 0xA0:  # rKeyId
         key_identifier = identifier.children()[0].expect(der.OCTET_STRING).body
         recipient = RecipientId(key_identifier=key_identifier)
     else:
-        recipient = _recipient_of(identifier.whole)
+        recipient = _parse_recipient_id_cached(identifier.whole)
 
     wrapped_key = encrypted_key.expect(der.OCTET_STRING).body
-    return EncryptedKey(recipient, decryptors.ECDH, wrapped_key, agreed=parameters)
+    return EncryptedKey(recipient, decryptors.ECDH, wrapped_key, agreement=parameters)

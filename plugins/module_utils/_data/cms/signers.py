@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_wal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataError,
     FormatError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
@@ -30,32 +30,32 @@ try:
     from cryptography.hazmat.primitives import hashes
     from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 _MESSAGE_DIGEST = der.oid("1.2.840.113549.1.9.4")
 _PSS = der.oid("1.2.840.113549.1.1.10")
-_NOT_FITTING = "the signature does not verify"
+_INVALID_SIGNATURE = "the signature does not verify"
 _NOT_CHECKED = "the signature was not checked"
 
 
-def name_signers(message: Buffer, content: bytes) -> list[str]:
+def describe_signers(message: Buffer, content: bytes) -> list[str]:
     """Return the subject of each signer of a SignedData message, with a note unless it validly signed ``content``."""
     try:
         start, stop = opaque_content.find_fields(message)
-        fields = list(recipients.walk_with_starts(message, start, stop))
+        fields = list(recipients.walk_fields(message, start, stop))
 
         certificates: list[bytes] = []
         for field in fields:
             if field.tag == 0xA0:  # certificates
-                certificates.extend(_walk_with_starts(message, field))
+                certificates.extend(_walk_set_members(message, field))
 
-        signer_infos = [recipients.as_der(encoded) for encoded in _walk_with_starts(message, fields[-1])]
-        return [_name_signer(signer_info, certificates, content) for signer_info in signer_infos]
+        signer_infos = [recipients.parse_as_der(encoded) for encoded in _walk_set_members(message, fields[-1])]
+        return [_describe_signer(signer_info, certificates, content) for signer_info in signer_infos]
     except (DataError, FormatError, IndexError, ValueError):
         return [f"somebody whose signature cannot be read ({_NOT_CHECKED})"]
 
 
-def _walk_with_starts(message: Buffer, field: recipients.Field) -> Iterator[bytes]:
+def _walk_set_members(message: Buffer, field: recipients.Field) -> Iterator[bytes]:
     """Yield the complete encoding of each member of an ASN.1 SET in a message."""
     offset = field.content_start
     for _tag, _start, _stop, end in ber_walk.walk_children(message, field.content_start, field.content_stop):
@@ -63,7 +63,7 @@ def _walk_with_starts(message: Buffer, field: recipients.Field) -> Iterator[byte
         offset = end
 
 
-def _name_signer(signer_info: der.Element, certificates: list[bytes], content: bytes) -> str:
+def _describe_signer(signer_info: der.Element, certificates: list[bytes], content: bytes) -> str:
     """Return the subject of a SignerInfo's certificate, with a note if the signature is invalid or was not checked."""
     fields = signer_info.children()
     for encoded in certificates:
@@ -71,10 +71,10 @@ def _name_signer(signer_info: der.Element, certificates: list[bytes], content: b
             certificate = x509.load_der_x509_certificate(encoded)
         except ValueError:
             continue
-        if not _is_named(fields[1], certificate):
+        if not _identifies_certificate(fields[1], certificate):
             continue
 
-        problem = _find_problem(fields, certificate.public_key(), content)
+        problem = _find_signature_problem(fields, certificate.public_key(), content)
         subject = certificate.subject.rfc4514_string()
         if problem:
             return f"{subject} ({problem})"
@@ -82,7 +82,7 @@ def _name_signer(signer_info: der.Element, certificates: list[bytes], content: b
     return f"somebody whose certificate is not in the message ({_NOT_CHECKED})"
 
 
-def _is_named(signer_id: der.Element, certificate: x509.Certificate) -> bool:
+def _identifies_certificate(signer_id: der.Element, certificate: x509.Certificate) -> bool:
     """Return whether a SignerIdentifier names this certificate, by issuer and serial number or by key identifier."""
     if signer_id.tag == der.SEQUENCE:
         issuer, serial = signer_id.children()
@@ -95,16 +95,16 @@ def _is_named(signer_id: der.Element, certificate: x509.Certificate) -> bool:
     return bool(extension.value.digest == signer_id.body)
 
 
-def _find_problem(signer_fields: list[der.Element], public_key: Any, content: bytes) -> str:
+def _find_signature_problem(signer_fields: list[der.Element], public_key: Any, content: bytes) -> str:
     """Verify the signature in the fields of a SignerInfo. Return the reason if it is not verified, and "" if it is."""
-    hash_name = recipients.read_hash(signer_fields[2])
+    hash_name = recipients.read_hash_name(signer_fields[2])
     remaining_fields = signer_fields[3:]
     signed_bytes = content
     if remaining_fields[0].tag == 0xA0:  # signedAttrs
         signed_attributes = remaining_fields.pop(0)
         digest = _read_message_digest(signed_attributes)
         if not hmac.compare_digest(digest, hashlib.new(hash_name, content).digest()):
-            return _NOT_FITTING
+            return _INVALID_SIGNATURE
         signed_bytes = der.write(der.SET, signed_attributes.body)
 
     algorithm_fields = remaining_fields[0].children()
@@ -121,7 +121,7 @@ def _find_problem(signer_fields: list[der.Element], public_key: Any, content: by
         else:
             return _NOT_CHECKED
     except InvalidSignature:
-        return _NOT_FITTING
+        return _INVALID_SIGNATURE
     except UnsupportedAlgorithm:
         return _NOT_CHECKED
     return ""

@@ -19,18 +19,18 @@ import sys
 from array import array
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import FileKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import note_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import old_ciphers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import legacy_ciphers
 
 try:
     from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
-SECTOR = 512
+SECTOR_SIZE = 512
 #: A sector's IV consists of these 64-bit numbers, each increased by the sector's offset, in little-endian order.
-_AES_START = (0x5816657BE9161312, 0x1989ADBE44918961)
-_DES_START = (0x169119629891AD13,)
+_AES_IV_BASES = (0x5816657BE9161312, 0x1989ADBE44918961)
+_DES_IV_BASES = (0x169119629891AD13,)
 
 
 def decrypt(file_key: FileKey, ciphertext: bytes, file_offset: int) -> bytearray:
@@ -43,17 +43,17 @@ def decrypt(file_key: FileKey, ciphertext: bytes, file_offset: int) -> bytearray
     if file_key.cipher == "AES-256":
         decryptor = Cipher(algorithms.AES(file_key.key), modes.CBC(bytes(16))).decryptor()
         chained = decryptor.update(ciphertext)
-        return _begin_sectors_anew(chained, ciphertext, file_offset, _AES_START)
+        return _apply_sector_ivs(chained, ciphertext, file_offset, _AES_IV_BASES)
 
     if file_key.cipher == "3DES":
-        decryptor = Cipher(old_ciphers.load_triple_des(file_key.key), modes.CBC(bytes(8))).decryptor()
+        decryptor = Cipher(legacy_ciphers.load_triple_des(file_key.key), modes.CBC(bytes(8))).decryptor()
         chained = decryptor.update(ciphertext)
     else:
         chained = _decrypt_desx(file_key.key, ciphertext)
-    return _begin_sectors_anew(chained, ciphertext, file_offset, _DES_START)
+    return _apply_sector_ivs(chained, ciphertext, file_offset, _DES_IV_BASES)
 
 
-def _begin_sectors_anew(chained: bytes, ciphertext: bytes, file_offset: int, iv_bases: tuple[int, ...]) -> bytearray:
+def _apply_sector_ivs(chained: bytes, ciphertext: bytes, file_offset: int, iv_bases: tuple[int, ...]) -> bytearray:
     """Return the plaintext of EFS sectors that were decrypted as one CBC chain with an IV of zeros.
 
     The first block of each sector was XORed with the preceding ciphertext block. Undo that, and apply the sector's IV.
@@ -62,7 +62,7 @@ def _begin_sectors_anew(chained: bytes, ciphertext: bytes, file_offset: int, iv_
     block_size = 8 * len(iv_bases)
     for word_index, iv_base in enumerate(iv_bases):
         first_word = iv_base + file_offset
-        iv_words = array("Q", range(first_word, first_word + len(ciphertext), SECTOR))  # one per sector
+        iv_words = array("Q", range(first_word, first_word + len(ciphertext), SECTOR_SIZE))  # one per sector
         if sys.byteorder == "big":
             iv_words.byteswap()
         iv_bytes = iv_words.tobytes()
@@ -70,34 +70,34 @@ def _begin_sectors_anew(chained: bytes, ciphertext: bytes, file_offset: int, iv_
         for byte_index in range(8):
             # Each of the following slices has one byte per sector.
             position = 8 * word_index + byte_index
-            last_blocks = ciphertext[SECTOR - block_size + position :: SECTOR]
+            last_blocks = ciphertext[SECTOR_SIZE - block_size + position :: SECTOR_SIZE]
             preceding_blocks = b"\0" + last_blocks[:-1]
-            unchained = _mix(plaintext[position::SECTOR], preceding_blocks)
-            plaintext[position::SECTOR] = _mix(unchained, iv_bytes[byte_index::8])
+            unchained = _xor(plaintext[position::SECTOR_SIZE], preceding_blocks)
+            plaintext[position::SECTOR_SIZE] = _xor(unchained, iv_bytes[byte_index::8])
     return plaintext
 
 
 def _decrypt_desx(key: bytes, ciphertext: bytes) -> bytes:
     """Decrypt EFS's variant of DESX in CBC mode, with an IV of zeros."""
-    des_key, outer_whitening, inner_whitening = _expand(key)
+    des_key, outer_whitening, inner_whitening = _expand_desx_key(key)
     block_count = len(ciphertext) // 8
     # 3DES with three equal keys is single DES. The blocks are chained below.
-    des = Cipher(old_ciphers.load_triple_des(des_key * 3), modes.ECB()).encryptor()  # noqa: S305
+    des = Cipher(legacy_ciphers.load_triple_des(des_key * 3), modes.ECB()).encryptor()  # noqa: S305
 
-    blocks = _mix(ciphertext, outer_whitening * block_count)
+    blocks = _xor(ciphertext, outer_whitening * block_count)
     blocks = des.update(blocks)
-    blocks = _mix(blocks, inner_whitening * block_count)
+    blocks = _xor(blocks, inner_whitening * block_count)
     preceding_blocks = bytes(8) + ciphertext[:-8]
-    return _mix(blocks, preceding_blocks)
+    return _xor(blocks, preceding_blocks)
 
 
-def _mix(left: bytes | bytearray, right: bytes) -> bytes:
+def _xor(left: bytes | bytearray, right: bytes) -> bytes:
     """Return the XOR of two byte strings of equal length."""
     result = int.from_bytes(left, "little") ^ int.from_bytes(right, "little")
     return result.to_bytes(len(left), "little")
 
 
-def _expand(key: bytes) -> tuple[bytes, bytes, bytes]:
+def _expand_desx_key(key: bytes) -> tuple[bytes, bytes, bytes]:
     """Derive the DES key and the outer and inner whitening keys from the DESX key of an EFS file."""
     digest = hashlib.md5(key + b"Dan Simon  \0", usedforsecurity=False).digest()
     first, second, third, fourth = struct.unpack("<4I", digest)

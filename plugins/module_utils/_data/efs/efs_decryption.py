@@ -24,20 +24,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import stre
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_cipher
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_files import EncryptedFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import FileKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_outputs import Made
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_outputs import OutputJournal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_record import Attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_volume import Volume
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, FileError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft, NewFile
 
-_CHUNK = 1 << 20
+_CHUNK_SIZE = 1 << 20
 
 
 class Writer:
     """A writer for the decrypted files of one volume. Each worker process has its own."""
 
-    def __init__(self, volume: Volume, journal: Made, check_mode: bool) -> None:
+    def __init__(self, volume: Volume, journal: OutputJournal, check_mode: bool) -> None:
         """Prepare to write the files of a volume.
 
         Args:
@@ -45,12 +45,12 @@ class Writer:
             check_mode: Whether to only predict changes; no output gets a name.
         """
         self._volume = volume
-        self._made = journal
+        self._journal = journal
         self._check_mode = check_mode
         self._cleanup = contextlib.ExitStack()
         #: The path and the descriptor of the last output's directory.
-        self._folder: tuple[str, int] | None = None
-        self._folder_cleanup = self._cleanup.enter_context(contextlib.ExitStack())
+        self._directory: tuple[str, int] | None = None
+        self._directory_cleanup = self._cleanup.enter_context(contextlib.ExitStack())
 
     def close(self) -> None:
         """Close the open output directory."""
@@ -64,27 +64,27 @@ class Writer:
         existing = streamed_output.read_state_at(path)
         is_replaceable = False
         if existing is not None:
-            if self._made.is_right(path, existing):
+            if self._journal.is_up_to_date(path, existing):
                 return False
-            is_replaceable = self._made.is_ours(path, existing)
-            if not is_replaceable and not _may_be(existing, file):
-                raise _explain_other_file(path)
+            is_replaceable = self._journal.is_unmodified_output(path, existing)
+            if not is_replaceable and not _has_same_size_and_time(existing, file):
+                raise _build_conflict_error(path)
 
-        self._check_reach(file)
+        self._require_content_in_image(file)
         if self._check_mode and existing is None:
             return True
 
-        draft = Draft(NewFile(path, b""), self._folder_of(path), (-1, -1))
+        draft = Draft(NewFile(path, b""), self._open_parent_directory(path), (-1, -1))
         try:
             self._write_content(file.data, file_key, draft.descriptor)
-            os.utime(draft.descriptor, ns=(file.modified, file.modified))
-            return self._finish(draft, existing, is_replaceable, file)
+            os.utime(draft.descriptor, ns=(file.mtime_ns, file.mtime_ns))
+            return self._commit_output(draft, existing, is_replaceable, file)
         except OSError as error:
             raise safe_directories.explain_error(error, path) from error
         finally:
             draft.close()
 
-    def _finish(
+    def _commit_output(
         self, draft: Draft, existing: streamed_output.FileState | None, is_replaceable: bool, file: EncryptedFile
     ) -> bool:
         """Give a decrypted temporary file its final name. Return False if an identical file already has that name.
@@ -95,46 +95,46 @@ class Writer:
         """
         path = draft.file.path
         if existing is not None:
-            if _may_be(existing, file) and _is_same(draft, path):
+            if _has_same_size_and_time(existing, file) and _has_same_content(draft, path):
                 if not self._check_mode:
-                    self._made.note(path, existing)
+                    self._journal.record_output(path, existing)
                 return False
             if not is_replaceable:
-                raise _explain_other_file(path)
+                raise _build_conflict_error(path)
             if self._check_mode:
                 return True
 
         os.fsync(draft.descriptor)
-        self._made.note(path, streamed_output.state_of(draft.descriptor))
+        self._journal.record_output(path, streamed_output.read_state(draft.descriptor))
         if existing is not None:
             draft.rename()
         else:
             was_linked = draft.link()
             if not was_linked:
                 raise FileError(f"{path}: another process created it meanwhile; run again")
-        os.fsync(draft.folder)
+        os.fsync(draft.directory)
         return True
 
-    def _folder_of(self, path: str) -> int:
+    def _open_parent_directory(self, path: str) -> int:
         """Create and open the parent directory of an output, and return its descriptor, which is kept for reuse."""
         parent = os.path.dirname(path)
-        if self._folder is not None:
-            open_path, descriptor = self._folder
+        if self._directory is not None:
+            open_path, descriptor = self._directory
             if open_path == parent:
                 return descriptor
 
-        self._folder_cleanup.close()
-        self._folder = None
-        safe_files.make_private_folder(parent)
-        descriptor = self._folder_cleanup.enter_context(safe_directories.opened(parent, to_write=True))
-        safe_directories.sweep(descriptor)
-        self._folder = (parent, descriptor)
+        self._directory_cleanup.close()
+        self._directory = None
+        safe_files.create_private_directory(parent)
+        descriptor = self._directory_cleanup.enter_context(safe_directories.open_directory(parent, for_writing=True))
+        safe_directories.remove_abandoned_files(descriptor)
+        self._directory = (parent, descriptor)
         return descriptor
 
-    def _check_reach(self, file: EncryptedFile) -> None:
+    def _require_content_in_image(self, file: EncryptedFile) -> None:
         """Raise DataDamaged if a part of a file's content is outside the image, which is then truncated or crafted."""
-        self._volume.mapped(file.data)  # raises FormatError if the data runs are larger than the image
-        for volume_offset, length in self._volume.extents(file.data):
+        self._volume.count_stored_bytes(file.data)  # raises FormatError if the data runs are larger than the image
+        for volume_offset, length in self._volume.walk_extents(file.data):
             if volume_offset is not None and volume_offset + length > self._volume.available:
                 raise DataDamaged(
                     f"the image ends at byte {self._volume.available}, before the end of this file's content"
@@ -143,45 +143,47 @@ class Writer:
     def _write_content(self, data: Attribute, file_key: FileKey | None, descriptor: int) -> None:
         """Write the content of an NTFS data attribute to an open file, keeping holes. With a key, decrypt it."""
         if data.value:
-            _write(descriptor, data.value, 0)
+            _write_at(descriptor, data.value, 0)
 
         size_to_read = 0
         if data.value is None:
-            sector_count = -(-data.initialized // efs_cipher.SECTOR)  # rounded up, since the last sector is padded
-            size_to_read = sector_count * efs_cipher.SECTOR
+            sector_count = -(-data.initialized // efs_cipher.SECTOR_SIZE)  # rounded up, since the last sector is padded
+            size_to_read = sector_count * efs_cipher.SECTOR_SIZE
 
         file_offset = 0
-        for volume_offset, length in self._volume.extents(dataclasses.replace(data, size=size_to_read)):
+        for volume_offset, length in self._volume.walk_extents(dataclasses.replace(data, size=size_to_read)):
             if volume_offset is not None:
-                for start in range(0, length, _CHUNK):
-                    chunk: bytes | bytearray = self._volume.at(volume_offset + start, min(_CHUNK, length - start))
+                for start in range(0, length, _CHUNK_SIZE):
+                    chunk: bytes | bytearray = self._volume.read_at(
+                        volume_offset + start, min(_CHUNK_SIZE, length - start)
+                    )
                     if file_key is not None:
                         chunk = efs_cipher.decrypt(file_key, bytes(chunk), file_offset + start)
-                    _write(descriptor, chunk, file_offset + start)
+                    _write_at(descriptor, chunk, file_offset + start)
             file_offset += length
 
         os.ftruncate(descriptor, data.initialized)  # removes the padding
         os.ftruncate(descriptor, data.size)  # adds a hole for the uninitialized rest
 
 
-def _may_be(existing: streamed_output.FileState, file: EncryptedFile) -> bool:
+def _has_same_size_and_time(existing: streamed_output.FileState, file: EncryptedFile) -> bool:
     """Return whether an existing output has the size and the modification time of an EFS file."""
     # Only whole seconds are compared, because not every file system stores fractions.
-    return existing["size"] == file.data.size and int(existing["mtime"]) // 10**9 == file.modified // 10**9
+    return existing["size"] == file.data.size and int(existing["mtime"]) // 10**9 == file.mtime_ns // 10**9
 
 
-def _explain_other_file(path: str) -> FileError:
+def _build_conflict_error(path: str) -> FileError:
     """Return the error for an output path at which an unrelated file exists."""
     return FileError(f"{path}: a different file with this name exists; choose another directory, or move the file away")
 
 
-def _is_same(draft: Draft, path: str) -> bool:
+def _has_same_content(draft: Draft, path: str) -> bool:
     """Return whether the file at ``path`` has the same content as an unnamed temporary file of the same size."""
     # The temporary file is open only for writing and has no name, so it is reopened through its descriptor.
     new_file = os.open(f"/proc/self/fd/{draft.descriptor}", os.O_RDONLY | os.O_CLOEXEC)
     try:
-        with streamed_output.opened(path) as existing_file:
-            while chunk := os.read(new_file, _CHUNK):
+        with streamed_output.open_regular_file(path) as existing_file:
+            while chunk := os.read(new_file, _CHUNK_SIZE):
                 if os.read(existing_file, len(chunk)) != chunk:
                     return False
             return not os.read(existing_file, 1)
@@ -189,7 +191,7 @@ def _is_same(draft: Draft, path: str) -> bool:
         os.close(new_file)
 
 
-def _write(descriptor: int, content: bytes | bytearray, offset: int) -> None:
+def _write_at(descriptor: int, content: bytes | bytearray, offset: int) -> None:
     """Write all of the content at an offset of an open file."""
     remaining = memoryview(content)
     while remaining:

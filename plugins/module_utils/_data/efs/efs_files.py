@@ -19,7 +19,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_metadata
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import Holder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import KeyHolder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_record import (
     COMPRESSED,
     DATA,
@@ -37,26 +37,26 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     NotEncrypted,
 )
 
-_NAME = "$EFS"
+_EFS_ATTRIBUTE_NAME = "$EFS"
 #: The bytes to search for in the master file table. The name's last letter is left out, because it may be at the end
 #: of a 512-byte block, where NTFS stores an update sequence number instead.
-_TRACE = _NAME[:3].encode("utf-16-le")
+_SEARCH_PATTERN = _EFS_ATTRIBUTE_NAME[:3].encode("utf-16-le")
 #: The limits for a path component and for a whole path, in bytes.
-_LONGEST_PART = 255
-_LONGEST_PATH = 3072
+_MAX_COMPONENT_SIZE = 255
+_MAX_PATH_SIZE = 3072
 #: How many names a report lists, and how many characters of each.
-_MOST_NAMED = 5
-_LONGEST_NAME = 200
+_MAX_LISTED_NAMES = 5
+_MAX_LISTED_NAME_LENGTH = 200
 #: An image is considered crafted if the holes in all its files exceed this base plus this multiple of its size.
-_MOST_HOLES = 1 << 34
-_HOLES_EACH = 16
+_BASE_HOLE_BYTES = 1 << 34
+_HOLE_BYTES_FACTOR = 16
 #: All files together may claim this multiple of the image's size, so that a few damaged files that each claim the whole
 #: image do not block the others.
-_MAPPED_EACH = 4
+_STORED_BYTES_FACTOR = 4
 _DRIVE = re.compile(r"[A-Za-z]:")
 _PARTITION = re.compile(r"partition-[0-9]+")
 #: The prefix of the collection's own hidden files.
-_OURS = ".keyops-"
+_RESERVED_PREFIX = ".keyops-"
 
 
 @dataclass(frozen=True)
@@ -66,18 +66,18 @@ class EncryptedFile:
     Attributes:
         number: The number of the file's record in the master file table.
         path: The components of the file's first path in sorted order, from the root of the volume.
-        others: The file's other paths (hard links).
+        other_paths: The file's other paths (hard links).
         data: The data attribute of this stream.
-        modified: The modification time in nanoseconds since 1970.
+        mtime_ns: The modification time in nanoseconds since 1970.
         holders: The users and data recovery agents who can decrypt the file.
     """
 
     number: int
     path: tuple[str, ...]
-    others: tuple[tuple[str, ...], ...]
+    other_paths: tuple[tuple[str, ...], ...]
     data: Attribute
-    modified: int
-    holders: tuple[Holder, ...] = field(repr=False)
+    mtime_ns: int
+    holders: tuple[KeyHolder, ...] = field(repr=False)
 
     @property
     def name(self) -> str:
@@ -91,7 +91,7 @@ class EncryptedFile:
 
 
 @dataclass(frozen=True)
-class Unreadable:
+class UnreadableFile:
     """An EFS file, or one of its data streams, that cannot be read."""
 
     number: int
@@ -104,27 +104,27 @@ class Unreadable:
         return "/".join(self.path) or f"record-{self.number}"
 
 
-def find(volume: Volume) -> Iterator[list[EncryptedFile | Unreadable]]:
+def find_encrypted_files(volume: Volume) -> Iterator[list[EncryptedFile | UnreadableFile]]:
     """Yield the data streams of each EFS file of a volume, in the order of the master file table."""
-    for record_number in volume.find_encrypted(_TRACE):
-        streams = read(volume, record_number)
+    for record_number in volume.find_encrypted(_SEARCH_PATTERN):
+        streams = read_streams(volume, record_number)
         if streams:
             yield streams
 
 
-def read(volume: Volume, record_number: int) -> list[EncryptedFile | Unreadable]:
+def read_streams(volume: Volume, record_number: int) -> list[EncryptedFile | UnreadableFile]:
     """Return the data streams of the EFS file in an MFT record, the main one first; none for any other record."""
     first_path: tuple[str, ...] = ()
     try:
-        entry = volume.entry(record_number)
-        paths = sorted(volume.paths(entry))
+        entry = volume.read_entry(record_number)
+        paths = sorted(volume.list_paths(entry))
         if not paths:
             paths = [("?", f"record-{record_number}")]
         first_path = paths[0]
 
-        if entry.folder:  # a directory has EFS metadata only so that new files in it are encrypted
+        if entry.is_directory:  # a directory has EFS metadata only so that new files in it are encrypted
             return []
-        metadata = entry.find(LOGGED_STREAM, _NAME)
+        metadata = entry.find_attribute(LOGGED_STREAM, _EFS_ATTRIBUTE_NAME)
         data_attributes = [attribute for attribute in entry.attributes if attribute.kind == DATA]
         data_attributes.sort(key=lambda attribute: attribute.name)
         if metadata is None:
@@ -134,31 +134,31 @@ def read(volume: Volume, record_number: int) -> list[EncryptedFile | Unreadable]
         if not data_attributes or data_attributes[0].name:  # the main stream has no name
             raise DataDamaged("its content is missing from the master file table")
 
-        encoded_metadata = volume.read(metadata, efs_metadata.LONGEST)
-        holders = tuple(efs_metadata.read_holders(encoded_metadata))
-        return [_read_stream(volume, entry, paths, holders, data) for data in data_attributes]
+        encoded_metadata = volume.read_attribute(metadata, efs_metadata.MAX_SIZE)
+        holders = tuple(efs_metadata.read_key_holders(encoded_metadata))
+        return [_describe_stream(volume, entry, paths, holders, data) for data in data_attributes]
     except DataError as error:
-        return [Unreadable(record_number, first_path, error)]
+        return [UnreadableFile(record_number, first_path, error)]
     except FormatError as error:
-        return [Unreadable(record_number, first_path, DataDamaged(str(error)))]
+        return [UnreadableFile(record_number, first_path, DataDamaged(str(error)))]
 
 
-def _read_stream(
-    volume: Volume, entry: Entry, paths: list[tuple[str, ...]], holders: tuple[Holder, ...], data: Attribute
-) -> EncryptedFile | Unreadable:
+def _describe_stream(
+    volume: Volume, entry: Entry, paths: list[tuple[str, ...]], holders: tuple[KeyHolder, ...], data: Attribute
+) -> EncryptedFile | UnreadableFile:
     """Describe one data stream of an EFS file, or the reason why the stream cannot be recovered."""
     stream_paths = paths
     if data.name:
         stream_paths = [(*directories, f"{name}:{data.name}") for *directories, name in paths]
-    file = EncryptedFile(entry.number, stream_paths[0], tuple(stream_paths[1:]), data, entry.modified(), holders)
+    file = EncryptedFile(entry.number, stream_paths[0], tuple(stream_paths[1:]), data, entry.read_mtime_ns(), holders)
 
-    problem = _find_problem(volume, file)
+    problem = _find_stream_problem(volume, file)
     if problem is not None:
-        return Unreadable(file.number, file.path, problem)
+        return UnreadableFile(file.number, file.path, problem)
     return file
 
 
-def _find_problem(volume: Volume, file: EncryptedFile) -> DataError | None:
+def _find_stream_problem(volume: Volume, file: EncryptedFile) -> DataError | None:
     """Return the error that prevents the recovery of an EFS file's data stream, or None if there is none."""
     data = file.data
     if data.size and not file.is_encrypted and not data.name:
@@ -171,23 +171,23 @@ def _find_problem(volume: Volume, file: EncryptedFile) -> DataError | None:
         return DataUnsupported("it is compressed, not encrypted: copy it as it is")
     if data.size > max(volume.size, volume.available):
         return DataDamaged("its recorded size exceeds the size of the volume")
-    if len(file.name.encode("utf-8", "replace")) > _LONGEST_PATH:
+    if len(file.name.encode("utf-8", "replace")) > _MAX_PATH_SIZE:
         return DataUnsupported("its path is too long for this host's file systems")
     return None
 
 
-class Room:
+class OutputBudget:
     """The limits for the total stored bytes and holes of all outputs of an image, whatever its tables claim."""
 
     def __init__(self, image_size: int) -> None:
-        self._mapped = _MAPPED_EACH * image_size
-        self._holes = _MOST_HOLES + _HOLES_EACH * image_size
+        self._stored_bytes_left = _STORED_BYTES_FACTOR * image_size
+        self._hole_bytes_left = _BASE_HOLE_BYTES + _HOLE_BYTES_FACTOR * image_size
 
-    def problem(self, volume: Volume, file: EncryptedFile) -> str:
+    def try_reserve(self, volume: Volume, file: EncryptedFile) -> str:
         """Charge a file's size to the image's output limits and return "", or return why it may not be written."""
         try:
-            volume.mapped(file.data)  # raises FormatError if the data runs are larger than the image
-            extents = list(volume.extents(file.data))
+            volume.count_stored_bytes(file.data)  # raises FormatError if the data runs are larger than the image
+            extents = list(volume.walk_extents(file.data))
         except FormatError as error:
             return str(error)
 
@@ -198,17 +198,17 @@ class Room:
                 hole_bytes += length
             else:
                 stored_bytes += length
-        if stored_bytes > self._mapped:
+        if stored_bytes > self._stored_bytes_left:
             return "according to the master file table, it overlaps other files"
-        if hole_bytes > self._holes:
+        if hole_bytes > self._hole_bytes_left:
             return "it has too many sparse ranges; the volume may be crafted"
 
-        self._mapped -= stored_bytes
-        self._holes -= hole_bytes
+        self._stored_bytes_left -= stored_bytes
+        self._hole_bytes_left -= hole_bytes
         return ""
 
 
-class Wanted:
+class FileSelection:
     """The requested files and directories, compared without regard to case, as on Windows."""
 
     def __init__(self, names: Sequence[str]) -> None:
@@ -218,44 +218,44 @@ class Wanted:
             names: The paths as the user wrote them; none selects every file. On a disk, a path may start with the
                 partition, as in ``partition-2/Users``.
         """
-        self._missing = {name: _split_path(name) for name in names}
-        self._all = list(self._missing.values())
+        self._unmatched = {name: _split_path(name) for name in names}
+        self._requested = list(self._unmatched.values())
 
-    def has(self, file: EncryptedFile | Unreadable, partition: str = "") -> bool:
+    def match_file(self, file: EncryptedFile | UnreadableFile, partition: str = "") -> bool:
         """Return whether an EFS file was requested, and mark the requested paths that match it as found.
 
         A file's path also selects its alternate data streams.
         """
-        if not self._all:
+        if not self._requested:
             return True
 
         matches = set()
         for path in _list_selecting_paths(file, partition):
             folded = tuple(component.casefold() for component in path)
-            for requested in self._all:
+            for requested in self._requested:
                 if folded[: len(requested)] == requested:
                     matches.add(requested)
 
-        self._missing = {name: path for name, path in self._missing.items() if path not in matches}
+        self._unmatched = {name: path for name, path in self._unmatched.items() if path not in matches}
         return bool(matches)
 
-    def has_partition(self, partition: str) -> bool:
+    def match_partition(self, partition: str) -> bool:
         """Return whether a partition may contain requested files, and mark a request for all of it as found."""
-        self._missing = {name: path for name, path in self._missing.items() if path != (partition,)}
-        if not self._all:
+        self._unmatched = {name: path for name, path in self._unmatched.items() if path != (partition,)}
+        if not self._requested:
             return True
-        return any(path[:1] == (partition,) or not _is_partition(path) for path in self._all)
+        return any(path[:1] == (partition,) or not _starts_with_partition(path) for path in self._requested)
 
-    def missing(self) -> list[str]:
+    def list_unmatched(self) -> list[str]:
         """Return the requested paths that have matched nothing so far."""
-        return list(self._missing)
+        return list(self._unmatched)
 
 
-def _list_selecting_paths(file: EncryptedFile | Unreadable, partition: str) -> list[tuple[str, ...]]:
+def _list_selecting_paths(file: EncryptedFile | UnreadableFile, partition: str) -> list[tuple[str, ...]]:
     """Return each path of an EFS file with and without the stream name, and with and without the partition."""
     own_paths = [file.path]
     if isinstance(file, EncryptedFile):
-        own_paths.extend(file.others)
+        own_paths.extend(file.other_paths)
 
     paths = list(own_paths)
     for *directories, name in own_paths:
@@ -268,7 +268,7 @@ def _list_selecting_paths(file: EncryptedFile | Unreadable, partition: str) -> l
     return paths
 
 
-def _is_partition(path: tuple[str, ...]) -> bool:
+def _starts_with_partition(path: tuple[str, ...]) -> bool:
     """Return whether the first component of a path has the form ``partition-<number>``."""
     return bool(path) and _PARTITION.fullmatch(path[0]) is not None
 
@@ -285,23 +285,23 @@ def choose_relative_path(file: EncryptedFile) -> str:
     """Return the path of an EFS file's output below the destination, with unsafe components replaced."""
     components = []
     for component in file.path:
-        if _is_safe(component):
+        if _is_safe_component(component):
             components.append(component)
         else:
             components.append(f"record-{file.number}")
     return "/".join(components)
 
 
-def _is_safe(component: str) -> bool:
+def _is_safe_component(component: str) -> bool:
     """Return whether a file name from an untrusted volume is valid, is not reserved, and stays in its directory."""
-    if component in ("", ".", "..") or "/" in component or "\0" in component or component.startswith(_OURS):
+    if component in ("", ".", "..") or "/" in component or "\0" in component or component.startswith(_RESERVED_PREFIX):
         return False
-    return len(component.encode("utf-8", "surrogatepass")) <= _LONGEST_PART
+    return len(component.encode("utf-8", "surrogatepass")) <= _MAX_COMPONENT_SIZE
 
 
-def in_short(names: Sequence[str]) -> str:
+def summarize_names(names: Sequence[str]) -> str:
     """Join the first few names, shortened, for a report. A crafted volume may have very many long names."""
-    summary = ", ".join(name[:_LONGEST_NAME] for name in names[:_MOST_NAMED])
-    if len(names) > _MOST_NAMED:
-        summary += f" and {len(names) - _MOST_NAMED} more"
+    summary = ", ".join(name[:_MAX_LISTED_NAME_LENGTH] for name in names[:_MAX_LISTED_NAMES])
+    if len(names) > _MAX_LISTED_NAMES:
+        summary += f" and {len(names) - _MAX_LISTED_NAMES} more"
     return summary

@@ -11,29 +11,29 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_metadata
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_files import EncryptedFile, in_short
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import FileKey, Holder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_files import EncryptedFile, summarize_names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import FileKey, KeyHolder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError, DataUnsupported, NoKeyForData
 
 #: A crafted volume may list one certificate very often, and each try is slow on a token.
-_MOST_TRIED = 64
+_MAX_TRIES = 64
 
 
 @dataclass(frozen=True)
-class Opened:
+class DecryptedFileKey:
     """A decrypted file encryption key.
 
     Attributes:
-        by: The private key that decrypted it.
+        decrypted_by: The private key that decrypted it.
         holder: The user or data recovery agent to whom it was encrypted.
     """
 
-    by: Decryptor
-    holder: Holder
+    decrypted_by: Decryptor
+    holder: KeyHolder
     file_key: FileKey = field(repr=False)
 
 
-def open_key(file: EncryptedFile, keys: Sequence[Decryptor]) -> Opened:
+def decrypt_file_key(file: EncryptedFile, keys: Sequence[Decryptor]) -> DecryptedFileKey:
     """Decrypt the file encryption key of an EFS file with one of these private keys.
 
     Keys with a matching certificate are tried before keys without certificates. Within each group, the entries of users
@@ -47,7 +47,7 @@ def open_key(file: EncryptedFile, keys: Sequence[Decryptor]) -> Opened:
     without_certificates = []
     for holder in file.holders:
         for key in keys:
-            is_recipient = key.serves(holder.key)
+            is_recipient = key.matches_recipient(holder.key)
             if is_recipient is None:
                 without_certificates.append((holder, key))
             elif is_recipient:
@@ -56,14 +56,14 @@ def open_key(file: EncryptedFile, keys: Sequence[Decryptor]) -> Opened:
 
     first_failure: DataError | None = None
     host_refusal: DataUnsupported | None = None
-    for holder, key in candidates[:_MOST_TRIED]:
+    for holder, key in candidates[:_MAX_TRIES]:
         try:
-            blob = key.open(holder.key, 0)
+            blob = key.decrypt_content_key(holder.key, 0)
         except DataUnsupported as error:  # the host refuses the operation, so the key may still be the right one
             host_refusal = error
             continue
         try:
-            return Opened(key, holder, efs_metadata.open_blob(blob))
+            return DecryptedFileKey(key, holder, efs_metadata.parse_file_key(blob))
         except DataError as error:
             if first_failure is None:
                 first_failure = error
@@ -72,5 +72,5 @@ def open_key(file: EncryptedFile, keys: Sequence[Decryptor]) -> Opened:
         raise host_refusal
     if first_failure is not None and named:
         raise first_failure
-    names = in_short([str(holder) for holder in file.holders]) or "no recipient with a readable entry"
+    names = summarize_names([str(holder) for holder in file.holders]) or "no recipient with a readable entry"
     raise NoKeyForData(f"none of the keys decrypts it; it is encrypted to {names}")

@@ -28,24 +28,24 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 
 #: Windows limits the attribute to 256 KiB.
-LONGEST = 1 << 18
+MAX_SIZE = 1 << 18
 USER = "user"
 AGENT = "data recovery agent"
-_HEADER = 84
+_HEADER_SIZE = 84
 _NEWEST_VERSION = 3
-_MOST_ENTRIES = 1000
+_MAX_ENTRIES = 1000
 #: The type of the public key information that identifies a certificate by its thumbprint.
-_THUMBPRINT_KIND = 3
+_THUMBPRINT_TYPE = 3
 _THUMBPRINT_SIZE = 20
 #: By CryptoAPI algorithm ID, the cipher's name and its key size in bytes.
 _CIPHERS = {0x6603: ("3DES", 24), 0x6604: ("DESX", 16), 0x6610: ("AES-256", 32)}
 #: Windows uses none of these ciphers for EFS (MS-EFSR 2.2.2.1).
-_OTHER_CIPHERS = {0x6601: "DES", 0x660E: "AES-128", 0x660F: "AES-192"}
-_NEXT = ": import the owner's key (.pfx) into Windows, and decrypt it there with cipher /d"
+_UNSUPPORTED_CIPHERS = {0x6601: "DES", 0x660E: "AES-128", 0x660F: "AES-192"}
+_REMEDY = ": import the owner's key (.pfx) into Windows, and decrypt it there with cipher /d"
 
 
 @dataclass(frozen=True)
-class Holder:
+class KeyHolder:
     """A user or data recovery agent who can decrypt an EFS file.
 
     Attributes:
@@ -70,7 +70,7 @@ class FileKey:
     key: bytes = field(repr=False)
 
 
-def read_holders(metadata: bytes) -> list[Holder]:
+def read_key_holders(metadata: bytes) -> list[KeyHolder]:
     """Return the users, and then the data recovery agents, that the ``$EFS`` attribute of a file lists.
 
     Raises:
@@ -80,17 +80,17 @@ def read_holders(metadata: bytes) -> list[Holder]:
     (version,) = _unpack("<I", metadata, 8)
     users_offset, agents_offset = _unpack("<II", metadata, 64)
     if version > _NEWEST_VERSION:
-        raise DataUnsupported(f"its EFS metadata has the unsupported version {version}, as used with EC keys{_NEXT}")
+        raise DataUnsupported(f"its EFS metadata has the unsupported version {version}, as used with EC keys{_REMEDY}")
 
-    holders: list[Holder] = []
+    holders: list[KeyHolder] = []
     if users_offset:
-        holders += _list(metadata, users_offset, USER)
+        holders += _read_key_list(metadata, users_offset, USER)
     if agents_offset:
-        holders += _list(metadata, agents_offset, AGENT)
+        holders += _read_key_list(metadata, agents_offset, AGENT)
     return holders
 
 
-def open_blob(blob: bytes) -> FileKey:
+def parse_file_key(blob: bytes) -> FileKey:
     """Parse a decrypted FEK structure: the key's length, entropy and cipher, then the key (MS-EFSR 2.2.2.1.5).
 
     Raises:
@@ -103,15 +103,17 @@ def open_blob(blob: bytes) -> FileKey:
             cipher_name, expected_size = _CIPHERS[algorithm_id]
             if key_size == expected_size and len(blob) >= 16 + key_size:
                 return FileKey(cipher_name, blob[16 : 16 + key_size])
-        if algorithm_id in _OTHER_CIPHERS and len(blob) == 16 + key_size:
-            raise DataUnsupported(f"it is encrypted with {_OTHER_CIPHERS[algorithm_id]}, which is unsupported{_NEXT}")
+        if algorithm_id in _UNSUPPORTED_CIPHERS and len(blob) == 16 + key_size:
+            raise DataUnsupported(
+                f"it is encrypted with {_UNSUPPORTED_CIPHERS[algorithm_id]}, which is unsupported{_REMEDY}"
+            )
     raise DataNotOpened("the key does not decrypt it, or it was altered")
 
 
-def _list(metadata: bytes, offset: int, role: str) -> list[Holder]:
+def _read_key_list(metadata: bytes, offset: int, role: str) -> list[KeyHolder]:
     """Parse the list of users (DDF) or data recovery agents (DRF) at an offset of the ``$EFS`` attribute."""
     (count,) = _unpack("<I", metadata, offset)
-    if offset < _HEADER or count > _MOST_ENTRIES:
+    if offset < _HEADER_SIZE or count > _MAX_ENTRIES:
         raise DataDamaged("its EFS metadata is damaged")
     offset += 4
 
@@ -120,18 +122,18 @@ def _list(metadata: bytes, offset: int, role: str) -> list[Holder]:
         (size,) = _unpack("<I", metadata, offset)
         if not 20 <= size <= len(metadata) - offset:
             raise DataDamaged("its EFS metadata is damaged")
-        holder = _read_holder(metadata[offset : offset + size], role)
+        holder = _read_key_list_entry(metadata[offset : offset + size], role)
         if holder is not None:
             holders.append(holder)
         offset += size
     return holders
 
 
-def _read_holder(entry: bytes, role: str) -> Holder | None:
+def _read_key_list_entry(entry: bytes, role: str) -> KeyHolder | None:
     """Parse the ``$EFS`` entry of one user or data recovery agent. Return None if it is unsupported or incomplete."""
     key_info_offset, key_size, key_offset = _unpack("<III", entry, 4)
     key_info_type, _data_size, data_offset = _unpack("<III", entry, key_info_offset + 8)
-    if key_info_type != _THUMBPRINT_KIND:
+    if key_info_type != _THUMBPRINT_TYPE:
         return None
 
     # The certificate data holds the offsets of the thumbprint and the display name, relative to its own start.
@@ -148,11 +150,11 @@ def _read_holder(entry: bytes, role: str) -> Holder | None:
     encrypted_key = EncryptedKey(RecipientId(thumbprint=thumbprint), RSA_PKCS1, ciphertext[::-1])
     name = ""
     if name_offset:
-        name = _read_text(entry[data_start + name_offset :])
-    return Holder(role, name, encrypted_key)
+        name = _decode_display_name(entry[data_start + name_offset :])
+    return KeyHolder(role, name, encrypted_key)
 
 
-def _read_text(encoded: bytes) -> str:
+def _decode_display_name(encoded: bytes) -> str:
     """Decode up to 256 characters of NUL-terminated UTF-16, replacing unprintable characters by ``?``."""
     text = encoded[:512].decode("utf-16-le", "replace").partition("\0")[0]
     characters = []

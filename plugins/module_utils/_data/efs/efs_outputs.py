@@ -21,7 +21,7 @@ from collections.abc import Iterator
 from typing import Union, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.kept_plaintext import Origin
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.plaintext_guard import Origin
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing, FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -34,7 +34,7 @@ _FIELDS = {"path": str, "output": dict, "image": dict}
 _JournalEntry = tuple[FileState, Union[FileState, Origin]]
 
 
-class Made:
+class OutputJournal:
     """The journal of the outputs of earlier runs and of this one. All processes of a run append to the same file."""
 
     def __init__(self, path: str | None = None, image_state: FileState | None = None, check_mode: bool = False) -> None:
@@ -42,20 +42,20 @@ class Made:
 
         Args:
             path: The journal file. With None, no earlier output is known and nothing is recorded.
-            image_state: The current state of the image (``volume_image.state_of``).
+            image_state: The current state of the image (``volume_image.read_state``).
 
         Raises:
             FileError: The state directory cannot be used.
         """
-        self._image: FileState = image_state or {}
+        self._image_state: FileState = image_state or {}
         self._descriptor = -1
-        self._known: dict[str, _JournalEntry] = {}
+        self._entries: dict[str, _JournalEntry] = {}
         if path is None:
             return
 
-        self._known.update(_read(path))  # the last entry for an output wins
+        self._entries.update(_read_journal(path))  # the last entry for an output wins
         if not check_mode:
-            self._descriptor = _to_append(path)
+            self._descriptor = _open_for_appending(path)
 
     def close(self) -> None:
         """Close the journal file. Later outputs are not recorded."""
@@ -63,18 +63,18 @@ class Made:
             os.close(self._descriptor)
             self._descriptor = -1
 
-    def is_ours(self, path: str, state: FileState) -> bool:
+    def is_unmodified_output(self, path: str, state: FileState) -> bool:
         """Return whether an existing file is an output of an earlier run and has not been modified since."""
-        if path not in self._known:
+        if path not in self._entries:
             return False
-        recorded_state, _source = self._known[path]
+        recorded_state, _source = self._entries[path]
         return recorded_state == state
 
     def read_origin(self, path: str) -> Origin:
         """Return the recorded key IDs and source digest of an output; empty if it is unknown or has been modified."""
-        if path not in self._known:
+        if path not in self._entries:
             return {}
-        recorded_state, source = self._known[path]
+        recorded_state, source = self._entries[path]
         origin = cast(Origin, source)  # only the journal of a volume contains the state of an image instead
 
         try:
@@ -84,16 +84,16 @@ class Made:
             pass  # it is no longer a regular file, which the code that writes the output reports
         return {}
 
-    def is_right(self, path: str, state: FileState) -> bool:
+    def is_up_to_date(self, path: str, state: FileState) -> bool:
         """Return whether an existing file is an unmodified output of the disk image in the image's current state."""
-        return bool(self._image) and self._known.get(path) == (state, self._image)
+        return bool(self._image_state) and self._entries.get(path) == (state, self._image_state)
 
-    def is_of_another(self, path: str) -> bool:
+    def is_outdated(self, path: str) -> bool:
         """Return whether an output exists unmodified, but was decrypted from another state of the disk image."""
-        if path not in self._known:
+        if path not in self._entries:
             return False
-        recorded_state, image_state = self._known[path]
-        if image_state == self._image:
+        recorded_state, image_state = self._entries[path]
+        if image_state == self._image_state:
             return False
 
         try:
@@ -101,11 +101,11 @@ class Made:
         except FileError:
             return False
 
-    def of_another(self) -> Iterator[str]:
+    def find_outdated(self) -> Iterator[str]:
         """Iterate over the paths of the existing outputs that were decrypted from another state of the disk image."""
-        return filter(self.is_of_another, sorted(self._known))
+        return filter(self.is_outdated, sorted(self._entries))
 
-    def note(self, path: str, state: FileState, origin: Origin | None = None) -> None:
+    def record_output(self, path: str, state: FileState, origin: Origin | None = None) -> None:
         """Add a decrypted file to the journal, just before it gets its name or after its content was verified.
 
         Args:
@@ -114,8 +114,8 @@ class Made:
         Raises:
             FileError: The disk is full or has failed.
         """
-        source = origin or self._image
-        if self._descriptor < 0 or self._known.get(path) == (state, source):
+        source = origin or self._image_state
+        if self._descriptor < 0 or self._entries.get(path) == (state, source):
             return
 
         # The newline comes first, so that a truncated earlier entry cannot corrupt this one.
@@ -128,11 +128,11 @@ class Made:
             raise safe_directories.explain_error(error, "the state of the outputs") from error
 
 
-def _to_append(path: str) -> int:
+def _open_for_appending(path: str) -> int:
     """Open the journal file for appending, creating it and its directory with private permissions if necessary."""
     parent, name = os.path.split(path)
-    safe_files.make_private_folder(parent)
-    with safe_directories.opened(parent, to_write=True) as directory:
+    safe_files.create_private_directory(parent)
+    with safe_directories.open_directory(parent, for_writing=True) as directory:
         flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
         try:
             return os.open(name, flags, 0o600, dir_fd=directory)
@@ -140,10 +140,10 @@ def _to_append(path: str) -> int:
             raise safe_directories.explain_error(error, path) from error
 
 
-def _read(path: str) -> Iterator[tuple[str, _JournalEntry]]:
+def _read_journal(path: str) -> Iterator[tuple[str, _JournalEntry]]:
     """Yield the output path and the recorded states of each valid line of the journal file, if the file exists."""
     try:
-        with streamed_output.opened(path) as descriptor, os.fdopen(os.dup(descriptor), "rb") as file:
+        with streamed_output.open_regular_file(path) as descriptor, os.fdopen(os.dup(descriptor), "rb") as file:
             for line in file:
                 try:
                     entry = canonical.load_object(line.rstrip(b"\n"), _FORMAT, _FIELDS)

@@ -30,13 +30,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import 
     ntfs_volume,
     volume_image,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.disk_image import Found
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_files import EncryptedFile, Unreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.disk_image import FoundVolume
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_files import EncryptedFile, UnreadableFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
     DECRYPTED,
     FAILED,
     KEPT,
-    Item,
+    ItemOutcome,
     Source,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
@@ -50,8 +50,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 
 #: How many data streams are collected before they are sent to a worker process.
-_BATCH = 4
-_OF_ANOTHER = "the existing file was decrypted from a different state of the image"
+_BATCH_SIZE = 4
+_OUTDATED_OUTPUT = "the existing file was decrypted from a different state of the image"
 
 
 @dataclass(frozen=True)
@@ -62,50 +62,50 @@ class Outcome:
         item: The entry for the report.
         changed: Whether the output was written, or would be in check mode.
         path: The path of the output; empty after a failure.
-        place: The path that was chosen for the output, even after a failure.
+        intended_path: The path that was chosen for the output, even after a failure.
     """
 
-    item: Item
+    item: ItemOutcome
     changed: bool = False
     path: str = ""
-    place: str = ""
+    intended_path: str = ""
 
 
 @dataclass(frozen=True)
-class _Task:
+class _StreamTask:
     """A data stream that a worker process is to decrypt.
 
     Attributes:
         number: The number of the file's record in the master file table.
         index: The index of the stream among the file's data streams.
-        place: The path of the output, relative to the volume's destination.
+        relative_path: The path of the output, relative to the volume's destination.
         problem: The reason why the output may not be written; empty if it may.
     """
 
     number: int
     index: int
-    place: str
+    relative_path: str
     problem: str
 
 
 @dataclass(frozen=True)
-class _Image:
+class _ImageContext:
     """The settings and the state that all volumes of an image share.
 
     Attributes:
         descriptor: The open image.
         dest: The destination directory.
-        made: The journal of outputs.
-        wanted: The requested files.
-        room: The limits for the total size of the outputs.
+        journal: The journal of outputs.
+        selection: The requested files.
+        budget: The limits for the total size of the outputs.
     """
 
     descriptor: int
     dest: str
     keys: Sequence[Decryptor]
-    made: efs_outputs.Made
-    wanted: efs_files.Wanted
-    room: efs_files.Room
+    journal: efs_outputs.OutputJournal
+    selection: efs_files.FileSelection
+    budget: efs_files.OutputBudget
     check_mode: bool
 
 
@@ -123,47 +123,49 @@ def recover(
             (``files``; all files if it is empty).
         check_mode: Whether to only predict changes. File encryption keys are still decrypted.
         notes: The path of the journal of earlier outputs (``efs_outputs``), if there is one.
-        state: The current state of the image (``volume_image.state_of``).
+        state: The current state of the image (``volume_image.read_state``).
 
     Raises:
         DataUnsupported: The source is not a raw image.
         FormatError: The source is neither an NTFS volume nor a disk with one.
         FileError: The source cannot be read.
     """
-    selection = efs_files.Wanted(source.files)
+    selection = efs_files.FileSelection(source.files)
     handled_paths: set[str] = set()
     with contextlib.ExitStack() as cleanup:
-        journal = efs_outputs.Made(notes, state, check_mode)
+        journal = efs_outputs.OutputJournal(notes, state, check_mode)
         cleanup.callback(journal.close)
         descriptor = volume_image.open_image(source.src)
         cleanup.callback(os.close, descriptor)
 
         volumes = disk_image.find_volumes(descriptor, source.src)
-        budget = efs_files.Room(sum(volume.size for volume in volumes))
-        image = _Image(descriptor, source.dest, keys, journal, selection, budget, check_mode)
+        budget = efs_files.OutputBudget(sum(volume.size for volume in volumes))
+        image = _ImageContext(descriptor, source.dest, keys, journal, selection, budget, check_mode)
         for volume in volumes:
             for outcome in _recover_volume(image, volume):
-                handled_paths.add(outcome.place)
+                handled_paths.add(outcome.intended_path)
                 yield outcome
 
-    yield from _list_earlier_outputs(journal, handled_paths, source.dest)
-    for name in selection.missing():
+    yield from _report_outdated_outputs(journal, handled_paths, source.dest)
+    for name in selection.list_unmatched():
         detail = "there is no EFS file with this name, and no directory with this name that contains one"
-        yield Outcome(Item(name, FAILED, NotEncrypted.__name__, detail))
+        yield Outcome(ItemOutcome(name, FAILED, NotEncrypted.__name__, detail))
 
 
-def _list_earlier_outputs(journal: efs_outputs.Made, handled_paths: set[str], dest: str) -> Iterator[Outcome]:
+def _report_outdated_outputs(
+    journal: efs_outputs.OutputJournal, handled_paths: set[str], dest: str
+) -> Iterator[Outcome]:
     """Yield a failure for each file that was decrypted from another state of the image, and not handled in this run."""
-    for path in journal.of_another():
+    for path in journal.find_outdated():
         if path not in handled_paths:
-            detail = f"{_OF_ANOTHER} and was not decrypted in this run; move it away, or choose another directory"
-            yield Outcome(Item(os.path.relpath(path, dest), FAILED, FileError.__name__, detail))
+            detail = f"{_OUTDATED_OUTPUT} and was not decrypted in this run; move it away, or choose another directory"
+            yield Outcome(ItemOutcome(os.path.relpath(path, dest), FAILED, FileError.__name__, detail))
 
 
-def _recover_volume(image: _Image, found: Found) -> Iterator[Outcome]:
+def _recover_volume(image: _ImageContext, found: FoundVolume) -> Iterator[Outcome]:
     """Decrypt the requested EFS files of one volume. An unreadable partition yields a failure instead of raising."""
     is_partition = bool(found.name)
-    if is_partition and not image.wanted.has_partition(found.name):
+    if is_partition and not image.selection.match_partition(found.name):
         return
 
     try:
@@ -177,56 +179,56 @@ def _recover_volume(image: _Image, found: Found) -> Iterator[Outcome]:
         return
 
     process_count = process_pool.count_processes_for(image.keys)
-    with contextlib.closing(efs_decryption.Writer(volume, image.made, image.check_mode)) as writer:
-        recovery = _Recovery(image, volume, found.name, writer)
-        for outcomes in process_pool.work_in_order(recovery.files, recovery.batches(), process_count):
+    with contextlib.closing(efs_decryption.Writer(volume, image.journal, image.check_mode)) as writer:
+        recovery = _VolumeDecryption(image, volume, found.name, writer)
+        for outcomes in process_pool.map_in_order(recovery.decrypt_batch, recovery.plan_batches(), process_count):
             yield from outcomes
 
 
-class _Recovery:
+class _VolumeDecryption:
     """The decryption of one volume's files. The parent plans it, and workers forked after the setup carry it out."""
 
     def __init__(
-        self, image: _Image, volume: ntfs_volume.Volume, partition: str, writer: efs_decryption.Writer
+        self, image: _ImageContext, volume: ntfs_volume.Volume, partition: str, writer: efs_decryption.Writer
     ) -> None:
         self._image = image
         self._volume = volume
-        self._name = partition
+        self._partition = partition
         self._writer = writer
         self._dest = image.dest
         if partition:
             self._dest = os.path.join(image.dest, partition)
 
-    def batches(self) -> Iterator[list[_Task]]:
+    def plan_batches(self) -> Iterator[list[_StreamTask]]:
         """Yield the tasks for the volume's requested EFS files, in small batches for the worker processes."""
-        batch: list[_Task] = []
+        batch: list[_StreamTask] = []
         used_paths: set[str] = set()
-        for streams in efs_files.find(self._volume):
+        for streams in efs_files.find_encrypted_files(self._volume):
             for index, file in enumerate(streams):
-                if self._image.wanted.has(file, self._name):
+                if self._image.selection.match_file(file, self._partition):
                     batch.append(self._plan_stream(file, index, used_paths))
-            if len(batch) >= _BATCH:
+            if len(batch) >= _BATCH_SIZE:
                 yield batch
                 batch = []
         if batch:
             yield batch
 
-    def _plan_stream(self, file: EncryptedFile | Unreadable, index: int, used_paths: set[str]) -> _Task:
+    def _plan_stream(self, file: EncryptedFile | UnreadableFile, index: int, used_paths: set[str]) -> _StreamTask:
         """Return the task for one data stream, add its output path to ``used_paths``, and charge its size."""
         if not isinstance(file, EncryptedFile):
-            return _Task(file.number, index, "", "")
+            return _StreamTask(file.number, index, "", "")
 
         relative_path = efs_files.choose_relative_path(file)
-        problem = self._image.room.problem(self._volume, file)
+        problem = self._image.budget.try_reserve(self._volume, file)
         # Paths can collide if the volume is crafted, or if they differ only in components that were replaced.
         if relative_path in used_paths:
             relative_path += f".record-{file.number}"
             if index:
                 relative_path += f"-{index}"
         used_paths.add(relative_path)
-        return _Task(file.number, index, relative_path, problem)
+        return _StreamTask(file.number, index, relative_path, problem)
 
-    def files(self, batch: list[_Task]) -> list[Outcome]:
+    def decrypt_batch(self, batch: list[_StreamTask]) -> list[Outcome]:
         """Decrypt a batch of data streams, and return the result for each."""
         record_number = -1
         streams = []
@@ -234,54 +236,54 @@ class _Recovery:
         for task in batch:
             if task.number != record_number:
                 record_number = task.number
-                streams = efs_files.read(self._volume, task.number)
+                streams = efs_files.read_streams(self._volume, task.number)
             if task.index >= len(streams):
                 raise FileError("the volume changed while it was read; stop what writes to it and run again")
             outcomes.append(self._decrypt_file(streams[task.index], task))
         return outcomes
 
-    def _decrypt_file(self, file: EncryptedFile | Unreadable, task: _Task) -> Outcome:
+    def _decrypt_file(self, file: EncryptedFile | UnreadableFile, task: _StreamTask) -> Outcome:
         """Decrypt one data stream of an EFS file to its output. An error is returned as a failed result."""
-        path = os.path.join(self._dest, task.place)
+        path = os.path.join(self._dest, task.relative_path)
         name = file.name
-        if self._name:
-            name = f"{self._name}/{name}"
+        if self._partition:
+            name = f"{self._partition}/{name}"
 
         file_key = None
         key_ids: tuple[str, ...] = ()
         try:
-            if isinstance(file, Unreadable):
+            if isinstance(file, UnreadableFile):
                 raise file.error
             if task.problem:
                 raise DataDamaged(task.problem)
             if file.data.size and file.is_encrypted:
-                decrypted = efs_keys.open_key(file, self._image.keys)
+                decrypted = efs_keys.decrypt_file_key(file, self._image.keys)
                 file_key = decrypted.file_key
-                key_ids = (decrypted.by.key_id,)
+                key_ids = (decrypted.decrypted_by.key_id,)
             changed = self._writer.write(file, path, file_key)
         except KeyopsError as error:
-            warning = _OF_ANOTHER if self._image.made.is_of_another(path) else ""
-            return Outcome(_describe_failure(name, error, warning), place=path)
+            warning = _OUTDATED_OUTPUT if self._image.journal.is_outdated(path) else ""
+            return Outcome(_describe_failure(name, error, warning), intended_path=path)
 
         status = KEPT
         if file.is_encrypted or not file.data.size:
             status = DECRYPTED
-        item = Item(name, status, detail=_list_names(file), key_ids=key_ids)
+        item = ItemOutcome(name, status, detail=_describe_hard_links(file), key_ids=key_ids)
         return Outcome(item, changed, path, path)
 
 
-def _describe_failure(name: str, error: KeyopsError, warning: str = "") -> Item:
+def _describe_failure(name: str, error: KeyopsError, warning: str = "") -> ItemOutcome:
     """Return the report entry for a file or partition that failed. A FormatError is reported as DataDamaged."""
     error_class = DataDamaged if isinstance(error, FormatError) else type(error)
     detail = str(error)
     if warning:
         detail += f"; {warning}"
-    return Item(name, FAILED, error_class.__name__, detail)
+    return ItemOutcome(name, FAILED, error_class.__name__, detail)
 
 
-def _list_names(file: EncryptedFile) -> str:
+def _describe_hard_links(file: EncryptedFile) -> str:
     """Return a sentence for the report that lists a file's other paths (hard links), or "" if it has none."""
-    names = ["/".join(path) for path in file.others]
+    names = ["/".join(path) for path in file.other_paths]
     if not names:
         return ""
-    return f"it is also called {efs_files.in_short(names)}"
+    return f"it is also called {efs_files.summarize_names(names)}"

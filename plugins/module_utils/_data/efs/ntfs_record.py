@@ -23,7 +23,7 @@ FILE_NAME = 0x30
 DATA = 0x80
 LOGGED_STREAM = 0x100
 #: The attribute type that terminates a record's attributes.
-_END = 0xFFFFFFFF
+_END_OF_ATTRIBUTES = 0xFFFFFFFF
 
 #: Attribute flags.
 COMPRESSED = 0x00FF
@@ -31,36 +31,36 @@ ENCRYPTED = 0x4000
 
 #: Record flags.
 _IN_USE = 1
-_FOLDER = 2
+_DIRECTORY = 2
 
 #: The bits of a file reference that hold the record number. The others count how often the record has been reused.
-NUMBER = (1 << 48) - 1
+RECORD_NUMBER_MASK = (1 << 48) - 1
 #: On disk, the last two bytes of each block of this size in a record are replaced by an update sequence number.
-_BLOCK = 512
-_HEADER = 0x30
-_MOST_EXTENSIONS = 4096
+_BLOCK_SIZE = 512
+_HEADER_SIZE = 0x30
+_MAX_EXTENSION_RECORDS = 4096
 #: The namespace of 8.3 file names.
-_DOS_NAME = 2
+_DOS_NAMESPACE = 2
 
 #: The offset of the first attribute in an NTFS 3.1 record, which is STANDARD_INFORMATION.
-_FIRST = 0x38
+_FIRST_ATTRIBUTE_OFFSET = 0x38
 #: That attribute has a header of 0x18 bytes, and the file's flags at offset 0x20 of its value. The flag "encrypted" is
 #: 0x4000, which is bit 0x40 of their second byte.
-_MARKED_AT = _FIRST + 0x18 + 0x21
+_ENCRYPTED_FLAG_OFFSET = _FIRST_ATTRIBUTE_OFFSET + 0x18 + 0x21
 #: A table for ``bytes.translate`` that maps a byte to 1 if that bit is set, and otherwise to 0.
-_MARKED = bytes(bool(value & 0x40) for value in range(256))
+_ENCRYPTED_FLAG_TABLE = bytes(bool(value & 0x40) for value in range(256))
 
 #: The limit for sizes and cluster numbers.
-_LARGEST = 1 << 62
+_VALUE_LIMIT = 1 << 62
 #: NTFS counts time in ticks of 100 nanoseconds since 1601. This is the start of 1970.
 _UNIX_EPOCH_TICKS = 116_444_736_000_000_000
 #: 2^32 seconds, in ticks since 1970. A later time indicates damage, and not every file system can store it.
-_LATEST = 2**32 * 10**7
+_MAX_TICKS = 2**32 * 10**7
 _DAMAGED = "a record of the volume is damaged"
 
 
 @dataclass(frozen=True)
-class Run:
+class DataRun:
     """A data run: ``count`` consecutive clusters from the cluster ``start``, or a hole if ``start`` is None."""
 
     start: int | None
@@ -87,7 +87,7 @@ class Attribute:
     size: int
     initialized: int
     value: bytes | None = field(default=None, repr=False)
-    runs: tuple[Run, ...] = field(default=(), repr=False)
+    runs: tuple[DataRun, ...] = field(default=(), repr=False)
 
 
 @dataclass(frozen=True)
@@ -96,36 +96,36 @@ class Entry:
 
     Attributes:
         number: The number of its base record.
-        folder: Whether it is a directory.
+        is_directory: Whether it is a directory.
         names: For each hard link, the record number of the parent directory and the file name.
     """
 
     number: int
-    folder: bool
+    is_directory: bool
     attributes: tuple[Attribute, ...]
     names: tuple[tuple[int, str], ...]
 
-    def find(self, attribute_type: int, name: str = "") -> Attribute | None:
+    def find_attribute(self, attribute_type: int, name: str = "") -> Attribute | None:
         """Return the file's first NTFS attribute with this type and name, or None."""
         for attribute in self.attributes:
             if attribute.kind == attribute_type and attribute.name == name:
                 return attribute
         return None
 
-    def modified(self) -> int:
+    def read_mtime_ns(self) -> int:
         """Return the file's modification time in nanoseconds since 1970, or 0 if it is missing or implausible."""
-        information = self.find(STANDARD_INFORMATION)
+        information = self.find_attribute(STANDARD_INFORMATION)
         if information is None or information.value is None or len(information.value) < 16:
             return 0
 
         (ticks,) = struct.unpack_from("<Q", information.value, 8)
         ticks_since_1970 = ticks - _UNIX_EPOCH_TICKS
-        if not 0 < ticks_since_1970 < _LATEST:
+        if not 0 < ticks_since_1970 < _MAX_TICKS:
             return 0
         return ticks_since_1970 * 100
 
 
-def restore_blocks(record: bytes) -> bytes:
+def apply_fixups(record: bytes) -> bytes:
     """Return an MFT record with the last two bytes of each 512-byte block restored from its update sequence array.
 
     Raises:
@@ -135,13 +135,17 @@ def restore_blocks(record: bytes) -> bytes:
         raise FormatError(_DAMAGED)
     # The array has two bytes per entry: the update sequence number, and then the original bytes of each block.
     array_offset, entry_count = struct.unpack_from("<HH", record, 4)
-    if entry_count != len(record) // _BLOCK + 1 or array_offset < 0x28 or array_offset + 2 * entry_count > _BLOCK - 2:
+    if (
+        entry_count != len(record) // _BLOCK_SIZE + 1
+        or array_offset < 0x28
+        or array_offset + 2 * entry_count > _BLOCK_SIZE - 2
+    ):
         raise FormatError(_DAMAGED)
 
     sequence_number = record[array_offset : array_offset + 2]
     restored = bytearray(record)
     for index in range(1, entry_count):
-        block_end = index * _BLOCK
+        block_end = index * _BLOCK_SIZE
         if record[block_end - 2 : block_end] != sequence_number:
             raise FormatError("a record of the volume was only partly written")
         entry_offset = array_offset + 2 * index
@@ -151,46 +155,46 @@ def restore_blocks(record: bytes) -> bytes:
 
 def read_header(record: bytes) -> tuple[bool, bool, int]:
     """Return whether an MFT record is in use, whether it is a directory, and which base record it extends (or 0)."""
-    if len(record) < _HEADER or record[:4] != b"FILE":
+    if len(record) < _HEADER_SIZE or record[:4] != b"FILE":
         return False, False, 0
     (flags,) = struct.unpack_from("<H", record, 0x16)
     (base_reference,) = struct.unpack_from("<Q", record, 0x20)
-    return bool(flags & _IN_USE), bool(flags & _FOLDER), base_reference & NUMBER
+    return bool(flags & _IN_USE), bool(flags & _DIRECTORY), base_reference & RECORD_NUMBER_MASK
 
 
-def find_marked(records: bytes, record_size: int) -> Iterator[int]:
+def find_flagged_as_encrypted(records: bytes, record_size: int) -> Iterator[int]:
     """Yield the index of each of these consecutive MFT records whose file has the flag "encrypted".
 
     Only complete records of NTFS 3.1 are considered. This is a fast scan for tables with millions of records; it does
     not validate them, so the caller must examine each result.
     """
-    flags = records[_MARKED_AT::record_size].translate(_MARKED)  # one byte per record
+    flags = records[_ENCRYPTED_FLAG_OFFSET::record_size].translate(_ENCRYPTED_FLAG_TABLE)  # one byte per record
     index = flags.find(1)
     while 0 <= index < len(records) // record_size:
-        if records[index * record_size + 0x14] == _FIRST:  # the offset of the first attribute
+        if records[index * record_size + 0x14] == _FIRST_ATTRIBUTE_OFFSET:  # the offset of the first attribute
             yield index
         index = flags.find(1, index + 1)
 
 
 @dataclass(frozen=True)
-class Piece:
+class AttributeFragment:
     """The fragment of an attribute that one record holds. The other fields are those of ``Attribute``.
 
     Attributes:
-        first: The virtual cluster number (VCN) at which this fragment starts within the attribute.
+        first_vcn: The virtual cluster number (VCN) at which this fragment starts within the attribute.
     """
 
     kind: int
     name: str
     flags: int
-    first: int
+    first_vcn: int
     size: int = 0
     initialized: int = 0
     value: bytes | None = field(default=None, repr=False)
-    runs: tuple[Run, ...] = field(default=(), repr=False)
+    runs: tuple[DataRun, ...] = field(default=(), repr=False)
 
 
-def read_pieces(record: bytes) -> list[Piece]:
+def read_fragments(record: bytes) -> list[AttributeFragment]:
     """Return the attribute fragments in one MFT record. An attribute may have further fragments in other records.
 
     Raises:
@@ -201,16 +205,16 @@ def read_pieces(record: bytes) -> list[Piece]:
     end = len(record)
     while offset + 16 <= end:
         attribute_type, length = struct.unpack_from("<II", record, offset)
-        if attribute_type == _END:
+        if attribute_type == _END_OF_ATTRIBUTES:
             break
         if length < 24 or length % 8 or offset + length > end:
             raise FormatError(_DAMAGED)
-        fragments.append(_read_piece(attribute_type, record[offset : offset + length]))
+        fragments.append(_read_fragment(attribute_type, record[offset : offset + length]))
         offset += length
     return fragments
 
 
-def _read_piece(attribute_type: int, encoded: bytes) -> Piece:
+def _read_fragment(attribute_type: int, encoded: bytes) -> AttributeFragment:
     """Parse one resident or non-resident attribute of an MFT record, including its header."""
     is_non_resident, name_length, name_offset, flags = struct.unpack_from("<BBHH", encoded, 8)
     name = encoded[name_offset : name_offset + 2 * name_length].decode("utf-16-le", "replace")
@@ -218,7 +222,9 @@ def _read_piece(attribute_type: int, encoded: bytes) -> Piece:
         size, value_offset = struct.unpack_from("<IH", encoded, 0x10)
         if value_offset + size > len(encoded):
             raise FormatError(_DAMAGED)
-        return Piece(attribute_type, name, flags, 0, size, size, encoded[value_offset : value_offset + size])
+        return AttributeFragment(
+            attribute_type, name, flags, 0, size, size, encoded[value_offset : value_offset + size]
+        )
 
     if len(encoded) < 0x40:
         raise FormatError(_DAMAGED)
@@ -229,14 +235,14 @@ def _read_piece(attribute_type: int, encoded: bytes) -> Piece:
     if first_vcn == 0:  # only the first fragment has valid sizes
         size, initialized = struct.unpack_from("<QQ", encoded, 0x30)
 
-    runs = tuple(_read_runs(encoded[runs_offset:]))
+    runs = tuple(_read_data_runs(encoded[runs_offset:]))
     cluster_count = sum(run.count for run in runs)
-    if max(size, initialized, first_vcn, cluster_count) >= _LARGEST:
+    if max(size, initialized, first_vcn, cluster_count) >= _VALUE_LIMIT:
         raise FormatError(_DAMAGED)
-    return Piece(attribute_type, name, flags, first_vcn, size, min(size, initialized), None, runs)
+    return AttributeFragment(attribute_type, name, flags, first_vcn, size, min(size, initialized), None, runs)
 
 
-def _read_runs(encoded: bytes) -> Iterator[Run]:
+def _read_data_runs(encoded: bytes) -> Iterator[DataRun]:
     """Decode the data runs (ranges of clusters) of a non-resident NTFS attribute.
 
     Each run has one byte with the sizes of its two fields: the number of clusters, and the distance of its first
@@ -251,23 +257,28 @@ def _read_runs(encoded: bytes) -> Iterator[Run]:
         end = distance_offset + distance_size
         count = int.from_bytes(encoded[offset + 1 : distance_offset], "little")
         first_cluster += int.from_bytes(encoded[distance_offset:end], "little", signed=True)
-        if max(count_size, distance_size) > 8 or end > len(encoded) or not count or not 0 <= first_cluster < _LARGEST:
+        if (
+            max(count_size, distance_size) > 8
+            or end > len(encoded)
+            or not count
+            or not 0 <= first_cluster < _VALUE_LIMIT
+        ):
             raise FormatError(_DAMAGED)
 
         if distance_size:
-            yield Run(first_cluster, count)
+            yield DataRun(first_cluster, count)
         else:
-            yield Run(None, count)
+            yield DataRun(None, count)
         offset = end
 
 
-def join(fragments: Iterable[Piece]) -> tuple[Attribute, ...]:
+def assemble_attributes(fragments: Iterable[AttributeFragment]) -> tuple[Attribute, ...]:
     """Assemble the attribute fragments from a file's MFT records into complete attributes, in no particular order.
 
     Raises:
         FormatError: The first fragment of an attribute is missing.
     """
-    groups: dict[tuple[int, str, int], list[Piece]] = {}
+    groups: dict[tuple[int, str, int], list[AttributeFragment]] = {}
     for index, fragment in enumerate(fragments):
         # Only a non-resident attribute has several fragments. Each resident one forms its own group, because a file may
         # have several with the same type and name, such as one FILE_NAME for each hard link.
@@ -276,28 +287,28 @@ def join(fragments: Iterable[Piece]) -> tuple[Attribute, ...]:
 
     attributes = []
     for group in groups.values():
-        group.sort(key=lambda fragment: fragment.first)
-        attributes.append(_join_attribute(group))
+        group.sort(key=lambda fragment: fragment.first_vcn)
+        attributes.append(_assemble_attribute(group))
     return tuple(attributes)
 
 
-def _join_attribute(fragments: list[Piece]) -> Attribute:
+def _assemble_attribute(fragments: list[AttributeFragment]) -> Attribute:
     """Concatenate the data runs of one NTFS attribute's sorted fragments, up to the first gap or overlap."""
     first = fragments[0]
-    if first.first:
+    if first.first_vcn:
         raise FormatError(_DAMAGED)
 
     next_vcn = 0
-    runs: list[Run] = []
+    runs: list[DataRun] = []
     for fragment in fragments:
-        if fragment.first != next_vcn:
+        if fragment.first_vcn != next_vcn:
             break  # a fragment is missing or repeated; a reader notices if the runs do not cover the attribute's size
         runs += fragment.runs
         next_vcn += sum(run.count for run in fragment.runs)
     return Attribute(first.kind, first.name, first.flags, first.size, first.initialized, first.value, tuple(runs))
 
 
-def list_further_records(attribute_list: bytes, base_number: int) -> list[int]:
+def list_extension_records(attribute_list: bytes, base_number: int) -> list[int]:
     """Return the numbers of the extension records that a file's attribute list refers to, each once.
 
     Raises:
@@ -310,20 +321,20 @@ def list_further_records(attribute_list: bytes, base_number: int) -> list[int]:
         (reference,) = struct.unpack_from("<Q", attribute_list, offset + 16)
         if length < 0x1A:
             break
-        numbers[reference & NUMBER] = None
+        numbers[reference & RECORD_NUMBER_MASK] = None
         offset += length
 
     numbers.pop(base_number, None)
-    if len(numbers) > _MOST_EXTENSIONS:
+    if len(numbers) > _MAX_EXTENSION_RECORDS:
         raise FormatError(_DAMAGED)
     return list(numbers)
 
 
-def name_of(value: bytes) -> tuple[int, str] | None:
+def parse_file_name(value: bytes) -> tuple[int, str] | None:
     """Return the parent directory's record number and the name in a FILE_NAME attribute; None for a DOS short name."""
-    if len(value) < 0x44 or value[0x41] == _DOS_NAME:
+    if len(value) < 0x44 or value[0x41] == _DOS_NAMESPACE:
         return None
     (parent_reference,) = struct.unpack_from("<Q", value)
     name_length = value[0x40]
     name = value[0x42 : 0x42 + 2 * name_length].decode("utf-16-le", "replace")
-    return parent_reference & NUMBER, name
+    return parent_reference & RECORD_NUMBER_MASK, name

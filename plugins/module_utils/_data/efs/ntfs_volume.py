@@ -25,23 +25,23 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_re
     DATA,
     FILE_NAME,
     Attribute,
+    DataRun,
     Entry,
-    Run,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
 #: The record number of the root directory.
-_ROOT = 5
-_BOOT = 512
+_ROOT_RECORD = 5
+_BOOT_SECTOR_SIZE = 512
 #: How many bytes are read or searched at once; a multiple of every record size.
-_CHUNK = 1 << 20
-_LONGEST_LIST = 1 << 20
-_DEEPEST = 256
+_CHUNK_SIZE = 1 << 20
+_MAX_ATTRIBUTE_LIST_SIZE = 1 << 20
+_MAX_DIRECTORY_DEPTH = 256
 #: Limits for crafted volumes: how many extension records may be read to locate the MFT, and then per record of the MFT.
-_MOST_FURTHER = 4096
-_FURTHER_EACH = 32
+_BASE_EXTENSION_READS = 4096
+_EXTENSION_READS_PER_RECORD = 32
 #: All attribute lists that are read may total this multiple of the image's size. A file is read more than once.
-_LISTS = 8
+_ATTRIBUTE_LIST_FACTOR = 8
 
 
 class Volume:
@@ -50,7 +50,7 @@ class Volume:
     Attributes:
         available: How many bytes of the volume the image contains.
         size: The size in bytes according to the boot sector. A truncated image contains less.
-        cluster: The cluster size in bytes.
+        cluster_size: The cluster size in bytes.
     """
 
     def __init__(self, descriptor: int, start: int, size: int) -> None:
@@ -64,33 +64,33 @@ class Volume:
         Raises:
             FormatError: The volume is not a valid NTFS volume.
         """
-        self._file = descriptor
+        self._descriptor = descriptor
         self._start = start
         self.available = size
 
-        boot_sector = self._read_boot()
+        boot_sector = self._read_boot_sector()
         sector_size, encoded_cluster_size = struct.unpack_from("<HB", boot_sector, 0x0B)
         sector_count, mft_cluster = struct.unpack_from("<QQ", boot_sector, 0x28)
         (encoded_record_size,) = struct.unpack_from("<b", boot_sector, 0x40)
-        self.cluster = _decode_cluster_size(encoded_cluster_size, sector_size)
-        self._record_size = _decode_record_size(encoded_record_size, self.cluster)
-        if sector_size not in (512, 1024, 2048, 4096) or not 512 <= self.cluster <= 1 << 21:
+        self.cluster_size = _decode_cluster_size(encoded_cluster_size, sector_size)
+        self._record_size = _decode_record_size(encoded_record_size, self.cluster_size)
+        if sector_size not in (512, 1024, 2048, 4096) or not 512 <= self.cluster_size <= 1 << 21:
             raise FormatError("the boot sector of the volume is damaged: invalid cluster size")
         if self._record_size not in (1024, 2048, 4096):
             raise FormatError("the boot sector of the volume is damaged: invalid record size")
         self.size = sector_count * sector_size
 
         #: By record number, a directory's parent and name; None if they cannot be read.
-        self._folders: dict[int, tuple[int, str] | None] = {}
-        self._left = _MOST_FURTHER
-        self._lists_left = _LISTS * self.available
+        self._directories: dict[int, tuple[int, str] | None] = {}
+        self._extension_reads_left = _BASE_EXTENSION_READS
+        self._attribute_list_bytes_left = _ATTRIBUTE_LIST_FACTOR * self.available
         self._locate_mft(mft_cluster)
 
-    def _read_boot(self) -> bytes:
+    def _read_boot_sector(self) -> bytes:
         """Return the NTFS boot sector, or else its backup in the last sector of the partition."""
         for offset in (0, self.available - 512, self.available - 4096):
-            if 0 <= offset <= self.available - _BOOT:
-                boot_sector = self.at(offset, _BOOT)
+            if 0 <= offset <= self.available - _BOOT_SECTOR_SIZE:
+                boot_sector = self.read_at(offset, _BOOT_SECTOR_SIZE)
                 if disk_image.is_ntfs(boot_sector):
                     return boot_sector
         raise FormatError("it is not an NTFS volume")
@@ -99,33 +99,33 @@ class Volume:
         """Find all extents of the master file table, which the table's own first record describes."""
         # At first, only the position of record 0 is known.
         record_size = self._record_size
-        first_run = Run(first_cluster, record_size // self.cluster + 1)
-        self._use_table(Attribute(DATA, "", 0, record_size, record_size, runs=(first_run,)))
+        first_run = DataRun(first_cluster, record_size // self.cluster_size + 1)
+        self._set_mft(Attribute(DATA, "", 0, record_size, record_size, runs=(first_run,)))
 
         # Record 0 describes the first part of the table.
-        attributes = ntfs_record.join(ntfs_record.read_pieces(self._record(0)))
-        self._use_table(self._find_own_data(attributes))
+        attributes = ntfs_record.assemble_attributes(ntfs_record.read_fragments(self._read_record(0)))
+        self._set_mft(self._find_mft_data(attributes))
 
         # That part contains any extension records of record 0, which describe the rest.
-        attributes = self.entry(0).attributes
-        self._use_table(self._find_own_data(attributes))
+        attributes = self.read_entry(0).attributes
+        self._set_mft(self._find_mft_data(attributes))
 
-        record_count = self.mapped(self._table) // record_size
-        self._left += _FURTHER_EACH * record_count
+        record_count = self.count_stored_bytes(self._mft) // record_size
+        self._extension_reads_left += _EXTENSION_READS_PER_RECORD * record_count
 
-    def _use_table(self, mft: Attribute) -> None:
+    def _set_mft(self, mft: Attribute) -> None:
         """Use this data attribute as the master file table, and index its extents for reading records."""
-        self._table = mft
+        self._mft = mft
         #: For each extent, its offset in the table, its offset in the volume (None for a hole), and its length.
-        self._pieces: list[tuple[int, int | None, int]] = []
+        self._mft_extents: list[tuple[int, int | None, int]] = []
         mft_offset = 0
         with contextlib.suppress(FormatError):  # a missing extent is reported only when one of its records is read
-            for volume_offset, length in self.extents(mft):
-                self._pieces.append((mft_offset, volume_offset, length))
+            for volume_offset, length in self.walk_extents(mft):
+                self._mft_extents.append((mft_offset, volume_offset, length))
                 mft_offset += length
-        self._places = [start for start, _volume_offset, _length in self._pieces]
+        self._mft_extent_starts = [start for start, _volume_offset, _length in self._mft_extents]
 
-    def _find_own_data(self, attributes: tuple[Attribute, ...]) -> Attribute:
+    def _find_mft_data(self, attributes: tuple[Attribute, ...]) -> Attribute:
         """Return the validated data attribute of the master file table, given the attributes of its first record."""
         data = None
         for attribute in attributes:
@@ -137,10 +137,10 @@ class Volume:
             raise FormatError("the master file table is damaged: its first record does not give its location")
         if any(run.start is None for run in data.runs):
             raise FormatError("the master file table is damaged: its first record marks it as sparse")
-        self.mapped(data)  # raises FormatError if the data runs are larger than the image
+        self.count_stored_bytes(data)  # raises FormatError if the data runs are larger than the image
         return data
 
-    def mapped(self, attribute: Attribute) -> int:
+    def count_stored_bytes(self, attribute: Attribute) -> int:
         """Return how many bytes of the image an attribute's data runs cover. Holes and truncated parts do not count.
 
         Raises:
@@ -149,15 +149,15 @@ class Volume:
         total = 0
         for run in attribute.runs:
             if run.start is not None:
-                bytes_to_image_end = self.available - run.start * self.cluster
-                total += max(0, min(run.count * self.cluster, bytes_to_image_end))
+                bytes_to_image_end = self.available - run.start * self.cluster_size
+                total += max(0, min(run.count * self.cluster_size, bytes_to_image_end))
             if total > self.available:
                 raise FormatError("it is damaged: its data runs overlap")
         return total
 
     # --- Content ---------------------------------------------------------------------------------------------------
 
-    def read(self, attribute: Attribute, max_size: int) -> bytes:
+    def read_attribute(self, attribute: Attribute, max_size: int) -> bytes:
         """Return the whole content of a small NTFS attribute.
 
         Raises:
@@ -167,9 +167,9 @@ class Volume:
             raise FormatError(f"an attribute of {attribute.size} bytes is too large for its type")
         if attribute.value is not None:
             return attribute.value
-        return b"".join(self.stream(attribute))
+        return b"".join(self.stream_attribute(attribute))
 
-    def stream(self, attribute: Attribute) -> Iterator[bytes]:
+    def stream_attribute(self, attribute: Attribute) -> Iterator[bytes]:
         """Yield the raw content of a non-resident NTFS attribute in chunks, with zeros for holes.
 
         Bytes beyond the initialized size are returned as they are stored.
@@ -177,15 +177,15 @@ class Volume:
         Raises:
             FormatError: A part of the content is not in the image.
         """
-        for volume_offset, length in self.extents(attribute):
-            for start in range(0, length, _CHUNK):
-                size = min(_CHUNK, length - start)
+        for volume_offset, length in self.walk_extents(attribute):
+            for start in range(0, length, _CHUNK_SIZE):
+                size = min(_CHUNK_SIZE, length - start)
                 if volume_offset is None:
                     yield bytes(size)
                 else:
-                    yield self.at(volume_offset + start, size)
+                    yield self.read_at(volume_offset + start, size)
 
-    def extents(self, attribute: Attribute) -> Iterator[tuple[int | None, int]]:
+    def walk_extents(self, attribute: Attribute) -> Iterator[tuple[int | None, int]]:
         """Yield the volume offset (None for a hole) and the byte length of each data run, up to the attribute's size.
 
         A resident attribute has no extents.
@@ -195,18 +195,18 @@ class Volume:
         """
         remaining = attribute.size if attribute.value is None else 0
         for run in attribute.runs:
-            length = min(remaining, run.count * self.cluster)
+            length = min(remaining, run.count * self.cluster_size)
             if length <= 0:
                 continue
             if run.start is None:
                 yield None, length
             else:
-                yield run.start * self.cluster, length
+                yield run.start * self.cluster_size, length
             remaining -= length
         if remaining > 0:
             raise FormatError("it is damaged: its data runs are incomplete")
 
-    def at(self, offset: int, size: int) -> bytes:
+    def read_at(self, offset: int, size: int) -> bytes:
         """Read exactly ``size`` bytes at an offset of the volume.
 
         Raises:
@@ -214,7 +214,7 @@ class Volume:
         """
         available_size = max(0, min(size, self.available - offset))
         try:
-            content = os.pread(self._file, available_size, self._start + offset)
+            content = os.pread(self._descriptor, available_size, self._start + offset)
         except (OSError, OverflowError, ValueError) as error:
             raise FormatError(f"the volume cannot be read at byte {offset}") from error
         if len(content) != size:
@@ -223,17 +223,17 @@ class Volume:
 
     # --- Records ---------------------------------------------------------------------------------------------------
 
-    def _record(self, number: int) -> bytes:
+    def _read_record(self, number: int) -> bytes:
         """Read one record of the master file table, and apply its update sequence fixups."""
-        content = self._read_table_part(number * self._record_size, self._record_size)
+        content = self._read_mft_range(number * self._record_size, self._record_size)
         if len(content) != self._record_size:
             raise FormatError(f"record {number} of the volume is not in the image")
-        return ntfs_record.restore_blocks(content)
+        return ntfs_record.apply_fixups(content)
 
-    def _read_table_part(self, mft_offset: int, size: int) -> bytes:
+    def _read_mft_range(self, mft_offset: int, size: int) -> bytes:
         """Read ``size`` bytes at an offset of the master file table, or fewer if the image lacks some of them."""
         content = b""
-        extents = itertools.islice(self._pieces, self._find_piece_at(mft_offset), None)
+        extents = itertools.islice(self._mft_extents, self._find_mft_extent(mft_offset), None)
         with contextlib.suppress(FormatError):
             for extent_start, volume_offset, length in extents:
                 offset_in_extent = mft_offset + len(content) - extent_start
@@ -243,53 +243,55 @@ class Volume:
                 if volume_offset is None:
                     content += bytes(read_size)
                 else:
-                    content += self.at(volume_offset + offset_in_extent, read_size)
+                    content += self.read_at(volume_offset + offset_in_extent, read_size)
         return content
 
-    def _find_piece_at(self, mft_offset: int) -> int:
+    def _find_mft_extent(self, mft_offset: int) -> int:
         """Return the index of the extent of the master file table that contains an offset of the table."""
-        return max(0, bisect.bisect_right(self._places, mft_offset) - 1)
+        return max(0, bisect.bisect_right(self._mft_extent_starts, mft_offset) - 1)
 
-    def entry(self, number: int) -> Entry:
+    def read_entry(self, number: int) -> Entry:
         """Read the file or directory with this MFT record number, including the attributes in its extension records.
 
         Raises:
             FormatError: The record is unused, is not a base record, or is damaged.
         """
-        base_record = self._record(number)
+        base_record = self._read_record(number)
         in_use, is_directory, base_number = ntfs_record.read_header(base_record)
         if not in_use or base_number:
             raise FormatError(f"record {number} of the volume is not a file")
 
-        fragments = ntfs_record.read_pieces(base_record)
-        for extension_number in self._find_further(fragments, number):
-            self._left -= 1
-            if self._left < 0:
+        fragments = ntfs_record.read_fragments(base_record)
+        for extension_number in self._find_extension_records(fragments, number):
+            self._extension_reads_left -= 1
+            if self._extension_reads_left < 0:
                 raise FormatError("the records of the volume have too many references to each other")
-            extension = self._record(extension_number)
+            extension = self._read_record(extension_number)
             _in_use, _is_directory, base_number = ntfs_record.read_header(extension)
             if base_number == number:
-                fragments += ntfs_record.read_pieces(extension)
+                fragments += ntfs_record.read_fragments(extension)
 
         names = []
         for fragment in fragments:
             if fragment.kind == FILE_NAME:
-                parent_and_name = ntfs_record.name_of(fragment.value or b"")
+                parent_and_name = ntfs_record.parse_file_name(fragment.value or b"")
                 if parent_and_name is not None:
                     names.append(parent_and_name)
-        return Entry(number, is_directory, ntfs_record.join(fragments), tuple(names))
+        return Entry(number, is_directory, ntfs_record.assemble_attributes(fragments), tuple(names))
 
-    def _find_further(self, fragments: list[ntfs_record.Piece], base_number: int) -> list[int]:
+    def _find_extension_records(self, fragments: list[ntfs_record.AttributeFragment], base_number: int) -> list[int]:
         """Return the numbers of a file's extension records, from the attribute list in its base record, if any."""
         list_fragments = [fragment for fragment in fragments if fragment.kind == ATTRIBUTE_LIST]
         if not list_fragments:
             return []
 
-        attribute_list = ntfs_record.join(list_fragments)[0]
-        self._lists_left -= attribute_list.size
-        if self._lists_left < 0:
+        attribute_list = ntfs_record.assemble_attributes(list_fragments)[0]
+        self._attribute_list_bytes_left -= attribute_list.size
+        if self._attribute_list_bytes_left < 0:
             raise FormatError("the attribute lists of the volume are larger than the volume")
-        return ntfs_record.list_further_records(self.read(attribute_list, _LONGEST_LIST), base_number)
+        return ntfs_record.list_extension_records(
+            self.read_attribute(attribute_list, _MAX_ATTRIBUTE_LIST_SIZE), base_number
+        )
 
     def find_encrypted(self, pattern: bytes) -> Iterator[int]:
         """Yield the record number of each file that may be encrypted, once, in the order of the master file table.
@@ -300,10 +302,10 @@ class Volume:
         """
         yielded: set[int] = set()
         record_size = self._record_size
-        for mft_offset in self._walk_chunks():
-            chunk = self._read_table_part(mft_offset, min(_CHUNK, self._table.size - mft_offset))
+        for mft_offset in self._walk_mft_chunks():
+            chunk = self._read_mft_range(mft_offset, min(_CHUNK_SIZE, self._mft.size - mft_offset))
             indexes = set(_find_records_with(chunk, pattern, record_size))
-            indexes.update(ntfs_record.find_marked(chunk, record_size))
+            indexes.update(ntfs_record.find_flagged_as_encrypted(chunk, record_size))
 
             for index in sorted(indexes):
                 record = chunk[index * record_size : (index + 1) * record_size]
@@ -314,10 +316,10 @@ class Volume:
                     yielded.add(number)
                     yield number
 
-    def _walk_chunks(self) -> Iterator[int]:
+    def _walk_mft_chunks(self) -> Iterator[int]:
         """Yield the ascending offsets of the chunks of the master file table that are at least partly in the image."""
         next_chunk = 0
-        for mft_offset, volume_offset, length in self._pieces:
+        for mft_offset, volume_offset, length in self._mft_extents:
             if volume_offset is None:
                 continue
             stored_length = min(length, self.available - volume_offset)
@@ -325,40 +327,40 @@ class Volume:
                 continue
 
             end = mft_offset + stored_length
-            start_rounded_down = mft_offset // _CHUNK * _CHUNK
-            end_rounded_up = -(-end // _CHUNK) * _CHUNK
-            yield from range(max(next_chunk, start_rounded_down), end, _CHUNK)
+            start_rounded_down = mft_offset // _CHUNK_SIZE * _CHUNK_SIZE
+            end_rounded_up = -(-end // _CHUNK_SIZE) * _CHUNK_SIZE
+            yield from range(max(next_chunk, start_rounded_down), end, _CHUNK_SIZE)
             next_chunk = max(next_chunk, end_rounded_up)
 
     # --- Names -----------------------------------------------------------------------------------------------------
 
-    def paths(self, entry: Entry) -> list[tuple[str, ...]]:
+    def list_paths(self, entry: Entry) -> list[tuple[str, ...]]:
         """Return each path of a file as a tuple of names. A path that does not reach the root starts with ``?``."""
-        return [(*self._find_folder_path(parent), name) for parent, name in entry.names]
+        return [(*self._find_directory_path(parent), name) for parent, name in entry.names]
 
-    def _find_folder_path(self, number: int) -> tuple[str, ...]:
+    def _find_directory_path(self, number: int) -> tuple[str, ...]:
         """Return the path components of the directory with this record number; ``?`` replaces unknown ancestors."""
         names: list[str] = []
-        while number != _ROOT:
-            parent_and_name = self._find_folder(number)
-            if parent_and_name is None or len(names) >= _DEEPEST:
+        while number != _ROOT_RECORD:
+            parent_and_name = self._find_parent_and_name(number)
+            if parent_and_name is None or len(names) >= _MAX_DIRECTORY_DEPTH:
                 return ("?", *reversed(names))
             number, name = parent_and_name
             names.append(name)
         return tuple(reversed(names))
 
-    def _find_folder(self, number: int) -> tuple[int, str] | None:
+    def _find_parent_and_name(self, number: int) -> tuple[int, str] | None:
         """Return a directory's parent record number and name, cached, or None if the record is not a directory."""
-        if number not in self._folders:
+        if number not in self._directories:
             parent_and_name = None
             try:
-                entry = self.entry(number)
-                if entry.folder and entry.names:
+                entry = self.read_entry(number)
+                if entry.is_directory and entry.names:
                     parent_and_name = entry.names[0]
             except FormatError:
                 pass  # the directory is lost, but its files are still recovered
-            self._folders[number] = parent_and_name
-        return self._folders[number]
+            self._directories[number] = parent_and_name
+        return self._directories[number]
 
 
 def _decode_cluster_size(encoded: int, sector_size: int) -> int:

@@ -21,25 +21,25 @@ from typing import Callable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
-_SECTORS = (512, 4096)
+_SECTOR_SIZES = (512, 4096)
 #: How many of a disk's first bytes are needed to recognize it.
-LONGEST_BEGIN = _SECTORS[-1] + 8
+PROBE_SIZE = _SECTOR_SIZES[-1] + 8
 #: The signature of a boot sector or an MBR, and its offset.
-_MARK = b"\x55\xaa"
-_MARK_AT = 510
+_BOOT_SIGNATURE = b"\x55\xaa"
+_BOOT_SIGNATURE_OFFSET = 510
 #: The offset and the size of the four partition entries in an MBR.
-_ENTRIES_AT = 446
-_ENTRY = 16
+_MBR_ENTRIES_OFFSET = 446
+_MBR_ENTRY_SIZE = 16
 #: The MBR partition types of extended partitions, and of the partition that protects a GPT.
-_EXTENDED = (0x05, 0x0F, 0x85)
-_PROTECTIVE = 0xEE
-_GPT = b"EFI PART"
+_EXTENDED_TYPES = (0x05, 0x0F, 0x85)
+_PROTECTIVE_TYPE = 0xEE
+_GPT_SIGNATURE = b"EFI PART"
 #: Windows supports this many partitions with GPT. Each may hold a volume, which costs some time however small it is.
-_MOST = 128
-_LARGEST_GPT = 1 << 20
+_MAX_PARTITIONS = 128
+_MAX_GPT_SIZE = 1 << 20
 VOLUME = "volume"
 #: By MBR type or GPT type GUID, what Windows stores in a partition: a volume, or a part of a pool of volumes.
-_HOLDS: dict[int | bytes, str] = {
+_WINDOWS_USES: dict[int | bytes, str] = {
     0x07: VOLUME,
     bytes.fromhex("a2a0d0ebe5b9334487c068b6b72699c7"): VOLUME,
     0x42: "dynamic disk",
@@ -52,7 +52,7 @@ _REMEDY = (
 )
 
 #: A function that reads from the disk, given an offset and a size. It returns fewer bytes at the end of the disk.
-Read = Callable[[int, int], bytes]
+DiskReader = Callable[[int, int], bytes]
 
 
 @dataclass(frozen=True)
@@ -63,38 +63,38 @@ class Partition:
         number: The number that Linux gives it: from 1, and from 5 for logical partitions.
         start: The byte offset on the disk.
         size: The size in bytes.
-        holds: What Windows stores in a partition of this type: ``VOLUME``, the name of a kind of pool, or "".
+        windows_use: What Windows stores in a partition of this type: ``VOLUME``, the name of a kind of pool, or "".
     """
 
     number: int
     start: int
     size: int
-    holds: str = ""
+    windows_use: str = ""
 
 
-def is_disk(first_bytes: bytes) -> bool:
+def has_partition_table(first_bytes: bytes) -> bool:
     """Return whether the first bytes of a file or device contain an MBR or GPT partition table."""
     if _has_mbr(first_bytes):
         return True
-    return any(first_bytes[sector_size : sector_size + 8] == _GPT for sector_size in _SECTORS)
+    return any(first_bytes[sector_size : sector_size + 8] == _GPT_SIGNATURE for sector_size in _SECTOR_SIZES)
 
 
-def find_partitions(read: Read, disk_size: int) -> list[Partition]:
+def find_partitions(read: DiskReader, disk_size: int) -> list[Partition]:
     """Return the partitions of an MBR or GPT disk, sorted by offset.
 
     Raises:
         FormatError: The partition table is damaged or implausible.
     """
-    first_bytes = read(0, LONGEST_BEGIN)
-    mbr_types = [mbr_type for mbr_type, _first_sector, sector_count in _list_entries(first_bytes) if sector_count]
-    if _PROTECTIVE in mbr_types or not mbr_types:
+    first_bytes = read(0, PROBE_SIZE)
+    mbr_types = [mbr_type for mbr_type, _first_sector, sector_count in _list_mbr_entries(first_bytes) if sector_count]
+    if _PROTECTIVE_TYPE in mbr_types or not mbr_types:
         sector_size, entries, entry_size = _find_gpt(read, disk_size)
-        partitions = list(_list_gpt(sector_size, entries, entry_size))
+        partitions = list(_list_gpt_partitions(sector_size, entries, entry_size))
     else:
-        sector_size = max(_SECTORS, key=lambda size: _count_begins(read, first_bytes, size))
-        partitions = list(_list_mbr(read, sector_size))
-    if len(partitions) > _MOST:
-        raise FormatError(f"the disk has more than {_MOST} partitions; {_REMEDY}")
+        sector_size = max(_SECTOR_SIZES, key=lambda size: _count_boot_signatures(read, first_bytes, size))
+        partitions = list(_list_mbr_partitions(read, sector_size))
+    if len(partitions) > _MAX_PARTITIONS:
+        raise FormatError(f"the disk has more than {_MAX_PARTITIONS} partitions; {_REMEDY}")
 
     partitions.sort(key=lambda partition: partition.start)
     for partition, following in zip(partitions, partitions[1:]):
@@ -111,77 +111,85 @@ def find_partitions(read: Read, disk_size: int) -> list[Partition]:
 
 def _has_mbr(first_bytes: bytes) -> bool:
     """Return whether a disk starts with an MBR that has valid boot flags and at least one partition."""
-    if first_bytes[_MARK_AT : _MARK_AT + 2] != _MARK:
+    if first_bytes[_BOOT_SIGNATURE_OFFSET : _BOOT_SIGNATURE_OFFSET + 2] != _BOOT_SIGNATURE:
         return False
-    entries = _list_entries(first_bytes)
+    entries = _list_mbr_entries(first_bytes)
     has_partition = any(mbr_type and sector_count for mbr_type, _first_sector, sector_count in entries)
-    boot_flags = {first_bytes[_ENTRIES_AT + _ENTRY * index] for index in range(4)}
+    boot_flags = {first_bytes[_MBR_ENTRIES_OFFSET + _MBR_ENTRY_SIZE * index] for index in range(4)}
     return has_partition and boot_flags <= {0, 0x80}
 
 
-def _list_entries(sector: bytes) -> Iterator[tuple[int, int, int]]:
+def _list_mbr_entries(sector: bytes) -> Iterator[tuple[int, int, int]]:
     """Yield the partition type, first sector and number of sectors of each of the four entries of an MBR."""
     for index in range(4):
-        offset = _ENTRIES_AT + _ENTRY * index
-        entry = sector[offset : offset + _ENTRY]
-        if len(entry) == _ENTRY:
+        offset = _MBR_ENTRIES_OFFSET + _MBR_ENTRY_SIZE * index
+        entry = sector[offset : offset + _MBR_ENTRY_SIZE]
+        if len(entry) == _MBR_ENTRY_SIZE:
             mbr_type = entry[4]
             first_sector, sector_count = struct.unpack_from("<II", entry, 8)
             yield mbr_type, first_sector, sector_count
 
 
-def _count_begins(read: Read, mbr: bytes, sector_size: int) -> int:
+def _count_boot_signatures(read: DiskReader, mbr: bytes, sector_size: int) -> int:
     """Count the MBR's partitions that start with a boot sector or a partition table, assuming this sector size."""
     count = 0
-    for mbr_type, first_sector, sector_count in _list_entries(mbr):
-        if mbr_type and sector_count and read(first_sector * sector_size + _MARK_AT, 2) == _MARK:
+    for mbr_type, first_sector, sector_count in _list_mbr_entries(mbr):
+        if (
+            mbr_type
+            and sector_count
+            and read(first_sector * sector_size + _BOOT_SIGNATURE_OFFSET, 2) == _BOOT_SIGNATURE
+        ):
             count += 1
     return count
 
 
-def _list_mbr(read: Read, sector_size: int) -> Iterator[Partition]:
+def _list_mbr_partitions(read: DiskReader, sector_size: int) -> Iterator[Partition]:
     """Yield the primary and logical partitions of an MBR disk."""
     next_logical_number = 5
-    for number, (mbr_type, first_sector, sector_count) in enumerate(_list_entries(read(0, 512)), 1):
-        if mbr_type in _EXTENDED and sector_count:
-            for partition in _list_logical(read, sector_size, first_sector, next_logical_number):
+    for number, (mbr_type, first_sector, sector_count) in enumerate(_list_mbr_entries(read(0, 512)), 1):
+        if mbr_type in _EXTENDED_TYPES and sector_count:
+            for partition in _list_logical_partitions(read, sector_size, first_sector, next_logical_number):
                 yield partition
                 next_logical_number += 1
         elif mbr_type and sector_count:
-            yield Partition(number, first_sector * sector_size, sector_count * sector_size, _HOLDS.get(mbr_type, ""))
+            yield Partition(
+                number, first_sector * sector_size, sector_count * sector_size, _WINDOWS_USES.get(mbr_type, "")
+            )
 
 
-def _list_logical(read: Read, sector_size: int, extended_start: int, first_number: int) -> Iterator[Partition]:
+def _list_logical_partitions(
+    read: DiskReader, sector_size: int, extended_start: int, first_number: int
+) -> Iterator[Partition]:
     """Yield the logical partitions of the extended partition that starts at the sector ``extended_start``.
 
     They form a chain of tables, each of which describes one partition and points to the next table.
     """
     table_sector = extended_start
-    for number in range(first_number, first_number + _MOST):
+    for number in range(first_number, first_number + _MAX_PARTITIONS):
         table_offset = table_sector * sector_size
         table = read(table_offset, 512)
-        if table[_MARK_AT:] != _MARK:
+        if table[_BOOT_SIGNATURE_OFFSET:] != _BOOT_SIGNATURE:
             raise FormatError(f"the disk's partition table is damaged at byte {table_offset}; {_REMEDY}")
-        entries = list(_list_entries(table))
+        entries = list(_list_mbr_entries(table))
 
         mbr_type, first_sector, sector_count = entries[0]  # relative to this table
         if mbr_type and sector_count:
             start = table_offset + first_sector * sector_size
-            yield Partition(number, start, sector_count * sector_size, _HOLDS.get(mbr_type, ""))
+            yield Partition(number, start, sector_count * sector_size, _WINDOWS_USES.get(mbr_type, ""))
 
         link_type, link_sector, link_sector_count = entries[1]  # relative to the extended partition
-        if link_type not in _EXTENDED or not link_sector_count:
+        if link_type not in _EXTENDED_TYPES or not link_sector_count:
             return
         table_sector = extended_start + link_sector
-    raise FormatError(f"the disk's logical partitions form a loop, or there are more than {_MOST}; {_REMEDY}")
+    raise FormatError(f"the disk's logical partitions form a loop, or there are more than {_MAX_PARTITIONS}; {_REMEDY}")
 
 
 # --- GPT --------------------------------------------------------------------------------------------------------------
 
 
-def _find_gpt(read: Read, disk_size: int) -> tuple[int, bytes, int]:
+def _find_gpt(read: DiskReader, disk_size: int) -> tuple[int, bytes, int]:
     """Return the sector size, partition entries and entry size of a valid GPT: the primary one, or else its backup."""
-    for sector_size in _SECTORS:
+    for sector_size in _SECTOR_SIZES:
         for header_offset in (sector_size, disk_size - sector_size):
             if header_offset <= 0:
                 continue
@@ -190,7 +198,7 @@ def _find_gpt(read: Read, disk_size: int) -> tuple[int, bytes, int]:
                 continue
 
             entries_sector, entry_count, entry_size, entries_checksum = struct.unpack_from("<QIII", header, 72)
-            if entry_count * entry_size > _LARGEST_GPT:
+            if entry_count * entry_size > _MAX_GPT_SIZE:
                 continue
             entries = read(entries_sector * sector_size, entry_count * entry_size)
             if entry_size >= 128 and zlib.crc32(entries) == entries_checksum:
@@ -201,16 +209,16 @@ def _find_gpt(read: Read, disk_size: int) -> tuple[int, bytes, int]:
 def _is_valid_gpt_header(header: bytes) -> bool:
     """Return whether a sector has the GPT signature, a plausible header size and a correct header checksum."""
     header_size, checksum = struct.unpack_from("<II", header.ljust(512, b"\0"), 12)
-    if header[:8] != _GPT or not 92 <= header_size <= len(header):
+    if header[:8] != _GPT_SIGNATURE or not 92 <= header_size <= len(header):
         return False
     with_zeroed_checksum = header[:16] + bytes(4) + header[20:header_size]
     return zlib.crc32(with_zeroed_checksum) == checksum
 
 
-def _list_gpt(sector_size: int, entries: bytes, entry_size: int) -> Iterator[Partition]:
+def _list_gpt_partitions(sector_size: int, entries: bytes, entry_size: int) -> Iterator[Partition]:
     """Yield a partition for each used entry of a GPT."""
     for number, offset in enumerate(range(0, len(entries), entry_size), 1):
         type_guid, first_sector, last_sector = struct.unpack_from("<16s16x2Q", entries, offset)
         if any(type_guid) and first_sector <= last_sector:
             size = (last_sector + 1 - first_sector) * sector_size
-            yield Partition(number, first_sector * sector_size, size, _HOLDS.get(type_guid, ""))
+            yield Partition(number, first_sector * sector_size, size, _WINDOWS_USES.get(type_guid, ""))

@@ -26,14 +26,14 @@ def is_image(path: str) -> bool:
         file_type = stat.S_IFMT(os.fstat(descriptor).st_mode)
         if file_type not in (stat.S_IFREG, stat.S_IFBLK):
             return False
-        return disk_image.is_image(os.pread(descriptor, disk_image.LONGEST_BEGIN, 0))
+        return disk_image.is_image(os.pread(descriptor, disk_image.PROBE_SIZE, 0))
     except OSError:
         return False
     finally:
         os.close(descriptor)
 
 
-def state_of(path: str) -> streamed_output.FileState:
+def read_state(path: str) -> streamed_output.FileState:
     """Return the size, modification time and inode of an image file, which reveal a change; nothing for a device.
 
     Raises:
@@ -43,7 +43,7 @@ def state_of(path: str) -> streamed_output.FileState:
     try:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             return {}
-        return streamed_output.state_of(descriptor)
+        return streamed_output.read_state(descriptor)
     finally:
         os.close(descriptor)
 
@@ -58,7 +58,7 @@ def open_image(path: str) -> int:
     # resolved first, because a device is usually named by one (/dev/disk/by-id), which only root can create.
     path = os.path.realpath(path)
     try:
-        with safe_directories.opened(os.path.dirname(path)) as directory:
+        with safe_directories.open_directory(os.path.dirname(path)) as directory:
             flags = os.O_RDONLY | os.O_CLOEXEC | os.O_NOCTTY | os.O_NONBLOCK | os.O_NOFOLLOW
             return os.open(os.path.basename(path), flags, dir_fd=directory)
     except OSError as error:

@@ -17,43 +17,43 @@ import subprocess
 from collections.abc import Iterator
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    archive_marks,
+    archive_detection,
     compression,
-    encrypted_marks,
+    encryption_markers,
     optional_programs,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataUnsupported
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
 
 TNEF = "tnef"
-OUTLOOK = "msg"
-OUTLOOK_FOLDER = "pst"
+OUTLOOK_MESSAGE = "msg"
+OUTLOOK_DATA_FILE = "pst"
 RIGHTS_MANAGED = "rpmsg"
 DOVECOT = "dbox"
 OPENPGP = "pgp"
 ARCHIVE = "zip"
 #: The formats by their magic bytes.
-_BEGINNINGS = {
+_FORMATS_BY_MAGIC = {
     b"\x78\x9f\x3e\x22": TNEF,
-    b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1": OUTLOOK,
-    b"!BDN": OUTLOOK_FOLDER,
-    archive_marks.ZIP: ARCHIVE,
-    encrypted_marks.RIGHTS_MANAGED: RIGHTS_MANAGED,
-    **compression.BEGINNINGS,
+    b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1": OUTLOOK_MESSAGE,
+    b"!BDN": OUTLOOK_DATA_FILE,
+    archive_detection.ZIP_MAGIC: ARCHIVE,
+    encryption_markers.RMS_MAGIC: RIGHTS_MANAGED,
+    **compression.KIND_BY_MAGIC,
 }
 
 
 def _compile_magic_pattern() -> re.Pattern[bytes]:
     """Return a regular expression that matches the magic bytes of any container format, raw or in base64."""
     alternatives = []
-    for magic in _BEGINNINGS:
+    for magic in _FORMATS_BY_MAGIC:
         complete_digits = len(magic) * 8 // 6  # the next base64 digit depends on the bytes that follow
         alternatives.append(re.escape(magic))
         alternatives.append(re.escape(base64.b64encode(magic)[:complete_digits]))
     return re.compile(b"|".join(alternatives))
 
 
-_ANY = _compile_magic_pattern()
+_ANY_MAGIC = _compile_magic_pattern()
 #: The first packet of an OpenPGP message (RFC 4880 section 5), which is an encrypted session key.
 _PGP = re.compile(
     # Encrypted to a public key: the packet header, version 3, the key ID and the algorithm.
@@ -66,8 +66,8 @@ _PGP = re.compile(
 _PGP_IN_BASE64 = (b"h", b"w", b"j")
 _DBOX = re.compile(rb"2 M[0-9a-f]+ C[0-9a-f]+\n\x01\x02N")
 #: The error message for each format that is not unpacked.
-_OTHERS = {
-    OUTLOOK_FOLDER: "it is an Outlook data file (.pst) inside another file: save it separately and use that file as "
+_UNSUPPORTED_FORMATS = {
+    OUTLOOK_DATA_FILE: "it is an Outlook data file (.pst) inside another file: save it separately and use that file as "
     "the source",
     ARCHIVE: "it is an archive (.zip) with encrypted content: save it separately and use that file as the source",
     RIGHTS_MANAGED: "it is protected by Microsoft's rights management (.rpmsg), whose keys belong to the tenant: a "
@@ -78,18 +78,18 @@ _OTHERS = {
     "maildir:/a/new/folder:LAYOUT=fs and use that Maildir as the source",
 }
 #: The IDs of the TNEF attributes attMessageClass and attAttachData.
-_CLASS = 0x00078008
-_DATA = 0x0006800F
+_TNEF_MESSAGE_CLASS = 0x00078008
+_TNEF_ATTACHMENT_DATA = 0x0006800F
 #: How many seconds msgconvert may take for one message.
-_PATIENCE = 120
+_MSGCONVERT_TIMEOUT = 120
 
 
-def may_begin(data: bytes, offset: int, is_base64: bool) -> bool:
+def may_start_at(data: bytes, offset: int, is_base64: bool) -> bool:
     """Return whether a container such as TNEF, ZIP or OpenPGP may start at an offset, raw or in base64.
 
-    This is a cheap filter, and ``containers.recognise`` decides.
+    This is a cheap filter, and ``containers.detect_format`` decides.
     """
-    if _ANY.match(data, offset):
+    if _ANY_MAGIC.match(data, offset):
         return True
 
     # OpenPGP has no magic bytes, but its first byte always has the high bit set.
@@ -99,11 +99,11 @@ def may_begin(data: bytes, offset: int, is_base64: bool) -> bool:
     return first_byte >= b"\x80"
 
 
-def recognise(content: bytes) -> str:
+def detect_format(content: bytes) -> str:
     """Return the container format that a file's first bytes indicate, such as ``tnef`` or ``zip``, or "" for none."""
-    for magic, container_format in _BEGINNINGS.items():
+    for magic, container_format in _FORMATS_BY_MAGIC.items():
         if content.startswith(magic):
-            if container_format == ARCHIVE and not archive_marks.begins_archive(content):
+            if container_format == ARCHIVE and not archive_detection.is_archive(content):
                 return ""
             return container_format
     if _PGP.match(content):
@@ -113,19 +113,23 @@ def recognise(content: bytes) -> str:
     return ""
 
 
-def refuse(container_format: str, content: bytes = b"") -> None:
+def reject_unsupported(container_format: str, content: bytes = b"") -> None:
     """Raise DataUnsupported, with advice, for a container format that is not unpacked, such as OpenPGP.
 
     A .pst or .zip file passes if its content is given and contains nothing encrypted.
     """
-    if container_format not in _OTHERS:
+    if container_format not in _UNSUPPORTED_FORMATS:
         return
-    if container_format in (OUTLOOK_FOLDER, ARCHIVE) and content and _is_plain(container_format, content):
+    if (
+        container_format in (OUTLOOK_DATA_FILE, ARCHIVE)
+        and content
+        and _has_no_encrypted_content(container_format, content)
+    ):
         return
-    raise DataUnsupported(_OTHERS[container_format])
+    raise DataUnsupported(_UNSUPPORTED_FORMATS[container_format])
 
 
-def read_inside(container_format: str, content: bytes) -> bytes | None:
+def extract_message(container_format: str, content: bytes) -> bytes | None:
     """Return the S/MIME message in a winmail.dat, or the email in an Outlook .msg file.
 
     Return None for other formats, and if the file contains nothing encrypted.
@@ -134,24 +138,24 @@ def read_inside(container_format: str, content: bytes) -> bytes | None:
         DataDamaged: The file is truncated or altered.
         DataUnsupported: The file has other content that would be lost, or msgconvert is not installed.
     """
-    if container_format not in (TNEF, OUTLOOK) or not encrypted_marks.count_encrypted(content):
+    if container_format not in (TNEF, OUTLOOK_MESSAGE) or not encryption_markers.count_encrypted(content):
         return None
     if container_format == TNEF:
-        return _read_tnef(content)
+        return _extract_from_tnef(content)
     return _convert_outlook(content)
 
 
-def _is_plain(container_format: str, content: bytes) -> bool:
+def _has_no_encrypted_content(container_format: str, content: bytes) -> bool:
     """Return whether a .pst or .zip file contains nothing encrypted. An unreadable .zip file counts as unencrypted."""
     # Imported lazily, because both formats are rare.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
 
-    with memory_file.opened(content) as file:
-        if container_format == OUTLOOK_FOLDER:
+    with memory_file.open_with_content(content) as file:
+        if container_format == OUTLOOK_DATA_FILE:
             return data_file.count_encrypted(file.fileno(), len(content)) == 0
         try:
-            return not archives.has_encrypted(file)
+            return not archives.has_encrypted_content(file)
         except (DataDamaged, DataUnsupported):  # its content is unknown, so it is treated as an ordinary attachment
             return True
 
@@ -165,25 +169,25 @@ def _convert_outlook(content: bytes) -> bytes:
             "it (Debian's packages libemail-outlook-message-perl and libemail-address-perl) and run again"
         )
 
-    with memory_file.opened(content) as file:
+    with memory_file.open_with_content(content) as file:
         command = [program, "--outfile", "-", f"/proc/self/fd/{file.fileno()}"]
         try:
             process = subprocess.run(  # noqa: S603
-                command, check=True, pass_fds=[file.fileno()], capture_output=True, timeout=_PATIENCE
+                command, check=True, pass_fds=[file.fileno()], capture_output=True, timeout=_MSGCONVERT_TIMEOUT
             )
         except subprocess.SubprocessError as error:
             raise DataDamaged("it is an Outlook message (.msg) that msgconvert cannot read") from error
     return bytes(process.stdout)
 
 
-def _read_tnef(content: bytes) -> bytes:
+def _extract_from_tnef(content: bytes) -> bytes:
     """Return the S/MIME message that is the only attachment of a winmail.dat (TNEF), or raise DataUnsupported."""
     attachments = []
     is_smime = False
     for attribute_id, value in _walk_tnef(content):
-        if attribute_id == _DATA:
+        if attribute_id == _TNEF_ATTACHMENT_DATA:
             attachments.append(value)
-        elif attribute_id == _CLASS and b"SMIME" in value.upper():
+        elif attribute_id == _TNEF_MESSAGE_CLASS and b"SMIME" in value.upper():
             is_smime = True
 
     if len(attachments) != 1 or not is_smime:

@@ -20,27 +20,27 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataNotOpened
 
 #: How many bytes of decrypted content without a MIME header must be text.
-_LOOKED_AT = 64
+_SAMPLE_SIZE = 64
 
 
-def read_content(content: bytes, content_type: bytes) -> tuple[bytes, mime.Entity]:
+def parse_plaintext(content: bytes, content_type: bytes) -> tuple[bytes, mime.Entity]:
     """Return decrypted CMS content as the bytes of a MIME entity, adding a header if needed, and that entity parsed.
 
     Raises:
         DataNotOpened: The content is random bytes, which one in 256 wrong keys yields with a valid padding.
     """
     if content_type != messages.DATA:  # a signed message without a MIME entity around it
-        content = wrap_message(messages.wrap(content, content_type), b"signed-data")
-    entity = mime.read(content)
-    if mime.describes(entity, content):
+        content = wrap_message(messages.wrap_in_content_info(content, content_type), b"signed-data")
+    entity = mime.parse_entity(content)
+    if mime.has_content_header(entity, content):
         return content, entity
 
-    if not mime.is_text(content[:_LOOKED_AT]):
-        raise DataNotOpened(content_ciphers.NOT_OPENED)
+    if not mime.is_text(content[:_SAMPLE_SIZE]):
+        raise DataNotOpened(content_ciphers.DECRYPTION_FAILED)
     if not mime.looks_like_entity(content):
         empty_header = b"\r\n" if b"\r\n" in content[:1000] else b"\n"
         content = empty_header + content
-    return content, mime.read(content)
+    return content, mime.parse_entity(content)
 
 
 def wrap_message(message: bytes, smime_type: bytes) -> bytes:
@@ -55,7 +55,7 @@ def wrap_text(text: bytes) -> bytes:
     return b"Content-Type: text/plain\r\n\r\n" + text
 
 
-def join(
+def merge_with_outer_header(
     outer: mime.Entity, decrypted: bytes, extra_parts: Sequence[bytes] = (), inner: mime.Entity | None = None
 ) -> bytes:
     """Return a decrypted MIME entity, preceded by the header fields of the encrypted entity that still apply.
@@ -67,10 +67,10 @@ def join(
         inner: The result of parsing ``decrypted``, if the caller already has it.
     """
     if inner is None:
-        inner = mime.read(decrypted)
+        inner = mime.parse_entity(decrypted)
     if extra_parts:
-        decrypted = _put_together([decrypted, *extra_parts], inner)
-        inner = mime.read(decrypted)
+        decrypted = _build_multipart([decrypted, *extra_parts], inner)
+        inner = mime.parse_entity(decrypted)
 
     inner_names = {field.name for field in inner.fields}
     kept_fields = []
@@ -90,7 +90,7 @@ def join(
     return header.replace(b"\r\n", b"\n").replace(b"\n", line_ending) + decrypted
 
 
-def _put_together(parts: Sequence[bytes], first_entity: mime.Entity) -> bytes:
+def _build_multipart(parts: Sequence[bytes], first_entity: mime.Entity) -> bytes:
     """Build a ``multipart/mixed`` entity of these parts, with the first part's header fields other than Content-*."""
     header = b"".join(field.lines for field in first_entity.fields if not field.name.startswith(b"content-"))
     header = header.replace(b"\r\n", b"\n").replace(b"\n", b"\r\n")

@@ -18,43 +18,43 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data import comp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import FAILED
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import containers, smime
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.mail_outcome import Mail
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.mail_outcome import MailResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataError, DataTooLarge
 
 #: Mail servers accept no larger emails, and several copies of an email are in memory at once.
-LARGEST = 96 << 20
+MAX_SIZE = 96 << 20
 #: The first line of an .emlx file, which gives the size of the email in bytes. A property list follows the email.
-_EMLX = re.compile(rb"[ \t]*(\d{1,10})[ \t]*\r?\n(?=[!-9;-~]+[ \t]*:)")
+_EMLX_SIZE_LINE = re.compile(rb"[ \t]*(\d{1,10})[ \t]*\r?\n(?=[!-9;-~]+[ \t]*:)")
 #: The MIME header for the bare CMS message from a winmail.dat.
-_IN_TNEF = b"Content-Type: application/pkcs7-mime\r\nContent-Transfer-Encoding: binary\r\n\r\n"
+_BINARY_CMS_HEADER = b"Content-Type: application/pkcs7-mime\r\nContent-Transfer-Encoding: binary\r\n\r\n"
 
 
-def recover(data: bytes, keys: Sequence[Decryptor]) -> Mail:
+def recover(data: bytes, keys: Sequence[Decryptor]) -> MailResult:
     """Decrypt the content of a file that holds one email. Errors in the data are returned in the result, not raised."""
     try:
-        return _recover(data, keys, is_compressed=False)
+        return _unpack_and_decrypt(data, keys, is_compressed=False)
     except DataError as error:
-        return Mail(FAILED, (error,))
+        return MailResult(FAILED, (error,))
 
 
-def begins_utf16(data: bytes) -> bool:
+def is_utf16(data: bytes) -> bool:
     """Return whether a file starts with a UTF-16 byte-order mark, as text that Windows editors save as "Unicode"."""
     return data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
 
 
-def read_text(data: bytes) -> bytes:
+def convert_utf16(data: bytes) -> bytes:
     """Convert UTF-16 text to UTF-8."""
     return data.decode("utf-16", "replace").encode()
 
 
-def begins_emlx(data: bytes) -> bool:
+def is_emlx(data: bytes) -> bool:
     """Return whether a file starts like an .emlx file of Apple Mail."""
-    return _EMLX.match(data) is not None
+    return _EMLX_SIZE_LINE.match(data) is not None
 
 
 def unwrap_emlx(data: bytes) -> bytes:
     """Return the email in an .emlx file of Apple Mail. Other content, and a truncated file, is returned unchanged."""
-    size_line = _EMLX.match(data)
+    size_line = _EMLX_SIZE_LINE.match(data)
     if size_line is None:
         return data
     end = size_line.end() + int(size_line[1])
@@ -63,41 +63,41 @@ def unwrap_emlx(data: bytes) -> bytes:
     return data[size_line.end() : end]
 
 
-def _recover(data: bytes, keys: Sequence[Decryptor], is_compressed: bool) -> Mail:
+def _unpack_and_decrypt(data: bytes, keys: Sequence[Decryptor], is_compressed: bool) -> MailResult:
     """Unpack an email from its file format (compressed, UTF-16, TNEF, .msg or .emlx), and decrypt it.
 
     Args:
         is_compressed: Whether the data came from a compressed file. Only one layer of compression is removed.
     """
-    container_format = containers.recognise(data)
+    container_format = containers.detect_format(data)
     if container_format in compression.KINDS and not is_compressed:
-        decompressed, is_complete = compression.decompress(container_format, data, LARGEST)
+        decompressed, is_complete = compression.decompress(container_format, data, MAX_SIZE)
         if not is_complete:
-            raise DataTooLarge(f"the message is larger than {LARGEST >> 20} MiB and was not examined")
-        result = _recover(decompressed, keys, is_compressed=True)
+            raise DataTooLarge(f"the message is larger than {MAX_SIZE >> 20} MiB and was not examined")
+        result = _unpack_and_decrypt(decompressed, keys, is_compressed=True)
         if result.content is not None:
             result.content = compression.compress(container_format, result.content)
         return result
 
-    if begins_utf16(data):
-        return _recover(read_text(data), keys, is_compressed)
+    if is_utf16(data):
+        return _unpack_and_decrypt(convert_utf16(data), keys, is_compressed)
 
-    containers.refuse(container_format, data)
+    containers.reject_unsupported(container_format, data)
     if container_format:
-        message = containers.read_inside(container_format, data)
+        message = containers.extract_message(container_format, data)
         if message is None:
-            return Mail()
+            return MailResult()
         if container_format == containers.TNEF:
-            message = _IN_TNEF + message
+            message = _BINARY_CMS_HEADER + message
         return smime.recover(message, keys)
 
-    size_line = _EMLX.match(data)
+    size_line = _EMLX_SIZE_LINE.match(data)
     if size_line is not None:
         return _recover_emlx(data, size_line, keys)
     return smime.recover(data, keys)
 
 
-def _recover_emlx(data: bytes, size_line: re.Match[bytes], keys: Sequence[Decryptor]) -> Mail:
+def _recover_emlx(data: bytes, size_line: re.Match[bytes], keys: Sequence[Decryptor]) -> MailResult:
     """Decrypt the email in an .emlx file of Apple Mail, and rebuild the file with the new size and the old metadata."""
     end = size_line.end() + int(size_line[1])
     if end > len(data):

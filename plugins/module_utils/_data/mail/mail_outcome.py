@@ -8,24 +8,24 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import FAILED, KEPT, Item
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import FAILED, KEPT, ItemOutcome
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 
 
-def describe_large(name: str, max_size: int, is_encrypted: bool, offset: int = -1) -> Item:
+def describe_oversized(name: str, max_size: int, is_encrypted: bool, offset: int = -1) -> ItemOutcome:
     """Return the report entry for an email that is too large to parse and is copied; a failure if it is encrypted."""
     if not is_encrypted:
-        return Item(name, KEPT, offset=offset)
+        return ItemOutcome(name, KEPT, offset=offset)
     detail = f"the message is larger than {max_size >> 20} MiB and has encrypted content"
-    return Item(name, FAILED, "DataTooLarge", detail, offset=offset)
+    return ItemOutcome(name, FAILED, "DataTooLarge", detail, offset=offset)
 
 
 @dataclass
-class Mail:
+class MailResult:
     """The result of decrypting one email.
 
     Attributes:
-        status: DECRYPTED, KEPT or FAILED, as in ``item_outcomes.Item``.
+        status: DECRYPTED, KEPT or FAILED, as in ``item_outcomes.ItemOutcome``.
         errors: The reasons why parts of the email were not decrypted.
         content: The decrypted email, or None if nothing was decrypted and the email stays unchanged.
         key_ids: The IDs of the keys that decrypted parts of the email.
@@ -47,7 +47,7 @@ class Mail:
             return None
         return self.errors[0]
 
-    def item(self, name: str, offset: int = -1) -> Item:
+    def to_report_item(self, name: str, offset: int = -1) -> ItemOutcome:
         """Return the report entry for this email, given its name in the source and its byte offset in a mailbox."""
         reason = ""
         detail = ""
@@ -56,4 +56,4 @@ class Mail:
             detail = str(self.error)
         if len(self.errors) > 1:
             detail += f" (and {len(self.errors) - 1} more parts of the message that were not decrypted)"
-        return Item(name, self.status, reason, detail, self.key_ids, self.message_id, offset, self.signers)
+        return ItemOutcome(name, self.status, reason, detail, self.key_ids, self.message_id, offset, self.signers)

@@ -15,7 +15,7 @@ import os
 from collections.abc import Iterable, Sequence
 
 
-class EarlierMails:
+class ExistingMails:
     """An index of the emails that earlier runs wrote, which all processes of a run share."""
 
     def __init__(self, src: str, existing: Iterable[tuple[str, str]] = (), source_names: Iterable[str] = ()) -> None:
@@ -31,23 +31,23 @@ class EarlierMails:
         for base_name, path in existing:
             self._paths.setdefault(base_name, []).append(path)
 
-        self._shared: set[int] = set()
+        self._repeated_name_hashes: set[int] = set()
         if self._paths:
-            self._shared = _find_shared(source_names)
+            self._repeated_name_hashes = _hash_repeated_names(source_names)
 
-    def places_of(self, base_name: str, path: str) -> list[str]:
+    def find_paths(self, base_name: str, path: str) -> list[str]:
         """Return the existing outputs that may be a source email: its own path, or else its name with other flags."""
         candidates = self._paths.get(base_name, [])
         if path in candidates:
             return [path]
         return [candidate for candidate in candidates if not os.path.lexists(os.path.join(self._src, candidate))]
 
-    def may_be_another(self, base_name: str, path: str, existing_paths: Sequence[str]) -> bool:
+    def may_belong_to_another_mail(self, base_name: str, path: str, existing_paths: Sequence[str]) -> bool:
         """Return whether these outputs may belong to another source email that has the same name without flags."""
-        return path not in existing_paths and hash(base_name) in self._shared
+        return path not in existing_paths and hash(base_name) in self._repeated_name_hashes
 
 
-def _find_shared(names: Iterable[str]) -> set[int]:
+def _hash_repeated_names(names: Iterable[str]) -> set[int]:
     """Return the hashes of the names that occur more than once.
 
     Hashes save memory, since there may be millions of names. After a collision, an email is written once more, but none

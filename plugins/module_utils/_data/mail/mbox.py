@@ -22,32 +22,32 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    encrypted_marks,
+    encryption_markers,
     process_pool,
     streamed_output,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Item, Tally
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import ItemOutcome, Tally
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_outcome, smime
 
-_CHUNK = 4 << 20
+_CHUNK_SIZE = 4 << 20
 #: A larger email is copied without being decrypted, because several copies of an email are in memory at once.
-LARGEST = 96 << 20
+MAX_MAIL_SIZE = 96 << 20
 _FROM = b"From "
 #: The separator before an email. Lines may end with CR, LF or both, and some programs add quoted ``>From`` lines.
-_FIRST_LINES = rb"From [^\r\n]*(?:\r*\n|\r)(?:>From [^\r\n]*(?:\r*\n|\r))*"
+_SEPARATOR = rb"From [^\r\n]*(?:\r*\n|\r)(?:>From [^\r\n]*(?:\r*\n|\r))*"
 #: A separator that is followed by the name of a header field.
-_BEGIN = re.compile(_FIRST_LINES + rb"[!-9;-~]+[ \t]*:")
+_MAIL_START = re.compile(_SEPARATOR + rb"[!-9;-~]+[ \t]*:")
 #: What may precede the first separator of a file: a byte-order mark, blank lines and a ``>``.
-_IN_FRONT = re.compile(rb"(?:\xef\xbb\xbf)?[ \t\r\n]*(?=>?From )>?")
-_FROM_LINES = re.compile(_IN_FRONT.pattern + _FIRST_LINES)
-_QUOTED = re.compile(rb"^(>*From )", re.MULTILINE)
+_FILE_PREFIX = re.compile(rb"(?:\xef\xbb\xbf)?[ \t\r\n]*(?=>?From )>?")
+_PREFIX_AND_SEPARATOR = re.compile(_FILE_PREFIX.pattern + _SEPARATOR)
+_LINE_TO_QUOTE = re.compile(rb"^(>*From )", re.MULTILINE)
 #: The maximum size of a separator, including the name of the first header field.
-_LONGEST = 2048
+_MAX_SEPARATOR_SIZE = 2048
 
 
 @dataclass(frozen=True)
-class Place:
+class MailSpan:
     """The position of an email in an mbox file: its number, from 1, and its byte range including the From_ line."""
 
     number: int
@@ -56,17 +56,17 @@ class Place:
 
 
 @dataclass(frozen=True)
-class _Done:
+class _SpanResult:
     """The result for one email of an mbox file.
 
     Attributes:
-        place: The email's position in the source.
+        span: The email's position in the source.
         item: The entry for the report.
         content: The bytes that replace the email, or None if it is copied unchanged.
     """
 
-    place: Place
-    item: Item
+    span: MailSpan
+    item: ItemOutcome
     content: bytes | None = field(default=None, repr=False)
 
 
@@ -74,7 +74,7 @@ def recover(
     descriptor: int,
     size: int,
     keys: Sequence[Decryptor],
-    output: streamed_output.Nowhere,
+    output: streamed_output.HashingOutput,
     tally: Tally,
     progress: Callable[[int], object],
 ) -> None:
@@ -90,16 +90,16 @@ def recover(
         HostError, TokenError: A worker process or a token failed.
     """
     process_count = process_pool.count_processes_for(keys)
-    batches = process_pool.make_batches(find_places(descriptor, size))
+    batches = process_pool.split_into_batches(find_mails(descriptor, size))
 
-    def decrypt_batch(batch: list[Place]) -> list[_Done]:
+    def decrypt_batch(batch: list[MailSpan]) -> list[_SpanResult]:
         return [_recover_mail(descriptor, span, keys) for span in batch]
 
     copy_from = 0  # the start of the unchanged emails that have not been copied yet
-    results: list[_Done]
-    for results in process_pool.work_in_order(decrypt_batch, batches, process_count):
+    results: list[_SpanResult]
+    for results in process_pool.map_in_order(decrypt_batch, batches, process_count):
         for result in results:
-            span = result.place
+            span = result.span
             if result.content is None:
                 tally.add(result.item, span.size, span.size)
                 continue
@@ -108,46 +108,46 @@ def recover(
             output.write(result.content)
             copy_from = span.offset + span.size
 
-        last_span = results[-1].place
+        last_span = results[-1].span
         progress(last_span.offset + last_span.size)
     output.copy(descriptor, copy_from, size - copy_from)
 
 
-def begins_mailbox(first_bytes: bytes) -> bool:
+def is_mbox(first_bytes: bytes) -> bool:
     """Return whether a file starts with the ``From `` line of an mbox file."""
-    return _IN_FRONT.match(first_bytes) is not None
+    return _FILE_PREFIX.match(first_bytes) is not None
 
 
-def quote(content: bytes) -> bytes:
+def quote_from_lines(content: bytes) -> bytes:
     """Prefix each ``From `` line with ``>``, as in mboxrd, so that it is not mistaken for the start of an email."""
     if b"From " not in content:
         return content
-    return _QUOTED.sub(rb">\1", content)
+    return _LINE_TO_QUOTE.sub(rb">\1", content)
 
 
-def find_places(descriptor: int, size: int) -> Iterator[Place]:
+def find_mails(descriptor: int, size: int) -> Iterator[MailSpan]:
     """Yield the position of each email in an open mbox file. Together, the positions cover the whole file."""
-    prefix = _IN_FRONT.match(os.pread(descriptor, _LONGEST, 0))
+    prefix = _FILE_PREFIX.match(os.pread(descriptor, _MAX_SEPARATOR_SIZE, 0))
     first_separator = prefix.end() if prefix else 0
 
     number = 1
     start = 0
-    for offset in _find_beginnings(descriptor, size):
+    for offset in _find_mail_starts(descriptor, size):
         if offset > first_separator:
-            yield Place(number, start, offset - start)
+            yield MailSpan(number, start, offset - start)
             number += 1
             start = offset
     if size:
-        yield Place(number, start, size - start)
+        yield MailSpan(number, start, size - start)
 
 
-def _find_beginnings(descriptor: int, size: int) -> Iterator[int]:
+def _find_mail_starts(descriptor: int, size: int) -> Iterator[int]:
     """Yield the offset of each ``From `` line that starts an email in an open mbox file, except at offset 0."""
     carried_over = b""  # the end of the previous chunk
     data_offset = 0  # the file offset of its first byte
     read_offset = 0
     while read_offset < size:
-        chunk = os.pread(descriptor, min(_CHUNK, size - read_offset), read_offset)
+        chunk = os.pread(descriptor, min(_CHUNK_SIZE, size - read_offset), read_offset)
         if not chunk:
             return
         read_offset += len(chunk)
@@ -156,10 +156,10 @@ def _find_beginnings(descriptor: int, size: int) -> Iterator[int]:
         # A separator near the end of the chunk may be incomplete, so it is examined with the next chunk.
         limit = len(data)
         if read_offset < size:
-            limit = max(0, len(data) - _LONGEST)
+            limit = max(0, len(data) - _MAX_SEPARATOR_SIZE)
         position = data.find(_FROM, 1, limit)
         while position >= 0:
-            if data[position - 1] in b"\r\n" and _BEGIN.match(data, position, position + _LONGEST):
+            if data[position - 1] in b"\r\n" and _MAIL_START.match(data, position, position + _MAX_SEPARATOR_SIZE):
                 yield data_offset + position
             position = data.find(_FROM, position + 1, limit)
 
@@ -169,20 +169,22 @@ def _find_beginnings(descriptor: int, size: int) -> Iterator[int]:
         data_offset += cut
 
 
-def _recover_mail(descriptor: int, span: Place, keys: Sequence[Decryptor]) -> _Done:
+def _recover_mail(descriptor: int, span: MailSpan, keys: Sequence[Decryptor]) -> _SpanResult:
     """Decrypt one email of an open mbox file, keeping its ``From `` line and the blank line after the email."""
-    if span.size > LARGEST:
-        is_encrypted = encrypted_marks.count_in_file(descriptor, span.offset, span.size) > 0
-        return _Done(span, mail_outcome.describe_large(str(span.number), LARGEST, is_encrypted, span.offset))
+    if span.size > MAX_MAIL_SIZE:
+        is_encrypted = encryption_markers.count_in_file(descriptor, span.offset, span.size) > 0
+        return _SpanResult(
+            span, mail_outcome.describe_oversized(str(span.number), MAX_MAIL_SIZE, is_encrypted, span.offset)
+        )
 
-    data = _read(descriptor, span)
-    match = _FROM_LINES.match(data)
+    data = _read_mail(descriptor, span)
+    match = _PREFIX_AND_SEPARATOR.match(data)
     start = match.end() if match else 0
-    end = max(start, len(data) - _count_blank_line(data))
-    mail = smime.recover(data[start:end], keys, quote)
-    item = mail.item(str(span.number), span.offset)
+    end = max(start, len(data) - _measure_trailing_blank_line(data))
+    mail = smime.recover(data[start:end], keys, quote_from_lines)
+    item = mail.to_report_item(str(span.number), span.offset)
     if mail.content is None:
-        return _Done(span, item)
+        return _SpanResult(span, item)
 
     separator = data[:start]
     if separator.endswith(b"\r"):
@@ -192,10 +194,10 @@ def _recover_mail(descriptor: int, span: Place, keys: Sequence[Decryptor]) -> _D
         pieces.append(b"\n")
     blank_line = data[end:] or b"\n"
     pieces.append(blank_line)
-    return _Done(span, item, b"".join(pieces))
+    return _SpanResult(span, item, b"".join(pieces))
 
 
-def _read(descriptor: int, span: Place) -> bytes:
+def _read_mail(descriptor: int, span: MailSpan) -> bytes:
     """Read one email from an open mbox file. The result is shorter if the file has been truncated."""
     data = os.pread(descriptor, span.size, span.offset)
     while len(data) < span.size:  # one read returns at most 2 GiB
@@ -206,7 +208,7 @@ def _read(descriptor: int, span: Place) -> bytes:
     return data
 
 
-def _count_blank_line(data: bytes) -> int:
+def _measure_trailing_blank_line(data: bytes) -> int:
     """Return the size in bytes of the blank line that the mbox format adds after an email, or 0 if it is absent."""
     if data.endswith(b"\n\r\n"):
         return 2

@@ -18,22 +18,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged
 
 #: A message below this size is parsed faster as bytes than as a memoryview, despite the copying.
-_SMALL = 1 << 20
+_MEMORYVIEW_THRESHOLD = 1 << 20
 _PEM_END = re.compile(rb"-----END [A-Z0-9 #]{1,40}-----")
 _LINE = re.compile(rb"[^\n]*\n?")
 
 
-def read(body: bytes, encoding: bytes) -> tuple[Buffer, bytes]:
+def extract_cms_message(body: bytes, encoding: bytes) -> tuple[Buffer, bytes]:
     """Return the decoded CMS message in a MIME body, and the body's other text without surrounding white space.
 
     Raises:
         DataDamaged: The base64 is truncated or altered, or the body is not a CMS message.
     """
-    content = _decode(body, encoding)
+    content = _decode_body(body, encoding)
     if content[:1] == b"\x30":  # DER or BER
-        size = _measure(content)
-        extra_text = _find_rest(body, size) if encoding == b"base64" else content[size:].strip()
-        if len(content) < _SMALL:
+        size = _measure_ber_element(content)
+        extra_text = _extract_extra_text(body, size) if encoding == b"base64" else content[size:].strip()
+        if len(content) < _MEMORYVIEW_THRESHOLD:
             return content, extra_text
         return memoryview(content), extra_text
 
@@ -43,28 +43,28 @@ def read(body: bytes, encoding: bytes) -> tuple[Buffer, bytes]:
         end_line = _PEM_END.search(content)
         if end_line:
             return message, content[end_line.end() :].strip()
-    return message, _find_rest(content, _measure(message))
+    return message, _extract_extra_text(content, _measure_ber_element(message))
 
 
-def _decode(body: bytes, encoding: bytes) -> bytes:
+def _decode_body(body: bytes, encoding: bytes) -> bytes:
     """Remove the transfer encoding of a MIME body, tolerating text after the base64 of a complete CMS message."""
     try:
         return mime.decode(body, encoding)
     except ValueError as error:
         # Appended text is mistaken for more base64. In that case the message is complete; otherwise it was truncated.
         content = mime.decode_leniently(body, encoding)
-        if content[:1] == b"\x30" and _measure(content) < len(content):
+        if content[:1] == b"\x30" and _measure_ber_element(content) < len(content):
             return content
         raise DataDamaged("the message's base64 is truncated or altered") from error
 
 
-def _measure(data: Buffer) -> int:
+def _measure_ber_element(data: Buffer) -> int:
     """Return the size in bytes of the BER element at the start of the data."""
     _tag, _start, _stop, end = ber_walk.read_element(data, 0, len(data))
     return end
 
 
-def _find_rest(body: bytes, message_size: int) -> bytes:
+def _extract_extra_text(body: bytes, message_size: int) -> bytes:
     """Return the text of a MIME body that is not part of the base64 of its first ``message_size`` decoded bytes."""
     digits_left = -(-message_size * 8 // 6)  # rounded up
     padding_size = -digits_left % 4
@@ -80,7 +80,7 @@ def _find_rest(body: bytes, message_size: int) -> bytes:
         offset += len(line)
         digit_count = len(line.translate(None, mime.NOT_BASE64))
         if digit_count > digits_left:  # the message stops within this line
-            extra_lines.append(_cut(line, digits_left) + body[offset:])
+            extra_lines.append(_skip_base64_digits(line, digits_left) + body[offset:])
             return b"\n".join(extra_lines).strip()
         if not digit_count and line.strip():
             extra_lines.append(line.strip())
@@ -90,7 +90,7 @@ def _find_rest(body: bytes, message_size: int) -> bytes:
     return b"\n".join(extra_lines).strip()
 
 
-def _cut(line: bytes, digit_count: int) -> bytes:
+def _skip_base64_digits(line: bytes, digit_count: int) -> bytes:
     """Return the rest of a line after its first ``digit_count`` base64 digits and any padding that follows them."""
     offset = 0
     while digit_count:

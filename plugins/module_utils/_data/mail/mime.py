@@ -24,14 +24,14 @@ _FIELD = re.compile(rb"^(([!-9;-~]+)[ \t]*:((?:[^\n]*)(?:\n[ \t][^\n]*)*)\n?)", 
 #: All bytes that are not base64 digits: those that a2b_base64 skips, and the padding.
 NOT_BASE64 = bytes(set(range(256)) - set(string.ascii_letters.encode() + string.digits.encode() + b"+/"))
 #: The control characters that do not occur at the start of a text.
-_CONTROLS = bytes(set(range(32)) - set(b"\t\n\r\f\x1b\x08")) + b"\x7f"
+_CONTROL_CHARACTERS = bytes(set(range(32)) - set(b"\t\n\r\f\x1b\x08")) + b"\x7f"
 #: The UTF-8 byte-order mark. Some programs put it before an email, which invalidates the first header field.
 BOM = b"\xef\xbb\xbf"
 #: White space, and the bytes of a byte-order mark.
 _BLANK = frozenset((b" ", b"\t", b"\r", b"\n", b"\xef", b"\xbb", b"\xbf"))
-_LONGEST_LATE_HEADER = 64 * 1024
+_MAX_LATE_HEADER_SIZE = 64 * 1024
 #: The end of a header is not searched for beyond this many bytes.
-_LONGEST_HEADER = 1024 * 1024
+_MAX_HEADER_SIZE = 1024 * 1024
 _CR = 13
 _LF = 10
 
@@ -50,18 +50,18 @@ class Entity(NamedTuple):
     Attributes:
         fields: The header fields.
         header: The bytes of the header, without the blank line.
-        body: The offset of the body in the bytes that were parsed.
-        kind: The media type in lower case; ``text/plain`` by default.
+        body_offset: The offset of the body in the bytes that were parsed.
+        media_type: The media type in lower case; ``text/plain`` by default.
         parameters: The parameters of the media type, with names in lower case (``mime_parameters``).
     """
 
     fields: tuple[Field, ...]
     header: bytes
-    body: int
-    kind: bytes
+    body_offset: int
+    media_type: bytes
     parameters: Mapping[bytes, bytes]
 
-    def value(self, name: bytes) -> bytes:
+    def get_field_value(self, name: bytes) -> bytes:
         """Return the unfolded value of the first header field with this lower-case name, or empty bytes."""
         for field in self.fields:
             if field.name == name:
@@ -69,7 +69,7 @@ class Entity(NamedTuple):
         return b""
 
 
-def read(data: bytes, start: int = 0, end: int | None = None) -> Entity:
+def parse_entity(data: bytes, start: int = 0, end: int | None = None) -> Entity:
     """Parse the header of the email or MIME part between two offsets."""
     if end is None:
         end = len(data)
@@ -81,19 +81,19 @@ def read(data: bytes, start: int = 0, end: int | None = None) -> Entity:
     parameters: Mapping[bytes, bytes] = {}
     for field in fields:
         if field.name == b"content-type":
-            media_type, parameters = mime_parameters.read(field.value)
+            media_type, parameters = mime_parameters.parse_field(field.value)
             break
     return Entity(fields, header, body_offset, media_type, parameters)
 
 
 def looks_like_entity(data: bytes) -> bool:
     """Return whether the bytes start like a MIME entity: with a blank line, or a header with a Content-* field."""
-    return data[:1] == b"\n" or data[:2] == b"\r\n" or describes(read(data), data)
+    return data[:1] == b"\n" or data[:2] == b"\r\n" or has_content_header(parse_entity(data), data)
 
 
-def describes(entity: Entity, data: bytes) -> bool:
+def has_content_header(entity: Entity, data: bytes) -> bool:
     """Return whether ``data``, which was parsed as ``entity``, starts with a complete header with a Content-* field."""
-    lacks_blank_line = entity.body == len(entity.header)
+    lacks_blank_line = entity.body_offset == len(entity.header)
     if not entity.fields or lacks_blank_line:
         return False
     if not data.startswith(entity.fields[0].lines):
@@ -103,13 +103,13 @@ def describes(entity: Entity, data: bytes) -> bool:
 
 def read_file_names(entity: Entity) -> Iterator[bytes]:
     """Yield the file names in the Content-Type and Content-Disposition of a MIME part, decoded and in lower case."""
-    for name in mime_parameters.read_every(entity.parameters, b"name"):
+    for name in mime_parameters.list_possible_values(entity.parameters, b"name"):
         yield mime_parameters.decode_encoded_words(name).strip().lower()
 
     for field in entity.fields:
         if field.name == b"content-disposition":
-            _disposition, parameters = mime_parameters.read(field.value)
-            for name in mime_parameters.read_every(parameters, b"filename"):
+            _disposition, parameters = mime_parameters.parse_field(field.value)
+            for name in mime_parameters.list_possible_values(parameters, b"filename"):
                 yield mime_parameters.decode_encoded_words(name).strip().lower()
 
 
@@ -121,10 +121,10 @@ def find_late_header(entity: Entity, data: bytes, end: int) -> int:
     if any(field.name == b"content-type" for field in entity.fields):
         return -1
 
-    start = entity.body
+    start = entity.body_offset
     while start < end and data[start : start + 1] in _BLANK:
         start += 1
-    header_end, body_offset = _find_header_end(data, start, min(end, start + _LONGEST_LATE_HEADER))
+    header_end, body_offset = _find_header_end(data, start, min(end, start + _MAX_LATE_HEADER_SIZE))
     header = data[start:header_end]
 
     has_blank_line = body_offset > header_end
@@ -135,11 +135,11 @@ def find_late_header(entity: Entity, data: bytes, end: int) -> int:
 
 def read_message_id(data: bytes, entity: Entity) -> str:
     """Return an email's Message-ID up to the first space, or "". Reports contain nothing else from an email."""
-    value = entity.value(b"message-id")
+    value = entity.get_field_value(b"message-id")
     if not value:
         real_header_offset = find_late_header(entity, data, len(data))
         if real_header_offset >= 0:
-            value = read(data, real_header_offset).value(b"message-id")
+            value = parse_entity(data, real_header_offset).get_field_value(b"message-id")
 
     message_id, _space, _rest = value.partition(b" ")  # unfolding has turned all white space into single spaces
     return message_id[:250].decode("ascii", "replace")
@@ -147,7 +147,7 @@ def read_message_id(data: bytes, entity: Entity) -> str:
 
 def is_text(data: bytes) -> bool:
     """Return whether the first bytes of some content are text: UTF-8 or mostly ASCII, without control characters."""
-    if data.translate(None, _CONTROLS) != data:
+    if data.translate(None, _CONTROL_CHARACTERS) != data:
         return False
     try:
         data[: max(len(data) - 3, 0)].decode("utf-8")
@@ -171,7 +171,7 @@ def find_parts(data: bytes, start: int, end: int, boundary: bytes) -> Iterator[t
     part_start = -1
     for line_start, next_line, is_closing in _find_delimiters(data, start, end, b"--" + boundary):
         if part_start >= 0:
-            part_end = _step_before_line_end(data, part_start, line_start)
+            part_end = _find_part_end(data, part_start, line_start)
             yield part_start, max(part_start, part_end)
         if is_closing:
             return
@@ -181,24 +181,24 @@ def find_parts(data: bytes, start: int, end: int, boundary: bytes) -> Iterator[t
         yield part_start, end
 
 
-def boundary_of(data: bytes, end: int, entity: Entity) -> bytes:
+def find_boundary(data: bytes, end: int, entity: Entity) -> bytes:
     """Return the boundary of a multipart entity, or empty bytes. Of two readings, use the one that the body has."""
-    boundaries = mime_parameters.read_every(entity.parameters, b"boundary")
+    boundaries = mime_parameters.list_possible_values(entity.parameters, b"boundary")
     if len(boundaries) == 1:
         return boundaries[0]
 
     for boundary in boundaries:
         if not boundary:
             continue
-        delimiters = _find_delimiters(data, entity.body, end, b"--" + boundary)
+        delimiters = _find_delimiters(data, entity.body_offset, end, b"--" + boundary)
         if next(delimiters, None) is not None:
             return boundary
     return b""
 
 
-def encoding_of(entity: Entity) -> bytes:
+def get_transfer_encoding(entity: Entity) -> bytes:
     """Return the Content-Transfer-Encoding of a MIME entity, in lower case and without comments."""
-    encoding = entity.value(b"content-transfer-encoding")
+    encoding = entity.get_field_value(b"content-transfer-encoding")
     if b"(" in encoding:
         encoding = mime_parameters.remove_comments(encoding).strip()
     return encoding.lower()
@@ -245,7 +245,7 @@ def _find_header_end(data: bytes, start: int, end: int) -> tuple[int, int]:
 
     # The blank line nearly always has the same line ending as the first line. That kind is searched for first, and the
     # other kind only before it, so that the body is not scanned.
-    limit = min(end, start + _LONGEST_HEADER)
+    limit = min(end, start + _MAX_HEADER_SIZE)
     first_newline = data.find(b"\n", start, limit)
     if first_newline > 0 and data[first_newline - 1] == _CR:
         before_crlf = data.find(b"\n\r\n", first_newline, limit)
@@ -281,7 +281,7 @@ def _find_delimiters(data: bytes, start: int, end: int, delimiter: bytes) -> Ite
         offset = data.find(delimiter, after, end)
 
 
-def _step_before_line_end(data: bytes, part_start: int, delimiter_offset: int) -> int:
+def _find_part_end(data: bytes, part_start: int, delimiter_offset: int) -> int:
     """Return the end offset of a MIME part, which excludes the line break before the next delimiter."""
     part_end = delimiter_offset
     if data[part_end - 1 : part_end] == b"\n":

@@ -22,44 +22,44 @@ _PARAMETER = re.compile(rb";\s*([^\s=;\"]+)\s*=\s*(?:\"((?:[^\"\\]|\\.)*)\"|([^\
 _ESCAPED = re.compile(rb"\\(.)")
 _SPECIAL = re.compile(rb"[()\"\\]")
 #: An RFC 2231 parameter name. The groups are the plain name, the section number, and ``*`` if the value is encoded.
-_PIECE = re.compile(rb"([^*]+)(?:\*([0-9]{1,6}))?(\*?)")
+_SECTION_NAME = re.compile(rb"([^*]+)(?:\*([0-9]{1,6}))?(\*?)")
 _PERCENT = re.compile(rb"%([0-9A-Fa-f]{2})")
 #: An RFC 2047 encoded-word. The groups are the encoding (B or Q) and the encoded text.
 _ENCODED_WORD = re.compile(rb"=\?[^?\s]{1,60}\?([BbQq])\?([^?\s]{0,1000})\?=\s*")
 #: The prefix of the key for a parameter's second reading, in which comments and sections are taken literally.
-_LITERAL = b"("
+_LITERAL_PREFIX = b"("
 #: Field values up to this size are cached.
-_SHORT = 256
+_MAX_CACHED_SIZE = 256
 
 
-def read(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
+def parse_field(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
     """Parse a header field into its main value, such as a media type, and its parameters.
 
     The main value and the names of the parameters are converted to lower case.
     """
-    if len(value) <= _SHORT:
-        return _read_short(value)
-    return _read(value)
+    if len(value) <= _MAX_CACHED_SIZE:
+        return _parse_field_cached(value)
+    return _parse_field_uncached(value)
 
 
 @functools.lru_cache(maxsize=256)  # a mail program writes the same few values into all its emails
-def _read_short(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
+def _parse_field_cached(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
     """Return the main value and the parameters of a short header field, and cache the result."""
-    return _read(value)
+    return _parse_field_uncached(value)
 
 
-def _read(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
+def _parse_field_uncached(value: bytes) -> tuple[bytes, Mapping[bytes, bytes]]:
     """Return the main value and the parameters of a header field, without using the cache."""
     main_value, semicolon, rest = value.partition(b";")
     parameters = _read_parameters(semicolon + rest)
     if b"(" in value or b"*" in value:
-        return _read_rare(value, parameters)
+        return _parse_extended_syntax(value, parameters)
     return b"".join(main_value.split()).lower(), parameters
 
 
-def read_every(parameters: Mapping[bytes, bytes], name: bytes) -> list[bytes]:
+def list_possible_values(parameters: Mapping[bytes, bytes], name: bytes) -> list[bytes]:
     """Return the possible values of a MIME parameter: none, one, or two if it is ambiguous, the more likely first."""
-    return [parameters[key] for key in (name, _LITERAL + name) if key in parameters]
+    return [parameters[key] for key in (name, _LITERAL_PREFIX + name) if key in parameters]
 
 
 def decode_encoded_words(name: bytes) -> bytes:
@@ -117,28 +117,28 @@ def _read_parameters(text: bytes) -> dict[bytes, bytes]:
     return parameters
 
 
-def _read_rare(value: bytes, literal_parameters: dict[bytes, bytes]) -> tuple[bytes, dict[bytes, bytes]]:
+def _parse_extended_syntax(value: bytes, literal_parameters: dict[bytes, bytes]) -> tuple[bytes, dict[bytes, bytes]]:
     """Return the main value and the parameters of a header field that may have comments or RFC 2231 parameters.
 
     Args:
         literal_parameters: The parameters as they read without that syntax. Those that differ are kept as well.
     """
     main_value, semicolon, rest = remove_comments(value).partition(b";")
-    parameters = _put_together(_read_parameters(semicolon + rest))
+    parameters = _join_sections(_read_parameters(semicolon + rest))
     for name, literal_value in literal_parameters.items():
         if name not in parameters:
             parameters[name] = literal_value
         elif parameters[name] != literal_value:
-            parameters[_LITERAL + name] = literal_value
+            parameters[_LITERAL_PREFIX + name] = literal_value
     return b"".join(main_value.split()).lower(), parameters
 
 
-def _put_together(parameters: dict[bytes, bytes]) -> dict[bytes, bytes]:
+def _join_sections(parameters: dict[bytes, bytes]) -> dict[bytes, bytes]:
     """Decode RFC 2231 parameters and join their sections. They override ordinary parameters of the same name."""
     result: dict[bytes, bytes] = {}
     sections_by_name: dict[bytes, dict[int, bytes]] = {}
     for name, value in parameters.items():
-        match = _PIECE.fullmatch(name) if b"*" in name else None
+        match = _SECTION_NAME.fullmatch(name) if b"*" in name else None
         if match is None:
             result[name] = value
             continue

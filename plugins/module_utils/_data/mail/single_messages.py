@@ -4,7 +4,7 @@
 
 """Decrypt a source that is a single file: an email (.eml), or a CMS or PKCS#7 message.
 
-The plaintext is returned in memory, so the size of the file is limited (``LARGEST``).
+The plaintext is returned in memory, so the size of the file is limited (``MAX_SIZE``).
 """
 
 from __future__ import annotations
@@ -12,12 +12,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import encrypted_marks, streamed_output
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import encryption_markers, streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import messages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
     DECRYPTED,
-    Item,
+    ItemOutcome,
     Source,
     describe_failure,
 )
@@ -26,51 +26,51 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 
 #: Mail servers accept no larger emails, and several copies of a file are in memory at once.
-LARGEST = 128 << 20
+MAX_SIZE = 128 << 20
 
 
 @dataclass(frozen=True)
-class Single:
+class SingleFileResult:
     """The result of decrypting a source that is a single file.
 
     Attributes:
         item: The entry for the report.
-        before: The state of the source file before it was read.
+        source_state: The state of the source file before it was read.
         content: The content of the output, or None if the source could not be read.
     """
 
     source: Source
-    item: Item
-    before: streamed_output.FileState
+    item: ItemOutcome
+    source_state: streamed_output.FileState
     content: bytes | None = field(default=None, repr=False)
 
 
-def recover(source: Source, keys: Sequence[Decryptor], refusal: KeyopsError | None = None) -> Single:
+def recover(source: Source, keys: Sequence[Decryptor], refusal: KeyopsError | None = None) -> SingleFileResult:
     """Read and decrypt one email or CMS file. If decryption fails, the result has the error and the original content.
 
     Args:
-        source: A file of at most ``LARGEST`` bytes.
+        source: A file of at most ``MAX_SIZE`` bytes.
         refusal: An error to report instead of decrypting, if the caller already knows that decryption is impossible.
     """
     source_state: streamed_output.FileState = {}
     try:
         source_state = streamed_output.read_state_at(source.src) or {}
-        data = safe_files.read_file(source.src, LARGEST)
+        data = safe_files.read_file(source.src, MAX_SIZE)
     except KeyopsError as error:
-        return Single(source, describe_failure(error), source_state)
+        return SingleFileResult(source, describe_failure(error), source_state)
 
     if source.dest.lower().endswith(".eml"):
         data = mail_files.unwrap_emlx(data)
     if refusal:
-        return Single(source, describe_failure(refusal), source_state, data)
+        return SingleFileResult(source, describe_failure(refusal), source_state, data)
 
     item, content = decrypt(data, source.kind, keys)
     if content is None:
         content = data
-    return Single(source, item, source_state, content)
+    return SingleFileResult(source, item, source_state, content)
 
 
-def decrypt(data: bytes, kind: str, keys: Sequence[Decryptor]) -> tuple[Item, bytes | None]:
+def decrypt(data: bytes, kind: str, keys: Sequence[Decryptor]) -> tuple[ItemOutcome, bytes | None]:
     """Decrypt the content of an email or CMS file. Return its report entry, and its plaintext or None if there is none.
 
     Args:
@@ -78,16 +78,16 @@ def decrypt(data: bytes, kind: str, keys: Sequence[Decryptor]) -> tuple[Item, by
     """
     if kind != "cms":
         mail = mail_files.recover(data, keys)
-        return mail.item(""), mail.content
+        return mail.to_report_item(""), mail.content
 
     try:
         decrypted = messages.decrypt(messages.remove_armor(data), keys)
     except KeyopsError as error:
         return describe_failure(error), None
 
-    content = messages.wrap(decrypted.content, decrypted.content_type)
-    item = Item("", DECRYPTED)
-    still_encrypted_error = encrypted_marks.find_leftovers(content)
+    content = messages.wrap_in_content_info(decrypted.content, decrypted.content_type)
+    item = ItemOutcome("", DECRYPTED)
+    still_encrypted_error = encryption_markers.find_remaining_ciphertext(content)
     if still_encrypted_error:
         item = describe_failure(still_encrypted_error)
-    return replace(item, key_ids=(decrypted.by.key_id,)), content
+    return replace(item, key_ids=(decrypted.decrypted_by.key_id,)), content

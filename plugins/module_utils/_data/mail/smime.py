@@ -25,7 +25,7 @@ import re
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import compression, encrypted_marks
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import compression, encryption_markers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, messages, opaque_content
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
@@ -37,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import
     message_body,
     mime,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.mail_outcome import Mail
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.mail_outcome import MailResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataDamaged,
     DataError,
@@ -48,18 +48,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
 )
 
-_DEEPEST = 24
-_MOST_PARTS = 10_000
-_MOST_LAYERS = 8
-_MOST_DECRYPTED = 512 << 20
+_MAX_DEPTH = 24
+_MAX_PARTS = 10_000
+_MAX_ENCRYPTION_LAYERS = 8
+_MAX_DECRYPTED_BYTES = 512 << 20
 #: A multipart body or attached email with a transfer encoding is decoded and searched a second time, so nesting could
 #: multiply the work by 2^depth. The decoded bytes are limited in total, and to a multiple of the email's size.
-_MOST_DECODED = 256 << 20
-_MOST_TIMES = 16
+_MAX_DECODED_BYTES = 256 << 20
+_MAX_DECODED_FACTOR = 16
 #: How many bytes of a compressed attachment are decompressed and examined.
-_MOST_LOOKED_AT = 16 << 20
-_ENCODED = (b"base64", b"quoted-printable")
-_LINE_ENDS = re.compile(rb"\r+\n|\r")
+_MAX_DECOMPRESSED_BYTES = 16 << 20
+_TRANSFER_ENCODINGS = (b"base64", b"quoted-printable")
+_CR_LINE_ENDINGS = re.compile(rb"\r+\n|\r")
 _BINARY_CMS_HEADER = b"Content-Type: application/pkcs7-mime\r\nContent-Transfer-Encoding: binary\r\n\r\n"
 
 
@@ -81,34 +81,34 @@ class _Part(NamedTuple):
     @property
     def header(self) -> bytes:
         """The bytes of the part's header, including the blank line."""
-        return self.data[self.start : self.entity.body]
+        return self.data[self.start : self.entity.body_offset]
 
     @property
     def body(self) -> bytes:
         """The bytes of the part's body, still in its transfer encoding."""
-        return self.data[self.entity.body : self.end]
+        return self.data[self.entity.body_offset : self.end]
 
-    def within(self, start: int, end: int) -> _Part:
+    def parse_child(self, start: int, end: int) -> _Part:
         """Parse the nested MIME part between two offsets of the same data."""
-        return _Part(self.data, start, end, mime.read(self.data, start, end), self.depth + 1, self.quote)
+        return _Part(self.data, start, end, mime.parse_entity(self.data, start, end), self.depth + 1, self.quote)
 
-    def quoted(self, content: bytes) -> bytes:
+    def apply_quoting(self, content: bytes) -> bytes:
         """Return decrypted content with the quoting that the mailbox format requires, if any."""
         if self.quote is None:
             return content
         return self.quote(content)
 
 
-def recover(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], bytes] | None = None) -> Mail:
+def recover(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], bytes] | None = None) -> MailResult:
     """Decrypt all S/MIME parts of an email. Errors are returned in the result, not raised.
 
     Args:
         quote: A function that is applied to all decrypted content, such as the quoting of From_ lines in an mbox.
     """
-    result = _recover(data.removeprefix(mime.BOM), keys, quote)
+    result = _decrypt_once(data.removeprefix(mime.BOM), keys, quote)
     retry_errors: tuple[KeyopsError, ...] = ()
-    if result.content is None and _has_odd_line_ends(data):  # 6
-        retry = _recover(_LINE_ENDS.sub(b"\n", data.removeprefix(mime.BOM)), keys, quote)
+    if result.content is None and _has_bare_cr(data):  # 6
+        retry = _decrypt_once(_CR_LINE_ENDINGS.sub(b"\n", data.removeprefix(mime.BOM)), keys, quote)
         retry_errors = retry.errors
         if retry.content is not None or isinstance(retry.error, NoKeyForData):
             result = retry
@@ -116,14 +116,14 @@ def recover(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], byt
         return result
 
     output = data if result.content is None else result.content
-    still_encrypted_error = encrypted_marks.find_leftovers(output)  # 7
+    still_encrypted_error = encryption_markers.find_remaining_ciphertext(output)  # 7
     if still_encrypted_error:
         result.status = FAILED
         result.errors = retry_errors or (still_encrypted_error,)
     return result
 
 
-def _has_odd_line_ends(data: bytes) -> bool:
+def _has_bare_cr(data: bytes) -> bool:
     """Return whether the start of an email contains a CR that is not followed by LF."""
     sample = data[:4096]
     if b"\r" not in sample:
@@ -134,14 +134,14 @@ def _has_odd_line_ends(data: bytes) -> bool:
     return sample.count(b"\r") > expected_count
 
 
-def _recover(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], bytes] | None) -> Mail:
+def _decrypt_once(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], bytes] | None) -> MailResult:
     """Decrypt the S/MIME parts of an email in one pass, and collect the errors, key IDs and signers."""
-    decryption = _Work(keys, len(data))
-    result = Mail()
+    decryption = _MailDecryption(keys, len(data))
+    result = MailResult()
     try:
-        entity = mime.read(data)
+        entity = mime.parse_entity(data)
         result.message_id = mime.read_message_id(data, entity)
-        with ber_walk.Bounded():
+        with ber_walk.ElementBudget():
             result.content = decryption.decrypt(_Part(data, 0, len(data), entity, quote=quote))
     except DataError as error:
         decryption.errors.append(error)
@@ -156,7 +156,7 @@ def _recover(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], by
     return result
 
 
-class _Work:
+class _MailDecryption:
     """The recursive decryption of one email, with its errors, the keys it has used, and its resource counters.
 
     Each method that decrypts returns the bytes that replace the part, or None if the part stays unchanged.
@@ -167,35 +167,35 @@ class _Work:
         self.errors: list[KeyopsError] = []
         self.key_ids: list[str] = []
         self.signers: list[str] = []
-        self._inside = 0  # how many encrypted messages enclose the current part
-        self._parts = 0
-        self._layers = 0
-        self._decrypted = 0
-        self._to_decode = min(_MOST_DECODED, _MOST_TIMES * mail_size)
+        self._encryption_depth = 0  # how many encrypted messages enclose the current part
+        self._part_count = 0
+        self._layer_count = 0
+        self._decrypted_bytes = 0
+        self._decodable_bytes_left = min(_MAX_DECODED_BYTES, _MAX_DECODED_FACTOR * mail_size)
 
     def decrypt(self, part: _Part) -> bytes | None:
         """Return a MIME part with its S/MIME content decrypted, or None if nothing in it was decrypted.
 
         Errors are collected, except DataTooLarge, which stops the processing of the email.
         """
-        self._parts += 1
-        if part.depth > _DEEPEST or self._parts > _MOST_PARTS:  # 8
+        self._part_count += 1
+        if part.depth > _MAX_DEPTH or self._part_count > _MAX_PARTS:  # 8
             raise DataTooLarge("the message is nested too deeply or has too many parts, and was only partly examined")
 
         try:
-            if part.entity.kind.startswith(b"multipart/"):
+            if part.entity.media_type.startswith(b"multipart/"):
                 return self._decrypt_composite(self._decrypt_multipart, part)
 
             kind = encrypted_parts.classify(part.data, part.end, part.entity)  # 5
             if kind == encrypted_parts.MAIL:
-                return self._decrypt_composite(self._decrypt_mail, part)
+                return self._decrypt_composite(self._decrypt_attached_mail, part)
             if kind == encrypted_parts.LATE_HEADER:
                 return self._decrypt_late_header(part)
             if kind == encrypted_parts.CONTAINER:
                 return self._decrypt_container(part)
             if kind == encrypted_parts.MESSAGE:
-                return self._decrypt_message(part)
-            encrypted_parts.require_plain_text(part.body, mime.encoding_of(part.entity))
+                return self._decrypt_cms_part(part)
+            encrypted_parts.reject_encrypted_text(part.body, mime.get_transfer_encoding(part.entity))
             return None
         except DataTooLarge:
             raise
@@ -209,25 +209,25 @@ class _Work:
         RFC 2045 forbids base64 and quoted-printable for these media types, but mail programs accept them.
         """
         result = decrypt_children(part)
-        encoding = mime.encoding_of(part.entity)
-        if result is not None or encoding not in _ENCODED:
+        encoding = mime.get_transfer_encoding(part.entity)
+        if result is not None or encoding not in _TRANSFER_ENCODINGS:
             return result
 
-        self._to_decode -= part.end - part.entity.body
-        if self._to_decode < 0:
+        self._decodable_bytes_left -= part.end - part.entity.body_offset
+        if self._decodable_bytes_left < 0:
             raise DataTooLarge("the nested encoded content of the message exceeds the size limit")
         decoded = mime.decode_leniently(part.body, encoding)
-        entity_without_header = part.entity._replace(header=b"", body=0)
+        entity_without_header = part.entity._replace(header=b"", body_offset=0)
         result = decrypt_children(_Part(decoded, 0, len(decoded), entity_without_header, part.depth))
-        if result is None or part.entity.kind == b"multipart/signed":  # 2
+        if result is None or part.entity.media_type == b"multipart/signed":  # 2
             return result
 
         line_ending = b"\r\n" if part.entity.header.endswith(b"\r\n") else b"\n"
-        return part.header + part.quoted(mime.encode(result, encoding, line_ending))
+        return part.header + part.apply_quoting(mime.encode(result, encoding, line_ending))
 
-    def _decrypt_mail(self, part: _Part) -> bytes | None:
+    def _decrypt_attached_mail(self, part: _Part) -> bytes | None:
         """Decrypt the email that is attached as the body of a MIME part. Return None if nothing was decrypted."""
-        result = self.decrypt(part.within(part.entity.body, part.end))
+        result = self.decrypt(part.parse_child(part.entity.body_offset, part.end))
         if result is None:
             return None
         return part.header + result
@@ -235,27 +235,29 @@ class _Work:
     def _decrypt_late_header(self, part: _Part) -> bytes | None:
         """Decrypt an email whose real header follows one that a program has prepended, and merge the two headers."""
         start = mime.find_late_header(part.entity, part.data, part.end)
-        result = self.decrypt(part.within(start, part.end))
+        result = self.decrypt(part.parse_child(start, part.end))
         if result is None:
             return None
-        return decrypted_entity.join(part.entity, result)
+        return decrypted_entity.merge_with_outer_header(part.entity, result)
 
     def _decrypt_multipart(self, part: _Part) -> bytes | None:
         """Return a multipart entity with its parts decrypted, or None if none was. An outer signature is dropped."""
-        if part.entity.kind == b"multipart/encrypted":
-            containers.refuse(containers.OPENPGP)  # only OpenPGP uses this media type
-        boundary = mime.boundary_of(part.data, part.end, part.entity)
+        if part.entity.media_type == b"multipart/encrypted":
+            containers.reject_unsupported(containers.OPENPGP)  # only OpenPGP uses this media type
+        boundary = mime.find_boundary(part.data, part.end, part.entity)
         if not boundary:
             return None
 
         pieces = []
         copy_from = part.start
-        for start, end in mime.find_parts(part.data, part.entity.body, part.end, boundary):
-            result = self.decrypt(part.within(start, end))
+        for start, end in mime.find_parts(part.data, part.entity.body_offset, part.end, boundary):
+            result = self.decrypt(part.parse_child(start, end))
             if result is None:
                 continue
-            if part.entity.kind == b"multipart/signed":  # 2
-                return decrypted_entity.join(part.entity, result, _find_others(part, boundary, start))
+            if part.entity.media_type == b"multipart/signed":  # 2
+                return decrypted_entity.merge_with_outer_header(
+                    part.entity, result, _find_unsigned_parts(part, boundary, start)
+                )
             pieces += [part.data[copy_from:start], result]
             copy_from = end
 
@@ -264,9 +266,9 @@ class _Work:
         pieces.append(part.data[copy_from : part.end])
         return b"".join(pieces)
 
-    def _decrypt_message(self, part: _Part) -> bytes | None:
+    def _decrypt_cms_part(self, part: _Part) -> bytes | None:
         """Decrypt a MIME part whose body is a CMS message, and any nested encryption. Return None if there is none."""
-        message, extra_text = message_body.read(part.body, mime.encoding_of(part.entity))
+        message, extra_text = message_body.extract_cms_message(part.body, mime.get_transfer_encoding(part.entity))
         extra_parts = []
         if extra_text:  # 3
             extra_parts.append(decrypted_entity.wrap_text(extra_text))
@@ -277,77 +279,83 @@ class _Work:
             result = self._decrypt_encapsulated(message, message_type, part)
             if result is None:
                 return None
-            return decrypted_entity.join(part.entity, part.quoted(result), extra_parts)  # 2
-        if messages.is_plain(message_type):
+            return decrypted_entity.merge_with_outer_header(part.entity, part.apply_quoting(result), extra_parts)  # 2
+        if messages.is_unencrypted_type(message_type):
             return None
 
-        self._layers += 1
-        if self._layers > _MOST_LAYERS:
+        self._layer_count += 1
+        if self._layer_count > _MAX_ENCRYPTION_LAYERS:
             raise DataTooLarge("the message has too many layers of encryption")
-        decrypted = messages.decrypt(message, self._keys, decrypted_entity.read_content, content_info)
-        self._count(decrypted.content)
-        content, entity = decrypted.made
-        self.key_ids.append(decrypted.by.key_id)
+        decrypted = messages.decrypt(message, self._keys, decrypted_entity.parse_plaintext, content_info)
+        self._count_decrypted_bytes(decrypted.content)
+        content, entity = decrypted.parsed
+        self.key_ids.append(decrypted.decrypted_by.key_id)
 
-        self._inside += 1
+        self._encryption_depth += 1
         result = self.decrypt(_Part(content, 0, len(content), entity, part.depth + 1))
-        self._inside -= 1
+        self._encryption_depth -= 1
         if result is None:
-            return decrypted_entity.join(part.entity, part.quoted(content), extra_parts, entity)
-        return decrypted_entity.join(part.entity, part.quoted(result), extra_parts)
+            return decrypted_entity.merge_with_outer_header(
+                part.entity, part.apply_quoting(content), extra_parts, entity
+            )
+        return decrypted_entity.merge_with_outer_header(part.entity, part.apply_quoting(result), extra_parts)
 
     def _decrypt_encapsulated(self, message: Buffer, message_type: bytes, part: _Part) -> bytes | None:
         """Return the decrypted content of a SignedData or CompressedData message, or None to keep the message.
 
         If opaque signatures are to be removed, signed content is returned even if it has nothing left to decrypt.
         """
-        content = opaque_content.content_of(message, message_type)
+        content = opaque_content.extract_content(message, message_type)
         if content is None:
             return None
-        result = self._decrypt_content(content, part)
+        result = self._decrypt_extracted_content(content, part)
         if result is not None:
             return result
 
-        if content and message_type == messages.SIGNED_DATA and self._unwraps(content):
+        if content and message_type == messages.SIGNED_DATA and self._should_remove_signature(content):
             # Imported lazily, because it is rarely needed and takes a tenth of a second.
             from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import signers
 
-            self.signers += signers.name_signers(message, content)
+            self.signers += signers.describe_signers(message, content)
             return content
         return None
 
-    def _unwraps(self, content: bytes) -> bool:
+    def _should_remove_signature(self, content: bytes) -> bool:
         """Return whether to remove an opaque signature: on request, inside encryption, and around a MIME entity."""
-        return bool(self._inside) and opaque_content.are_unwrapped() and mime.looks_like_entity(content)
+        return (
+            bool(self._encryption_depth)
+            and opaque_content.is_signature_removal_enabled()
+            and mime.looks_like_entity(content)
+        )
 
-    def _decrypt_content(self, content: bytes, part: _Part) -> bytes | None:
+    def _decrypt_extracted_content(self, content: bytes, part: _Part) -> bytes | None:
         """Decrypt the CMS message or MIME entity that was extracted from a signed, compressed or container part.
 
         Return None if the content is neither of these, or if nothing in it was decrypted.
         """
-        self._count(content)
-        if encrypted_parts.is_message(content):
+        self._count_decrypted_bytes(content)
+        if encrypted_parts.is_cms_message(content):
             content = _BINARY_CMS_HEADER + content
         elif not mime.looks_like_entity(content):
             return None
-        return self.decrypt(_Part(content, 0, len(content), mime.read(content), part.depth + 1))
+        return self.decrypt(_Part(content, 0, len(content), mime.parse_entity(content), part.depth + 1))
 
     def _decrypt_container(self, part: _Part) -> bytes | None:
         """Decrypt the email in an attached winmail.dat, .msg or compressed file. Return None if there is none."""
-        encoding = mime.encoding_of(part.entity)
+        encoding = mime.get_transfer_encoding(part.entity)
         content = mime.decode_leniently(part.body, encoding).lstrip()
-        container_format = containers.recognise(content)
-        containers.refuse(container_format, content)
+        container_format = containers.detect_format(content)
+        containers.reject_unsupported(container_format, content)
         if container_format in compression.KINDS:
             return self._decrypt_compressed(container_format, content, part)
 
-        message = containers.read_inside(container_format, content)
+        message = containers.extract_message(container_format, content)
         if message is None:
             return None
-        result = self._decrypt_content(message, part)
+        result = self._decrypt_extracted_content(message, part)
         if result is None:
             return None
-        return decrypted_entity.join(part.entity, part.quoted(result))
+        return decrypted_entity.merge_with_outer_header(part.entity, part.apply_quoting(result))
 
     def _decrypt_compressed(self, compression_format: str, content: bytes, part: _Part) -> bytes | None:
         """Decrypt the email in a compressed attachment, and compress it again. Return None if nothing is encrypted.
@@ -356,48 +364,50 @@ class _Work:
             DataUnsupported: The attachment has encrypted content that was not decrypted.
         """
         try:
-            decompressed, is_complete = compression.decompress(compression_format, content, _MOST_LOOKED_AT)
+            decompressed, is_complete = compression.decompress(compression_format, content, _MAX_DECOMPRESSED_BYTES)
         except DataDamaged:  # its content is unknown, so it is treated as an ordinary attachment
             return None
-        self._count(decompressed)
+        self._count_decrypted_bytes(decompressed)
 
         if is_complete:
-            entity = mime.read(decompressed)
-            if mime.describes(entity, decompressed):
+            entity = mime.parse_entity(decompressed)
+            if mime.has_content_header(entity, decompressed):
                 result = self.decrypt(_Part(decompressed, 0, len(decompressed), entity, part.depth + 1))
                 if result is not None:
                     return _replace_body(part, compression.compress(compression_format, result))
 
-        if encrypted_marks.count_encrypted(decompressed):
+        if encryption_markers.count_encrypted(decompressed):
             raise DataUnsupported(
                 f"a compressed attachment ({compression_format}) has encrypted content: decompress it and use the "
                 "result as the source"
             )
         return None
 
-    def _count(self, content: bytes) -> None:
+    def _count_decrypted_bytes(self, content: bytes) -> None:
         """Add decrypted or unpacked content to the email's total size, and raise DataTooLarge above the limit."""
-        self._decrypted += len(content)
-        if self._decrypted > _MOST_DECRYPTED:
+        self._decrypted_bytes += len(content)
+        if self._decrypted_bytes > _MAX_DECRYPTED_BYTES:
             raise DataTooLarge("the encrypted content of the message exceeds the size limit")
 
 
 def _replace_body(part: _Part, body: bytes) -> bytes:
     """Return a MIME part with its own header and a new body, to which its transfer encoding is applied."""
-    encoding = mime.encoding_of(part.entity)
-    if encoding in _ENCODED:
+    encoding = mime.get_transfer_encoding(part.entity)
+    if encoding in _TRANSFER_ENCODINGS:
         body = mime.encode(body, encoding, b"\n")
     return part.header + body
 
 
-def _find_others(part: _Part, boundary: bytes, signed_part_start: int) -> list[bytes]:
+def _find_unsigned_parts(part: _Part, boundary: bytes, signed_part_start: int) -> list[bytes]:
     """Return the parts of a ``multipart/signed`` entity other than the signed one and signatures, and its epilogue."""
     extra_parts = []
-    for start, end in mime.find_parts(part.data, part.entity.body, part.end, boundary):
-        if start != signed_part_start and not encrypted_parts.is_signature(mime.read(part.data, start, end)):
+    for start, end in mime.find_parts(part.data, part.entity.body_offset, part.end, boundary):
+        if start != signed_part_start and not encrypted_parts.is_detached_signature(
+            mime.parse_entity(part.data, start, end)
+        ):
             extra_parts.append(part.data[start:end])
 
-    epilogue_start = mime.find_epilogue(part.data, part.entity.body, part.end, boundary)
+    epilogue_start = mime.find_epilogue(part.data, part.entity.body_offset, part.end, boundary)
     epilogue = part.data[epilogue_start : part.end].strip()
     if epilogue:
         extra_parts.append(decrypted_entity.wrap_text(epilogue))

@@ -22,21 +22,25 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import encrypted_marks, optional_programs, unpacked
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
+    encryption_markers,
+    extracted_files,
+    optional_programs,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataUnsupported
 
-_MARK = b"-LibPST-iamunique-"
-_NUMBER = re.compile(_MARK + rb"(\d+_)")
-_PIECE = 4 << 20
-#: The timeout of ``readpst`` in seconds. It grows by one second for every ``_BYTES_A_SECOND`` bytes of the data file.
-_PATIENCE = 600
-_BYTES_A_SECOND = 1 << 20
+_BOUNDARY_PREFIX = b"-LibPST-iamunique-"
+_BOUNDARY_NUMBER = re.compile(_BOUNDARY_PREFIX + rb"(\d+_)")
+_CHUNK_SIZE = 4 << 20
+#: The timeout of ``readpst`` in seconds. It grows by one second for every ``_BYTES_PER_SECOND`` bytes of the data file.
+_BASE_TIMEOUT = 600
+_BYTES_PER_SECOND = 1 << 20
 
 
 @contextlib.contextmanager
-def unpack(outlook_file: Any, parent: str | None) -> Iterator[unpacked.Unpacked | None]:
+def unpack(outlook_file: Any, parent: str | None) -> Iterator[extracted_files.ExtractedFiles | None]:
     """Extract an Outlook data file's mails into a temporary directory and yield that, or None if none is encrypted.
 
     Args:
@@ -61,8 +65,8 @@ def unpack(outlook_file: Any, parent: str | None) -> Iterator[unpacked.Unpacked 
             "package pst-utils and run again"
         )
 
-    with unpacked.hidden_folder(parent) as directory:
-        _run(program, descriptor, size, directory)
+    with extracted_files.create_temporary_directory(parent) as directory:
+        _run_readpst(program, descriptor, size, directory)
 
         # readpst writes everything into one subdirectory, which has the data file's internal name.
         mail_directory = os.path.join(directory, "mails")
@@ -70,14 +74,14 @@ def unpack(outlook_file: Any, parent: str | None) -> Iterator[unpacked.Unpacked 
         if subdirectories:
             mail_directory = os.path.join(mail_directory, subdirectories[0])
 
-        extracted_count = _settle(mail_directory)
+        extracted_count = _normalize_and_count(mail_directory)
         problem = None
         if extracted_count < encrypted_count:
-            problem = _explain_missing(encrypted_count - extracted_count)
-        yield unpacked.Unpacked(mail_directory, problem)
+            problem = _build_skipped_error(encrypted_count - extracted_count)
+        yield extracted_files.ExtractedFiles(mail_directory, problem)
 
 
-def _explain_missing(count: int) -> DataUnsupported:
+def _build_skipped_error(count: int) -> DataUnsupported:
     """Build the error that reports how many encrypted messages ``readpst`` has failed to extract."""
     plural = "s" if count > 1 else ""
     return DataUnsupported(
@@ -86,7 +90,7 @@ def _explain_missing(count: int) -> DataUnsupported:
     )
 
 
-def _run(program: str, descriptor: int, size: int, directory: str) -> None:
+def _run_readpst(program: str, descriptor: int, size: int, directory: str) -> None:
     """Run ``readpst`` to extract the mails of an open Outlook data file into the subdirectory "mails"."""
     mail_directory = os.path.join(directory, "mails")
     os.mkdir(mail_directory)
@@ -95,43 +99,43 @@ def _run(program: str, descriptor: int, size: int, directory: str) -> None:
 
     # -D includes deleted items. -j 0 uses one process, so that the numbering of the mails is reproducible.
     command = [program, "-e", "-D", "-q", "-j", "0", "-o", mail_directory, source]
-    timeout = _PATIENCE + size // _BYTES_A_SECOND
+    timeout = _BASE_TIMEOUT + size // _BYTES_PER_SECOND
     try:
         subprocess.run(command, pass_fds=[descriptor], capture_output=True, timeout=timeout, check=False)  # noqa: S603
     except subprocess.TimeoutExpired as error:
         raise DataDamaged("it is an Outlook data file that readpst did not finish reading") from error
-    unpacked.require_space(directory)
+    extracted_files.require_space(directory)
 
 
-def _settle(directory: str) -> int:
+def _normalize_and_count(directory: str) -> int:
     """Make the MIME boundaries of the extracted mails reproducible, and return their number of encrypted messages."""
     total = 0
     for parent, _subdirectories, names in os.walk(directory):
         for name in names:
             with open(os.path.join(parent, name), "r+b") as mail:
-                if os.fstat(mail.fileno()).st_size > mail_files.LARGEST:  # too large to be parsed later, too
-                    chunks = iter(lambda: mail.read(_PIECE), b"")
-                    total += encrypted_marks.count_in_pieces(chunks)
+                if os.fstat(mail.fileno()).st_size > mail_files.MAX_SIZE:  # too large to be parsed later, too
+                    chunks = iter(lambda: mail.read(_CHUNK_SIZE), b"")
+                    total += encryption_markers.count_in_chunks(chunks)
                     continue
 
                 content = mail.read()
-                total += sum(encrypted_marks.count_encrypted(content).values())
+                total += sum(encryption_markers.count_encrypted(content).values())
                 mail.seek(0)
                 mail.truncate()
-                mail.write(_replace_numbers(content))
+                mail.write(_normalize_boundaries(content))
     return total
 
 
-def _replace_numbers(content: bytes) -> bytes:
+def _normalize_boundaries(content: bytes) -> bytes:
     """Replace the random numbers in the MIME boundaries that ``readpst`` wrote with reproducible values.
 
     The new boundaries include a digest of the mail, so a sender cannot predict them and put them into a text.
     """
-    distinct_numbers = list(dict.fromkeys(_NUMBER.findall(content)))
+    distinct_numbers = list(dict.fromkeys(_BOUNDARY_NUMBER.findall(content)))
     for index, number in enumerate(distinct_numbers):
-        content = content.replace(_MARK + number, b"%s%d_" % (_MARK, index))
+        content = content.replace(_BOUNDARY_PREFIX + number, b"%s%d_" % (_BOUNDARY_PREFIX, index))
 
     digest = hashlib.sha256(content).hexdigest()[:16].encode()
     for index in range(len(distinct_numbers)):
-        content = content.replace(b"%s%d_" % (_MARK, index), b"%s%d.%s_" % (_MARK, index, digest))
+        content = content.replace(b"%s%d_" % (_BOUNDARY_PREFIX, index), b"%s%d.%s_" % (_BOUNDARY_PREFIX, index, digest))
     return content

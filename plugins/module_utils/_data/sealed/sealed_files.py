@@ -24,8 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
-_CHUNK = 1024 * 1024
-_READ = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC | os.O_NOFOLLOW
+_CHUNK_SIZE = 1024 * 1024
+_READ_FLAGS = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC | os.O_NOFOLLOW
 
 
 @dataclass(frozen=True)
@@ -34,18 +34,18 @@ class Input:
 
     Attributes:
         path: The absolute path.
-        read: The source's file state or fingerprint when it was read; empty if that is unknown.
+        state_when_read: The source's file state or fingerprint when it was read; empty if that is unknown.
         is_volume: Whether it is an NTFS volume. Only a volume's path may be a link, as a device's path often is.
-        take_state: Returns the current fingerprint of a source that is a directory.
+        take_fingerprint: Returns the current fingerprint of a source that is a directory.
     """
 
     path: str
-    read: FileState = field(default_factory=FileState)
+    state_when_read: FileState = field(default_factory=FileState)
     is_volume: bool = False
-    take_state: Callable[[str], FileState] = maildir_contents.take_fingerprint
+    take_fingerprint: Callable[[str], FileState] = maildir_contents.compute_fingerprint
 
 
-def sum_inputs(inputs: Iterable[Input]) -> Iterator[tuple[str, str]]:
+def hash_inputs(inputs: Iterable[Input]) -> Iterator[tuple[str, str]]:
     """Yield the path and SHA-256 digest of every source file, sorted by source.
 
     Raises:
@@ -63,7 +63,7 @@ def sum_inputs(inputs: Iterable[Input]) -> Iterator[tuple[str, str]]:
         resolved_path = path
         if any(source.is_volume for source in sources):
             resolved_path = os.path.realpath(path)
-        expected_states = [source.read for source in sources if source.read]
+        expected_states = [source.state_when_read for source in sources if source.state_when_read]
         yield path, _hash_input(resolved_path, expected_states)
 
 
@@ -73,8 +73,8 @@ def _hash_input_directory(directory: str, sources: list[Input]) -> Iterator[tupl
         if stat.S_ISREG(status.st_mode):
             yield path, _hash_input(path, [])
     for source in sources:
-        if source.read:
-            _require_as_read(directory, source.take_state(directory), source.read)
+        if source.state_when_read:
+            _require_unchanged(directory, source.take_fingerprint(directory), source.state_when_read)
 
 
 def walk(directory: str) -> Iterator[tuple[str, os.stat_result]]:
@@ -98,14 +98,14 @@ def walk(directory: str) -> Iterator[tuple[str, os.stat_result]]:
                 yield path, os.lstat(path)
 
 
-def digest_of(path: str) -> str:
+def hash_file(path: str) -> str:
     """Return the hexadecimal SHA-256 digest of a file.
 
     Raises:
         FileError: The file cannot be read, or is a link.
     """
     try:
-        descriptor = os.open(path, _READ)
+        descriptor = os.open(path, _READ_FLAGS)
     except OSError as error:
         raise explain_error(error, path) from error
     try:
@@ -119,24 +119,24 @@ def _hash_input(path: str, expected_states: list[FileState]) -> str:
 
     The checks and the digest use the same descriptor, so replacing the file at that path cannot affect them.
     """
-    with safe_directories.opened(os.path.dirname(path)) as parent:
+    with safe_directories.open_directory(os.path.dirname(path)) as parent:
         try:
-            descriptor = os.open(os.path.basename(path), _READ, dir_fd=parent)
+            descriptor = os.open(os.path.basename(path), _READ_FLAGS, dir_fd=parent)
         except OSError as error:
             raise explain_error(error, path) from error
 
     try:
         for expected_state in expected_states:
-            _require_as_read(path, streamed_output.state_of(descriptor), expected_state)
-        state_before = streamed_output.state_of(descriptor)
+            _require_unchanged(path, streamed_output.read_state(descriptor), expected_state)
+        state_before = streamed_output.read_state(descriptor)
         digest = _hash_open_file(descriptor, path)
-        _require_as_read(path, streamed_output.state_of(descriptor), state_before)
+        _require_unchanged(path, streamed_output.read_state(descriptor), state_before)
         return digest
     finally:
         os.close(descriptor)
 
 
-def _require_as_read(path: str, state: FileState, expected_state: FileState) -> None:
+def _require_unchanged(path: str, state: FileState, expected_state: FileState) -> None:
     """Raise FileError if a source's metadata differs from what it was when the source was read."""
     if state != expected_state:
         raise FileError(
@@ -148,7 +148,7 @@ def _hash_open_file(descriptor: int, path: str) -> str:
     """Return the hexadecimal SHA-256 digest of an open file. ``path`` is used only in errors."""
     digest = hashlib.sha256()
     try:
-        while chunk := os.read(descriptor, _CHUNK):
+        while chunk := os.read(descriptor, _CHUNK_SIZE):
             digest.update(chunk)
     except OSError as error:
         raise explain_error(error, path) from error

@@ -15,16 +15,16 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Made, Source
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source, SourceOutputs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.sealed_files import walk
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.sealed_names import OUTPUTS, SOURCES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import is_leftover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import is_temporary_name
 
 
-def require_made(directory: str, outputs: Iterable[Made], report_paths: Iterable[str]) -> None:
+def require_only_own_outputs(directory: str, outputs: Iterable[SourceOutputs], report_paths: Iterable[str]) -> None:
     """Check that every file in a directory is an output or a report of this recovery, before the directory is signed.
 
     Raises:
@@ -36,11 +36,11 @@ def require_made(directory: str, outputs: Iterable[Made], report_paths: Iterable
 
     matcher_by_dest: dict[str, Callable[[str], bool]] = {}
     for path, _status in walk(directory):
-        if path in exempt_paths or is_leftover(os.path.basename(path)):
+        if path in exempt_paths or is_temporary_name(os.path.basename(path)):
             continue
-        dest = _dest_of(path, directory, output_by_dest)
+        dest = _find_containing_output(path, directory, output_by_dest)
         if dest not in matcher_by_dest:
-            matcher_by_dest[dest] = _fits(output_by_dest.get(dest))
+            matcher_by_dest[dest] = _build_matcher(output_by_dest.get(dest))
         is_expected = matcher_by_dest[dest]
         if not is_expected(path):
             raise FileError(
@@ -49,7 +49,7 @@ def require_made(directory: str, outputs: Iterable[Made], report_paths: Iterable
             )
 
 
-def _dest_of(path: str, directory: str, output_by_dest: dict[str, Made]) -> str:
+def _find_containing_output(path: str, directory: str, output_by_dest: dict[str, SourceOutputs]) -> str:
     """Return the output path that equals or contains a file's path, or an empty string if there is none."""
     while path != directory:
         if path in output_by_dest:
@@ -58,19 +58,19 @@ def _dest_of(path: str, directory: str, output_by_dest: dict[str, Made]) -> str:
     return ""
 
 
-def _fits(output: Made | None) -> Callable[[str], bool]:
+def _build_matcher(output: SourceOutputs | None) -> Callable[[str], bool]:
     """Return a function that tests whether the file at a path belongs to this output of a source."""
     if output is None:
         return lambda _path: False
     if output.source.kind in ("ntfs", "folder"):
         return lambda path: path in output.files
     if output.source.kind == "maildir":
-        mails = _Mails(output.source)
-        return lambda path: path in output.files or mails.has(path)
-    return lambda path: path == output.source.dest and streamed_output.read_state_at(path) == output.after
+        mails = _MaildirMatcher(output.source)
+        return lambda path: path in output.files or mails.match(path)
+    return lambda path: path == output.source.dest and streamed_output.read_state_at(path) == output.output_state
 
 
-class _Mails:
+class _MaildirMatcher:
     """Match the files of an output Maildir with those of its source. Each source mail accounts for one output mail.
 
     That is the mail with the same path or, if there is none, one whose flags a mail client has changed.
@@ -80,12 +80,12 @@ class _Mails:
         self._src = source.src
         self._dest = source.dest
         #: By name without flags, the number of source mails that have no output with the same path.
-        self._left: Counter[str] = Counter()
+        self._unmatched: Counter[str] = Counter()
         for mail in maildir_contents.list_mails(self._src):
             if not os.path.lexists(os.path.join(self._dest, mail.path)):
-                self._left[mail.base] += 1
+                self._unmatched[mail.name_without_flags] += 1
 
-    def has(self, path: str) -> bool:
+    def match(self, path: str) -> bool:
         """Return whether a file in the output Maildir matches a mail or a metadata file of the source Maildir.
 
         A source mail that is matched under different flags is used up, so call this once per file.
@@ -94,14 +94,14 @@ class _Mails:
         mail_folder, subdirectory = os.path.split(relative_directory)
         source_path = os.path.join(self._src, relative_directory, name)
 
-        if subdirectory in maildir_contents.MAILS:
+        if subdirectory in maildir_contents.MAIL_DIRECTORIES:
             if os.path.isfile(source_path) and not os.path.islink(source_path) and not name.startswith("."):
                 return True
-            base = maildir_contents.Mail(mail_folder, subdirectory, name, 0, 0).base
-            self._left[base] -= 1
-            return self._left[base] >= 0
+            base = maildir_contents.MailFile(mail_folder, subdirectory, name, 0, 0).name_without_flags
+            self._unmatched[base] -= 1
+            return self._unmatched[base] >= 0
 
-        if name not in maildir_contents.LISTS:
+        if name not in maildir_contents.METADATA_FILES:
             return False
         source_file = safe_files.read_existing(source_path)
         return source_file is not None and source_file.content == safe_files.read_file(path)

@@ -15,9 +15,9 @@ from dataclasses import dataclass
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
 CONTAINERS = {b"\xfe\xed\xfe\xed": "jks", b"\xce\xce\xce\xce": "jceks"}
-_KEY = 1
-_CERTIFICATE = 2
-_MOST_ENTRIES = 5000
+_PRIVATE_KEY_ENTRY = 1
+_CERTIFICATE_ENTRY = 2
+_MAX_ENTRIES = 5000
 _MAX_CHAIN_LENGTH = 100
 
 
@@ -26,14 +26,14 @@ class Contents:
     """The certificates in a keystore.
 
     Attributes:
-        keys: The DER certificate chain of each private key, leaf first; it may be empty.
+        key_chains: The DER certificate chain of each private key, leaf first; it may be empty.
         certificates: The trusted certificates, as DER.
-        whole: False if the keystore is truncated, too large, or has other entries (JCEKS secret keys).
+        is_complete: False if the keystore is truncated, too large, or has other entries (JCEKS secret keys).
     """
 
-    keys: tuple[tuple[bytes, ...], ...] = ()
+    key_chains: tuple[tuple[bytes, ...], ...] = ()
     certificates: tuple[bytes, ...] = ()
-    whole: bool = True
+    is_complete: bool = True
 
 
 def read(data: bytes) -> Contents:
@@ -42,24 +42,24 @@ def read(data: bytes) -> Contents:
     chains: list[tuple[bytes, ...]] = []
     certificates: list[bytes] = []
     try:
-        version = reader.number(4)
-        count = reader.number(4)
-        for _entry in range(min(count, _MOST_ENTRIES)):
-            kind = reader.number(4)
-            reader.text(reader.number(2))  # the alias
-            reader.number(8)  # the creation time
-            if kind == _KEY:
-                reader.text(reader.number(4))  # the encrypted key
-                chain_length = min(reader.number(4), _MAX_CHAIN_LENGTH)
-                chain = [reader.certificate(version) for _index in range(chain_length)]
+        version = reader.read_integer(4)
+        count = reader.read_integer(4)
+        for _entry in range(min(count, _MAX_ENTRIES)):
+            kind = reader.read_integer(4)
+            reader.read_bytes(reader.read_integer(2))  # the alias
+            reader.read_integer(8)  # the creation time
+            if kind == _PRIVATE_KEY_ENTRY:
+                reader.read_bytes(reader.read_integer(4))  # the encrypted key
+                chain_length = min(reader.read_integer(4), _MAX_CHAIN_LENGTH)
+                chain = [reader.read_certificate(version) for _index in range(chain_length)]
                 chains.append(tuple(chain))
-            elif kind == _CERTIFICATE:
-                certificates.append(reader.certificate(version))
+            elif kind == _CERTIFICATE_ENTRY:
+                certificates.append(reader.read_certificate(version))
             else:
                 return Contents(tuple(chains), tuple(certificates), False)
     except FormatError:
         return Contents(tuple(chains), tuple(certificates), False)
-    return Contents(tuple(chains), tuple(certificates), count <= _MOST_ENTRIES)
+    return Contents(tuple(chains), tuple(certificates), count <= _MAX_ENTRIES)
 
 
 class _Reader:
@@ -67,22 +67,22 @@ class _Reader:
 
     def __init__(self, data: bytes) -> None:
         self._data = data
-        self._place = 0
+        self._offset = 0
 
-    def text(self, size: int) -> bytes:
+    def read_bytes(self, size: int) -> bytes:
         """Read the next ``size`` bytes."""
-        start = self._place
-        self._place += size
-        if self._place > len(self._data):
+        start = self._offset
+        self._offset += size
+        if self._offset > len(self._data):
             raise FormatError("the keystore is truncated")
-        return self._data[start : self._place]
+        return self._data[start : self._offset]
 
-    def number(self, size: int) -> int:
+    def read_integer(self, size: int) -> int:
         """Read a big-endian integer of ``size`` bytes."""
-        return int.from_bytes(self.text(size), "big")
+        return int.from_bytes(self.read_bytes(size), "big")
 
-    def certificate(self, version: int) -> bytes:
+    def read_certificate(self, version: int) -> bytes:
         """Read a DER certificate, skipping the type name that precedes it from keystore version 2 on."""
         if version >= 2:
-            self.text(self.number(2))
-        return self.text(self.number(4))
+            self.read_bytes(self.read_integer(2))
+        return self.read_bytes(self.read_integer(4))

@@ -9,21 +9,21 @@ These are authentication keys. They are never archived or generated here, and ar
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_WORD
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
 
 _MAGIC = b"openssh-key-v1\0"
-_CERTIFICATE = b"-cert-v01@openssh.com"
-_ED25519 = BY_WORD["ed25519"].oid
+_CERTIFICATE_SUFFIX = b"-cert-v01@openssh.com"
+_ED25519 = BY_NAME["ed25519"].oid
 _CURVES = {
-    b"ecdsa-sha2-nistp256": BY_WORD["ec-p256"].oid,
-    b"ecdsa-sha2-nistp384": BY_WORD["ec-p384"].oid,
-    b"ecdsa-sha2-nistp521": BY_WORD["ec-p521"].oid,
+    b"ecdsa-sha2-nistp256": BY_NAME["ec-p256"].oid,
+    b"ecdsa-sha2-nistp384": BY_NAME["ec-p384"].oid,
+    b"ecdsa-sha2-nistp521": BY_NAME["ec-p521"].oid,
 }
 
 
-def read_public_half(content: bytes) -> bytes:
+def extract_public_key(content: bytes) -> bytes:
     """Return the canonical DER SubjectPublicKeyInfo of a base64-decoded OpenSSH private key.
 
     Raises:
@@ -57,8 +57,8 @@ def read_public_key(blob: bytes) -> bytes:
         FormatError: The blob is truncated, or of an unknown type.
     """
     kind, rest = _read_string(blob)
-    if kind.endswith(_CERTIFICATE):
-        kind = kind[: -len(_CERTIFICATE)]
+    if kind.endswith(_CERTIFICATE_SUFFIX):
+        kind = kind[: -len(_CERTIFICATE_SUFFIX)]
         _nonce, rest = _read_string(rest)
     first, rest = _read_string(rest)
     if kind == b"ssh-ed25519" and len(first) == 32:

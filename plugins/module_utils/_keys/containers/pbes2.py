@@ -7,7 +7,7 @@
 Only one variant is written (docs/formats.md): PBKDF2 with HMAC-SHA-256 and 600,000 iterations, and AES-256-CBC. The
 variants that OpenSSL and others write today are read. cryptography's loader is not used, because it drops the usage
 attribute. CBC is not authenticated: a wrong passphrase is detected by the padding or the structure of the plaintext,
-and only a full validation proves the key (soundness.py).
+and only a full validation proves the key (key_validation.py).
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     WrongPassphrase,
-    note_missing_library,
+    record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, old_ciphers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, legacy_ciphers
 
 try:
     from cryptography.hazmat.primitives import padding
     from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 ITERATIONS = 600_000
 _SALT_SIZE = 16
@@ -38,7 +38,7 @@ LIMITS = (20_000_000, 1024 * 1024 * 1024, 64)
 
 _PBES2 = "1.2.840.113549.1.5.13"
 #: PBES1 (RFC 8018 appendix A.3) and the PKCS#12 schemes (RFC 7292 appendix C).
-_OLD = ("1.2.840.113549.1.5.", "1.2.840.113549.1.12.1.")
+_LEGACY_OID_PREFIXES = ("1.2.840.113549.1.5.", "1.2.840.113549.1.12.1.")
 _PBKDF2 = "1.2.840.113549.1.5.12"
 _SCRYPT = "1.3.6.1.4.1.11591.4.11"
 _HASHES = {
@@ -61,7 +61,7 @@ class UnknownScheme(FormatError):
 
 
 class OldScheme(UnknownScheme):
-    """The encryption scheme is older than PBES2 (see key_opening.py)."""
+    """The encryption scheme is older than PBES2 (see key_decryption.py)."""
 
 
 def encrypt(pkcs8: bytes, passphrase: str, iterations: int = ITERATIONS) -> bytes:
@@ -101,21 +101,21 @@ def decrypt(data: bytes, passphrase: str | None, limits: tuple[int, int, int] = 
         FormatError: The data is not a valid EncryptedPrivateKeyInfo.
     """
     scheme, encrypted = _read_pair(der.read(data))
-    scheme_oid, parameters = _read_identified(scheme)
+    scheme_oid, parameters = _read_algorithm(scheme)
     if scheme_oid != _PBES2:
-        error_class = OldScheme if scheme_oid.startswith(_OLD) else UnknownScheme
+        error_class = OldScheme if scheme_oid.startswith(_LEGACY_OID_PREFIXES) else UnknownScheme
         raise error_class(f"the scheme {scheme_oid}")
     if passphrase is None:
         raise WrongPassphrase("the key is encrypted; give its passphrase in the option passphrase")
 
     kdf, cipher = _read_pair(parameters)
-    cipher_oid, iv = _read_identified(cipher)
+    cipher_oid, iv = _read_algorithm(cipher)
     if cipher_oid not in _CIPHERS:
         raise UnknownScheme(f"the cipher {cipher_oid}")
 
-    derive_key = _derive(kdf, _CIPHERS[cipher_oid], limits)
+    derive_key = _read_kdf(kdf, _CIPHERS[cipher_oid], limits)
     key = derive_key(passphrase.encode("utf-8"))
-    algorithm = old_ciphers.load_triple_des(key) if cipher_oid == _TRIPLE_DES else algorithms.AES(key)
+    algorithm = legacy_ciphers.load_triple_des(key) if cipher_oid == _TRIPLE_DES else algorithms.AES(key)
     return _decrypt_cbc(algorithm, iv.expect(der.OCTET_STRING).body, encrypted.expect(der.OCTET_STRING).body)
 
 
@@ -131,10 +131,10 @@ def _decrypt_cbc(algorithm: Any, iv: bytes, encrypted: bytes) -> bytes:
         raise WrongPassphrase("the passphrase does not decrypt the key, or the file is damaged") from error
 
 
-def _derive(kdf: der.Element, key_size: int, limits: tuple[int, int, int]) -> Callable[[bytes], bytes]:
+def _read_kdf(kdf: der.Element, key_size: int, limits: tuple[int, int, int]) -> Callable[[bytes], bytes]:
     """Parse a KDF's AlgorithmIdentifier, and return a function that derives the key from a passphrase."""
     max_iterations, max_memory, max_parallel = limits
-    oid, parameters = _read_identified(kdf)
+    oid, parameters = _read_algorithm(kdf)
     if oid == _PBKDF2:
         return _read_pbkdf2(parameters.expect(der.SEQUENCE).children(), key_size, max_iterations)
     if oid == _SCRYPT:
@@ -156,7 +156,7 @@ def _read_pbkdf2(fields: list[der.Element], key_size: int, max_iterations: int) 
             raise FormatError("the size of the derived key does not match the cipher")
     prf = _SHA1
     if optional:
-        prf = der.read_dotted(optional[0].expect(der.SEQUENCE).children()[0])
+        prf = der.read_oid(optional[0].expect(der.SEQUENCE).children()[0])
 
     if prf not in _HASHES:
         raise UnknownScheme(f"the key derivation PBKDF2 with {prf}")
@@ -189,10 +189,10 @@ def _encode_algorithm(oid: str, parameters: bytes) -> bytes:
     return der.write(der.SEQUENCE, der.oid(oid), parameters)
 
 
-def _read_identified(element: der.Element) -> tuple[str, der.Element]:
+def _read_algorithm(element: der.Element) -> tuple[str, der.Element]:
     """Return the dotted OID and the parameters of an AlgorithmIdentifier."""
     oid, parameters = _read_pair(element)
-    return der.read_dotted(oid), parameters
+    return der.read_oid(oid), parameters
 
 
 def _read_pair(element: der.Element) -> list[der.Element]:

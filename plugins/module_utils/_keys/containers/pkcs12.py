@@ -25,17 +25,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 _DATA = "1.2.840.113549.1.7.1"
 _ENCRYPTED = "1.2.840.113549.1.7.6"
 _BAGS = "1.2.840.113549.1.12.10.1."
-_KEY = _BAGS + "1"
-_SHROUDED = _BAGS + "2"
-_CERTIFICATE = _BAGS + "3"
-_NESTED = _BAGS + "6"
+_KEY_BAG = _BAGS + "1"
+_SHROUDED_KEY_BAG = _BAGS + "2"
+_CERTIFICATE_BAG = _BAGS + "3"
+_SAFE_CONTENTS_BAG = _BAGS + "6"
 _X509 = "1.2.840.113549.1.9.22.1"
 
 #: Java's default was 100,000, OpenSSL's is 2,048, Windows's 2,000. A million costs half a second.
-_MOST_ITERATIONS = 1_000_000
-_LIMITS = (_MOST_ITERATIONS, 64 * 1024 * 1024, 4)
-_DEEPEST = 4
-_MOST_BAGS = 1000
+_MAX_ITERATIONS = 1_000_000
+_LIMITS = (_MAX_ITERATIONS, 64 * 1024 * 1024, 4)
+_MAX_DEPTH = 4
+_MAX_BAGS = 1000
 
 
 @dataclass(frozen=True)
@@ -45,30 +45,30 @@ class Contents:
     Attributes:
         keys: The DER PrivateKeyInfo of each key that was decrypted or unencrypted.
         certificates: The DER certificates.
-        closed: The number of keys and SafeContents that were not decrypted.
+        undecrypted_count: The number of keys and SafeContents that were not decrypted.
         key_attributes, certificate_attributes: For each key or certificate, its DER attribute values by dotted OID.
         algorithms: The DER AlgorithmIdentifier of every encrypted part, decrypted or not.
-        names: The DER attribute SET of every key bag, even if its key was not decrypted.
-        closed_rows: The size in bytes of each SafeContents that was not decrypted; 0 if unknown.
+        key_attribute_sets: The DER attribute SET of every key bag, even if its key was not decrypted.
+        undecrypted_sizes: The size in bytes of each SafeContents that was not decrypted; 0 if unknown.
         other_bags: The number of other bags, such as secret keys or CRLs.
     """
 
     keys: tuple[bytes, ...] = field(default=(), repr=False)
     certificates: tuple[bytes, ...] = ()
-    closed: int = 0
+    undecrypted_count: int = 0
     key_attributes: tuple[dict[str, bytes], ...] = ()
     certificate_attributes: tuple[dict[str, bytes], ...] = ()
     algorithms: tuple[bytes, ...] = ()
-    names: tuple[bytes, ...] = ()
-    closed_rows: tuple[int, ...] = ()
+    key_attribute_sets: tuple[bytes, ...] = ()
+    undecrypted_sizes: tuple[int, ...] = ()
     other_bags: int = 0
 
 
-def read(data: bytes, passphrase: str | None = None, go_on: Callable[[], bool] = lambda: True) -> Contents:
+def read(data: bytes, passphrase: str | None = None, has_time_left: Callable[[], bool] = lambda: True) -> Contents:
     """Parse a PKCS#12 file in BER or DER, decrypting as much as possible.
 
     Args:
-        go_on: Returns whether time is left; called before each decryption.
+        has_time_left: Returns whether time is left; called before each decryption.
 
     Raises:
         FormatError: The data is not a valid PKCS#12 file.
@@ -76,21 +76,21 @@ def read(data: bytes, passphrase: str | None = None, go_on: Callable[[], bool] =
     fields = der.read_sequence(ber.to_der(data))
     if not 2 <= len(fields) <= 3 or fields[0].integer() != 3:
         raise FormatError("not PKCS#12")
-    reader = _Reader(passphrase, go_on)
+    reader = _Reader(passphrase, has_time_left)
     kind, content = _read_content(fields[1])
     if kind != _DATA:
         raise FormatError("the PKCS#12 file is protected by a certificate, which is unsupported")
     for part in der.read_sequence(ber.to_der(_read_octets(content))):
-        reader.read_part(part)
+        reader.read_content_info(part)
     return Contents(
         tuple(reader.keys),
         tuple(reader.certificates),
-        reader.closed,
+        reader.undecrypted_count,
         tuple(reader.key_attributes),
         tuple(reader.certificate_attributes),
         tuple(reader.algorithms),
-        tuple(reader.names),
-        tuple(reader.closed_rows),
+        tuple(reader.key_attribute_sets),
+        tuple(reader.undecrypted_sizes),
         reader.other_bags,
     )
 
@@ -107,80 +107,80 @@ def decrypt(data: bytes, passphrase: str) -> bytes:
         raise FormatError("not an encrypted private key")
 
     scheme = fields[0].expect(der.SEQUENCE).children()
-    oid = der.read_dotted(scheme[0]) if scheme else ""
+    oid = der.read_oid(scheme[0]) if scheme else ""
     if oid in pkcs12_ciphers.SCHEMES and len(scheme) == 2:
         encrypted = fields[1].expect(der.OCTET_STRING).body
-        return pkcs12_ciphers.decrypt(oid, scheme[1], encrypted, passphrase, _MOST_ITERATIONS)
+        return pkcs12_ciphers.decrypt(oid, scheme[1], encrypted, passphrase, _MAX_ITERATIONS)
     return pbes2.decrypt(data, passphrase, _LIMITS)
 
 
 class _Reader:
-    def __init__(self, passphrase: str | None, go_on: Callable[[], bool]) -> None:
+    def __init__(self, passphrase: str | None, has_time_left: Callable[[], bool]) -> None:
         self._passphrase = passphrase
-        self._go_on = go_on
-        self._left = _MOST_BAGS
+        self._has_time_left = has_time_left
+        self._remaining_bags = _MAX_BAGS
         self.keys: list[bytes] = []
         self.certificates: list[bytes] = []
         self.key_attributes: list[dict[str, bytes]] = []
         self.certificate_attributes: list[dict[str, bytes]] = []
         self.algorithms: list[bytes] = []
-        self.names: list[bytes] = []
-        self.closed_rows: list[int] = []
-        self.closed = 0
+        self.key_attribute_sets: list[bytes] = []
+        self.undecrypted_sizes: list[int] = []
+        self.undecrypted_count = 0
         self.other_bags = 0
 
-    def read_part(self, part: der.Element) -> None:
+    def read_content_info(self, part: der.Element) -> None:
         """Collect the bags in one ContentInfo of the AuthenticatedSafe."""
         content_type, content = _read_content(part)
         if content_type == _DATA:
             self._read_bags(_read_octets(content), 0)
         elif content_type == _ENCRYPTED:
             encrypted = _read_encrypted_content(content)
-            decrypted = self._open(encrypted)
+            decrypted = self._try_decrypt(encrypted)
             if decrypted is not None:
                 self._read_bags(decrypted, 0)
             else:
                 ciphertext = _read_octets(der.read_sequence(encrypted)[1])
-                self.closed_rows.append(len(ciphertext))
+                self.undecrypted_sizes.append(len(ciphertext))
         else:
-            self.closed += 1
-            self.closed_rows.append(0)
+            self.undecrypted_count += 1
+            self.undecrypted_sizes.append(0)
 
     def _read_bags(self, data: bytes, depth: int) -> None:
         """Collect the keys and certificates in a SafeContents."""
         for bag in der.read_sequence(ber.to_der(data)):
-            self._left -= 1
-            if depth > _DEEPEST or self._left < 0:
+            self._remaining_bags -= 1
+            if depth > _MAX_DEPTH or self._remaining_bags < 0:
                 raise FormatError("the PKCS#12 file has too many entries")
 
             bag_type, value = _read_content(bag)
             attributes = _read_attributes(bag)
-            if bag_type in (_KEY, _SHROUDED):
-                self.names.append(b"".join(element.whole for element in bag.children()[2:]))
-                key = value.whole if bag_type == _KEY else self._open(value.whole)
+            if bag_type in (_KEY_BAG, _SHROUDED_KEY_BAG):
+                self.key_attribute_sets.append(b"".join(element.whole for element in bag.children()[2:]))
+                key = value.whole if bag_type == _KEY_BAG else self._try_decrypt(value.whole)
                 if key is not None:
                     self.keys.append(key)
                     self.key_attributes.append(attributes)
-            elif bag_type == _CERTIFICATE:
+            elif bag_type == _CERTIFICATE_BAG:
                 for certificate in _read_certificate(value):
                     self.certificates.append(certificate)
                     self.certificate_attributes.append(attributes)
-            elif bag_type == _NESTED:
+            elif bag_type == _SAFE_CONTENTS_BAG:
                 self._read_bags(value.whole, depth + 1)
             else:
                 self.other_bags += 1
 
-    def _open(self, encrypted: bytes) -> bytes | None:
+    def _try_decrypt(self, encrypted: bytes) -> bytes | None:
         """Decrypt an EncryptedPrivateKeyInfo; on any failure, count it as undecrypted and return None."""
         fields = der.read_sequence(encrypted)
         if fields:
             self.algorithms.append(fields[0].whole)
 
-        if self._passphrase is not None and self._go_on():
+        if self._passphrase is not None and self._has_time_left():
             with contextlib.suppress(FormatError, WrongPassphrase, ValueError, TypeError, LookupError):
                 decrypted = decrypt(encrypted, self._passphrase)
                 return der.read_first(decrypted).expect(der.SEQUENCE).whole
-        self.closed += 1
+        self.undecrypted_count += 1
         return None
 
 
@@ -189,7 +189,7 @@ def _read_content(element: der.Element) -> tuple[str, der.Element]:
     fields = element.expect(der.SEQUENCE).children()
     if len(fields) < 2 or fields[1].tag != 0xA0:
         raise FormatError("the PKCS#12 file is damaged")
-    return der.read_dotted(fields[0]), der.read(fields[1].body)
+    return der.read_oid(fields[0]), der.read(fields[1].body)
 
 
 def _read_attributes(bag: der.Element) -> dict[str, bytes]:
@@ -202,7 +202,7 @@ def _read_attributes(bag: der.Element) -> dict[str, bytes]:
     for attribute in fields[2].children():
         with contextlib.suppress(FormatError, IndexError):
             oid, values = attribute.expect(der.SEQUENCE).children()[:2]
-            by_oid[der.read_dotted(oid)] = values.expect(der.SET).children()[0].whole
+            by_oid[der.read_oid(oid)] = values.expect(der.SET).children()[0].whole
     return by_oid
 
 

@@ -14,15 +14,15 @@ import contextlib
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     WrongPassphrase,
-    note_missing_library,
+    record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der, old_ciphers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der, legacy_ciphers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12_kdf
 
 try:
     from cryptography.hazmat.primitives.ciphers import Cipher, modes
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: The cipher and its key size in bytes, by OID.
 SCHEMES = {
@@ -33,7 +33,7 @@ SCHEMES = {
     "1.2.840.113549.1.12.1.5": ("rc2", 16),
     "1.2.840.113549.1.12.1.6": ("rc2", 5),
 }
-_BLOCK = 8
+_BLOCK_SIZE = 8
 
 
 def decrypt(oid: str, parameters: der.Element, encrypted: bytes, passphrase: str, max_iterations: int) -> bytes:
@@ -46,12 +46,12 @@ def decrypt(oid: str, parameters: der.Element, encrypted: bytes, passphrase: str
     cipher, key_size = SCHEMES[oid]
     salt, rounds = parameters.expect(der.SEQUENCE).children()[:2]
     iterations = rounds.integer()
-    if not 1 <= iterations <= max_iterations or (cipher != "rc4" and len(encrypted) % _BLOCK):
+    if not 1 <= iterations <= max_iterations or (cipher != "rc4" and len(encrypted) % _BLOCK_SIZE):
         raise FormatError("the encrypted part is damaged, or asks for an unreasonable number of iterations")
 
     for password in pkcs12_kdf.list_encodings(passphrase):
         derive = pkcs12_kdf.Derivation(password, salt.expect(der.OCTET_STRING).body, iterations, "sha1")
-        decrypted = _run_cipher(cipher, derive(pkcs12_kdf.KEY, key_size), derive, encrypted)
+        decrypted = _decrypt_with_cipher(cipher, derive(pkcs12_kdf.KEY, key_size), derive, encrypted)
         # RC4 has no padding, and one in 256 wrong keys yields valid padding, so the structure decides.
         with contextlib.suppress(FormatError):
             content = decrypted if cipher == "rc4" else _remove_padding(decrypted)
@@ -60,9 +60,11 @@ def decrypt(oid: str, parameters: der.Element, encrypted: bytes, passphrase: str
     raise WrongPassphrase("the passphrase does not decrypt it, or the file is damaged")
 
 
-def _run_cipher(cipher: str, key: bytes, derive: pkcs12_kdf.Derivation, encrypted: bytes) -> bytes:
+def _decrypt_with_cipher(cipher: str, key: bytes, derive: pkcs12_kdf.Derivation, encrypted: bytes) -> bytes:
     if cipher == "3des":
-        decryptor = Cipher(old_ciphers.load_triple_des(key), modes.CBC(derive(pkcs12_kdf.START, _BLOCK))).decryptor()
+        decryptor = Cipher(
+            legacy_ciphers.load_triple_des(key), modes.CBC(derive(pkcs12_kdf.IV, _BLOCK_SIZE))
+        ).decryptor()
         return decryptor.update(encrypted) + decryptor.finalize()
     try:
         from Cryptodome.Cipher import ARC2, ARC4
@@ -70,13 +72,13 @@ def _run_cipher(cipher: str, key: bytes, derive: pkcs12_kdf.Derivation, encrypte
         raise FormatError("RC2 and RC4 require pycryptodomex (role keyops.lifecycle.prepare)") from error
     if cipher == "rc4":
         return ARC4.new(key).decrypt(encrypted)
-    iv = derive(pkcs12_kdf.START, _BLOCK)
+    iv = derive(pkcs12_kdf.IV, _BLOCK_SIZE)
     rc2 = ARC2.new(key, ARC2.MODE_CBC, iv, effective_keylen=8 * len(key))  # noqa: S304 - it only decrypts old files
     return rc2.decrypt(encrypted)
 
 
 def _remove_padding(padded: bytes) -> bytes:
     count = padded[-1] if padded else 0
-    if not 1 <= count <= _BLOCK or padded[-count:] != bytes([count]) * count:
+    if not 1 <= count <= _BLOCK_SIZE or padded[-count:] != bytes([count]) * count:
         raise FormatError("the padding is invalid")
     return padded[:-count]

@@ -13,10 +13,10 @@ import hashlib
 
 #: The purposes of derived bytes (appendix B.3).
 KEY = 1
-START = 2
+IV = 2
 MAC = 3
 #: The block size in bytes, by hash function.
-_BLOCKS = {"sha1": 64, "sha224": 64, "sha256": 64, "sha384": 128, "sha512": 128}
+_BLOCK_SIZES = {"sha1": 64, "sha224": 64, "sha256": 64, "sha384": 128, "sha512": 128}
 
 
 def list_encodings(passphrase: str) -> list[bytes]:
@@ -36,22 +36,22 @@ class Derivation:
     """The KDF for one passphrase (text, or bytes from ``list_encodings``), salt and iteration count."""
 
     def __init__(self, passphrase: str | bytes, salt: bytes, iterations: int, hash_name: str) -> None:
-        self._name = hash_name
+        self._hash_name = hash_name
         self._iterations = iterations
-        self._block = _BLOCKS[hash_name]
+        self._block_size = _BLOCK_SIZES[hash_name]
         password = list_encodings(passphrase)[0] if isinstance(passphrase, str) else passphrase
-        self._input = self._fill(salt) + self._fill(password)
+        self._input = self._repeat_to_block_size(salt) + self._repeat_to_block_size(password)
 
     def __call__(self, purpose: int, size: int) -> bytes:
-        """Derive ``size`` bytes for a purpose: ``KEY``, ``START`` or ``MAC``."""
-        block_size = self._block
+        """Derive ``size`` bytes for a purpose: ``KEY``, ``IV`` or ``MAC``."""
+        block_size = self._block_size
         derived = b""
         current = self._input
         while len(derived) < size:
-            digest = self._hash_rounds(bytes([purpose]) * block_size + current)
+            digest = self._hash_repeatedly(bytes([purpose]) * block_size + current)
             derived += digest
 
-            addend = int.from_bytes(self._fill(digest), "big") + 1
+            addend = int.from_bytes(self._repeat_to_block_size(digest), "big") + 1
             blocks = []
             for start in range(0, len(current), block_size):
                 block = int.from_bytes(current[start : start + block_size], "big")
@@ -60,16 +60,16 @@ class Derivation:
             current = b"".join(blocks)
         return derived[:size]
 
-    def _hash_rounds(self, data: bytes) -> bytes:
-        function = getattr(hashlib, self._name)
+    def _hash_repeatedly(self, data: bytes) -> bytes:
+        function = getattr(hashlib, self._hash_name)
         digest: bytes = function(data, usedforsecurity=False).digest()
         for _round in range(1, self._iterations):
             digest = function(digest, usedforsecurity=False).digest()
         return digest
 
-    def _fill(self, data: bytes) -> bytes:
+    def _repeat_to_block_size(self, data: bytes) -> bytes:
         """Repeat the data up to the next multiple of the hash's block size."""
         if not data:
             return b""
-        size = len(data) + -len(data) % self._block
+        size = len(data) + -len(data) % self._block_size
         return (data * (size // len(data) + 1))[:size]

@@ -28,7 +28,7 @@ def is_encrypted(data: bytes) -> bool:
     return method is None or method.group(1).strip() != b"none"
 
 
-def read_public_half(data: bytes) -> bytes:
+def extract_public_key(data: bytes) -> bytes:
     """Return the canonical DER SubjectPublicKeyInfo of a PuTTY private key file.
 
     Raises:

@@ -8,27 +8,27 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.pkcs8 import PrivateKeyInfo, name_curve
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.pkcs8 import PrivateKeyInfo, convert_to_named_curve
 
 
 def parse(data: bytes) -> PrivateKeyInfo:
     """Return a DER PKCS#1, SEC1 or DSA private key as PKCS#8 fields; raise FormatError if it is malformed."""
     fields = der.read_sequence(data)
     if len(fields) > 1 and fields[1].tag == der.OCTET_STRING:
-        return _read_ec(data, fields)
+        return _convert_ec_key(data, fields)
     if len(fields) == 6:
-        return _read_dsa(fields)
+        return _convert_dsa_key(fields)
     return PrivateKeyInfo(identity.RSA, der.read(der.write(der.NULL)), data)
 
 
-def _read_ec(data: bytes, fields: list[der.Element]) -> PrivateKeyInfo:
+def _convert_ec_key(data: bytes, fields: list[der.Element]) -> PrivateKeyInfo:
     named = [field for field in fields[2:] if field.tag == 0xA0]
     if not named:
         raise FormatError("the EC private key does not name its curve")
-    return name_curve(PrivateKeyInfo(identity.EC, der.read(named[0].body), data))
+    return convert_to_named_curve(PrivateKeyInfo(identity.EC, der.read(named[0].body), data))
 
 
-def _read_dsa(fields: list[der.Element]) -> PrivateKeyInfo:
+def _convert_dsa_key(fields: list[der.Element]) -> PrivateKeyInfo:
     """Convert OpenSSL's DSA private key (version, p, q, g, public, private) to PKCS#8 fields."""
     parameters = der.write(der.SEQUENCE, *(field.whole for field in fields[1:4]))
     return PrivateKeyInfo(identity.DSA, der.read(parameters), fields[5].whole)

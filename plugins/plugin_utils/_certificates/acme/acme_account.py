@@ -24,14 +24,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyNotFound,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.reference import is_token
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
     LIBRARY_MISSING,
-    AcmeAnswer,
     AcmeConnection,
+    AcmeResponse,
 )
 
 try:
@@ -40,13 +40,13 @@ try:
 except ImportError:
     josepy = None
 
-_CURVES = {"ec-p256": "ES256", "ec-p384": "ES384", "ec-p521": "ES512"}
+_JWS_ALGORITHMS_BY_CURVE = {"ec-p256": "ES256", "ec-p384": "ES384", "ec-p521": "ES512"}
 _BASE64URL = re.compile(r"(?:[A-Za-z0-9_-]{4})*(?:[A-Za-z0-9_-]{2,4})")
 #: A server behind a load balancer may reject several nonces in a row.
 _NONCE_ATTEMPTS = 30
 
 
-def encode(data: bytes) -> str:
+def encode_base64url(data: bytes) -> str:
     """Return the data as base64url without padding."""
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
@@ -68,7 +68,7 @@ def open_account(settings: AcmeSettings) -> Iterator[Account]:
         yield Account(server, settings)
 
 
-def _read_key(path: str, passphrase: str | None) -> tuple[Any, Any]:
+def _read_account_key(path: str, passphrase: str | None) -> tuple[Any, Any]:
     """Read an ACME account key file, and return it as a JWK together with its JWS signature algorithm."""
     if is_token(path) or "pkcs11:" in path:
         raise OptionError("acme.account_key: keys on tokens are unsupported; name a key file on the controller")
@@ -82,11 +82,13 @@ def _read_key(path: str, passphrase: str | None) -> tuple[Any, Any]:
         raise OptionError(f"acme.account_key: {path} is a decryption key; generate one with usage: authentication")
 
     key = key_files.read_private_key(path, passphrase, "acme.account_key")
-    if facts.algorithm in _CURVES:
-        return josepy.JWKEC(key=key), getattr(josepy, _CURVES[facts.algorithm])
+    if facts.algorithm in _JWS_ALGORITHMS_BY_CURVE:
+        return josepy.JWKEC(key=key), getattr(josepy, _JWS_ALGORITHMS_BY_CURVE[facts.algorithm])
     if facts.algorithm.startswith("rsa-"):
         return josepy.JWKRSA(key=key), josepy.RS256
-    raise OptionError(f"acme.account_key: {facts.algorithm} is unsupported; use RSA or {', '.join(_CURVES)}")
+    raise OptionError(
+        f"acme.account_key: {facts.algorithm} is unsupported; use RSA or {', '.join(_JWS_ALGORITHMS_BY_CURVE)}"
+    )
 
 
 class Account:
@@ -95,21 +97,21 @@ class Account:
     def __init__(self, server: AcmeConnection, settings: AcmeSettings) -> None:
         self.server = server
         self._settings = settings
-        self._key, self._algorithm = _read_key(settings["account_key"], settings["account_key_passphrase"])
+        self._key, self._algorithm = _read_account_key(settings["account_key"], settings["account_key_passphrase"])
         self._url: str | None = None
         self._nonce = ""
 
     @property
     def thumbprint(self) -> str:
         """The base64url JWK thumbprint of the account key (RFC 7638)."""
-        return encode(self._key.thumbprint())
+        return encode_base64url(self._key.thumbprint())
 
     def find(self) -> bool:
         """Look up the ACME account of the key, and return whether it exists. Later HTTP requests use its URL."""
         if self._url is None:
             response = self.post(self.server.directory.get("newAccount"), {"onlyReturnExisting": True})
             if response.error_type != "accountDoesNotExist":
-                self._accept(response)
+                self._store_account_url(response)
         return self._url is not None
 
     def register(self) -> None:
@@ -126,7 +128,7 @@ class Account:
         if not isinstance(meta, Mapping):
             meta = {}
         if meta.get("termsOfService") and not settings["terms_agreed"]:
-            terms = show(str(meta["termsOfService"])[:200])
+            terms = escape_controls(str(meta["termsOfService"])[:200])
             raise OptionError(f"acme.terms_agreed: read the CA's terms of service at {terms}, and set it to true")
         if meta.get("externalAccountRequired") and not settings["eab_key_id"]:
             raise OptionError("acme.eab_key_id, acme.eab_hmac_key: this CA requires them; get them from its operator")
@@ -141,9 +143,9 @@ class Account:
                 self._key.public_key(), settings["eab_key_id"], settings["eab_hmac_key"].rstrip("="), directory
             )
         response = self.post(directory.get("newAccount"), payload)
-        self._accept(response)
+        self._store_account_url(response)
 
-    def _accept(self, response: AcmeAnswer) -> None:
+    def _store_account_url(self, response: AcmeResponse) -> None:
         """Store the account URL from a newAccount response, or raise IssuerRefused."""
         if not response.ok or not response.headers.get("Location"):
             raise IssuerRefused(
@@ -152,7 +154,7 @@ class Account:
             )
         self._url = response.headers["Location"]
 
-    def post(self, url: Any, payload: Mapping[str, object] | None = None) -> AcmeAnswer:
+    def post(self, url: Any, payload: Mapping[str, object] | None = None) -> AcmeResponse:
         """Send a signed POST, retrying bad nonces and temporary failures. Without a payload, it is a POST-as-GET."""
         content = b"" if payload is None else json.dumps(payload).encode()
         for _attempt in range(_NONCE_ATTEMPTS):
@@ -161,11 +163,11 @@ class Account:
                 break
         return response
 
-    def _post_once(self, url: Any, content: bytes) -> AcmeAnswer:
+    def _post_once(self, url: Any, content: bytes) -> AcmeResponse:
         """Sign and send one POST, after fetching a nonce if none is left from the last response."""
         if not self._nonce:
             response = self.server.send("HEAD", self.server.directory.get("newNonce"))
-            self._keep_nonce(response)
+            self._store_nonce(response)
             if not response.ok:
                 return response
         if not self._nonce:
@@ -175,10 +177,10 @@ class Account:
         self._nonce = ""
         signed = jws.JWS.sign(content, self._key, self._algorithm, josepy.b64decode(nonce), str(url), self._url)
         response = self.server.send("POST", url, signed.json_dumps())
-        self._keep_nonce(response)
+        self._store_nonce(response)
         return response
 
-    def _keep_nonce(self, response: AcmeAnswer) -> None:
+    def _store_nonce(self, response: AcmeResponse) -> None:
         """Store the response's Replay-Nonce for the next POST, unless it is missing or malformed."""
         nonce = response.headers.get("Replay-Nonce", "")
         self._nonce = nonce if _BASE64URL.fullmatch(nonce) else ""

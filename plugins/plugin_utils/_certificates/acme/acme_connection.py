@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerUnavailable,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import is_loopback
 
 try:
@@ -45,14 +45,14 @@ LIBRARY_MISSING = (
     "acme: this issuer requires the Python library acme on the controller; install the collection's "
     "requirements-acme.txt"
 )
-_ANSWER_LIMIT = 1_000_000
-_LONGEST_READ = 30.0
+_MAX_RESPONSE_SIZE = 1_000_000
+_MAX_READ_TIMEOUT = 30.0
 #: Seconds before each retry of a failure that has no Retry-After.
-_PAUSES = (0.5, 1.0, 2.0, 4.0)
+_RETRY_DELAYS = (0.5, 1.0, 2.0, 4.0)
 
 
 @dataclass(frozen=True)
-class AcmeAnswer:
+class AcmeResponse:
     """An HTTP response; the status is 0 if the connection failed."""
 
     status: int
@@ -116,10 +116,10 @@ def describe_problem(document: object) -> str:
         error_type = str(problem.get("type", "")).rpartition(":")[2]
         descriptions.append(f"{error_type}: {problem.get('detail', '')}".strip(": "))
     words = "; ".join(descriptions).split()
-    return show(" ".join(words)[:500])
+    return escape_controls(" ".join(words)[:500])
 
 
-def _is_https(url: object) -> bool:
+def _is_https_url(url: object) -> bool:
     """Return whether the value is a printable HTTPS URL with a host name and without credentials."""
     if not isinstance(url, str) or not url.isprintable():
         return False
@@ -136,7 +136,7 @@ class AcmeConnection:
     def __init__(self, url: str, ca_cert: str | None, timeout: int) -> None:
         if not _HAS_REQUESTS:
             raise OptionError(LIBRARY_MISSING)
-        if not _is_https(url):
+        if not _is_https_url(url):
             raise OptionError("acme.directory: it must be an https:// URL without credentials")
         if ca_cert and not os.path.exists(ca_cert):
             raise OptionError(f"acme.ca_cert: {ca_cert} does not exist on the controller")
@@ -170,21 +170,21 @@ class AcmeConnection:
             )
         return response.body
 
-    def get(self, url: object) -> AcmeAnswer:
+    def get(self, url: object) -> AcmeResponse:
         """Send an unauthenticated GET, retrying temporary failures."""
         return self.retry(lambda: self.send("GET", url))
 
-    def retry(self, attempt: Callable[[], AcmeAnswer]) -> AcmeAnswer:
+    def retry(self, attempt: Callable[[], AcmeResponse]) -> AcmeResponse:
         """Repeat an HTTP request, and return the first response that is not a temporary failure.
 
         Raises:
             IssuerUnavailable: The retries or the timeout are used up.
         """
-        delays = iter(_PAUSES)
+        delays = iter(_RETRY_DELAYS)
         while True:
             response = attempt()
             if response.status in (429, 503) and response.retry_after is not None:
-                self.wait(max(response.retry_after, _PAUSES[0]), f"the end of a retry delay ({response.problem})")
+                self.wait(max(response.retry_after, _RETRY_DELAYS[0]), f"the end of a retry delay ({response.problem})")
                 continue
             if response.status not in (0, 500, 502, 503, 504):
                 return response
@@ -206,9 +206,9 @@ class AcmeConnection:
             )
         time.sleep(seconds)
 
-    def send(self, method: str, url: Any, jws: str | None = None) -> AcmeAnswer:
+    def send(self, method: str, url: Any, jws: str | None = None) -> AcmeResponse:
         """Send one HTTPS request without retries. If the connection fails, the response has the status 0."""
-        if not _is_https(url):
+        if not _is_https_url(url):
             raise FormatError(f"{self.url} named no HTTPS URL where ACME requires one; tell the CA's operator")
         options: dict[str, Any] = {
             "data": jws,
@@ -216,24 +216,25 @@ class AcmeConnection:
             "verify": self._verify,
             "allow_redirects": False,
             "stream": True,
-            "timeout": min(_LONGEST_READ, max(1.0, self._deadline - time.monotonic())),
+            "timeout": min(_MAX_READ_TIMEOUT, max(1.0, self._deadline - time.monotonic())),
         }
         try:
             with self._session.request(method, url, **options) as response:
-                return AcmeAnswer(response.status_code, response.headers, self._read_content(response))
+                return AcmeResponse(response.status_code, response.headers, self._read_content(response))
         except requests.exceptions.SSLError as error:
             raise IssuerUnavailable(
-                f"TLS with {show(url[:200])} failed; if the server has a private CA, name that in acme.ca_cert"
+                f"TLS with {escape_controls(url[:200])} failed; if the server has a private CA, name that in "
+                "acme.ca_cert"
             ) from error
         except (requests.RequestException, ValueError):  # the latter for host names that cannot be encoded
-            return AcmeAnswer(0)
+            return AcmeResponse(0)
 
     def _read_content(self, response: Any) -> bytes:
         """Read a response body within the size limit and the deadline."""
         content = bytearray()
         for part in response.iter_content(1024):
             content += part
-            if len(content) > _ANSWER_LIMIT:
-                raise FormatError(f"{self.url} sent more than {_ANSWER_LIMIT} bytes; check acme.directory")
+            if len(content) > _MAX_RESPONSE_SIZE:
+                raise FormatError(f"{self.url} sent more than {_MAX_RESPONSE_SIZE} bytes; check acme.directory")
             self.wait(0, "the end of an answer")  # only checks the deadline
         return bytes(content)

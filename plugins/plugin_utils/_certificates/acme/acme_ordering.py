@@ -25,31 +25,34 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerUnavailable,
     KeyopsError,
     OptionError,
-    note_missing_library,
+    record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import show
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import Challenge, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import Account, encode
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
+    Account,
+    encode_base64url,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
-    AcmeAnswer,
+    AcmeResponse,
     describe_problem,
 )
 
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 _ItemT = TypeVar("_ItemT")
 _RowT = TypeVar("_RowT", Row, IssuedRow)
 
 _TOKEN = re.compile(r"[A-Za-z0-9_-]{22,200}")
 _DNS_NAME = re.compile(r"(?:\*\.)?[a-z0-9][a-z0-9-]*(?:\.[a-z0-9][a-z0-9-]*)*")
-_FIRST_PAUSE = 0.25
-_LONGEST_PAUSE = 5.0
+_MIN_POLL_DELAY = 0.25
+_MAX_POLL_DELAY = 5.0
 _REMEDIES = {
     "http-01": "check that port 80 of this name serves acme.webroot of this host",
     "dns-01": "check that acme.dns_tasks waits until all name servers have the record",
@@ -74,7 +77,7 @@ class _PendingAuthorization:
     challenge: Mapping[str, Any]
 
 
-def choose_challenge(settings: AcmeSettings) -> str:
+def choose_challenge_type(settings: AcmeSettings) -> str:
     """Return the challenge type that the option ``acme`` selects: ``http-01`` or ``dns-01``."""
     if bool(settings["webroot"]) == bool(settings["dns_tasks"]):
         raise OptionError("acme.webroot, acme.dns_tasks: give exactly one of them")
@@ -99,13 +102,13 @@ def read_csr(text: str, challenge_type: str) -> Csr:
 
     identifiers = []
     for name in names:
-        identifier = _read_identifier(name, challenge_type)
+        identifier = _convert_to_identifier(name, challenge_type)
         if identifier not in identifiers:
             identifiers.append(identifier)
     return Csr(facts.der, facts.key_id, tuple(identifiers))
 
 
-def _read_identifier(name: x509.GeneralName, challenge_type: str) -> tuple[str, str]:
+def _convert_to_identifier(name: x509.GeneralName, challenge_type: str) -> tuple[str, str]:
     """Convert a subject alternative name to an ACME identifier, if the challenge type can validate it."""
     if isinstance(name, x509.IPAddress):
         if challenge_type != "http-01":
@@ -118,7 +121,7 @@ def _read_identifier(name: x509.GeneralName, challenge_type: str) -> tuple[str, 
     return "dns", name.value.lower()
 
 
-def process_each(
+def process_orders(
     account: Account, items: Iterable[_ItemT], process: Callable[[_ItemT], _RowT], empty_row: _RowT
 ) -> TaskResult:
     """Process each ACME order with its own timeout, and return a module result with one row per order.
@@ -151,7 +154,7 @@ def process_each(
     return {**result, "failed": True, "msg": message, "error_class": type(errors[0]).__name__}
 
 
-def place(account: Account, csr: Csr, replaces: str | None = None) -> str:
+def create_order(account: Account, csr: Csr, replaces: str | None = None) -> str:
     """Create an ACME order for the CSR's names, and return its URL.
 
     Args:
@@ -166,14 +169,14 @@ def place(account: Account, csr: Csr, replaces: str | None = None) -> str:
     # A server refuses to replace a certificate twice, or one of another account or other names (RFC 9773 section 5).
     if response is None or not response.ok:
         response = account.post(directory["newOrder"], {"identifiers": identifiers})
-    _require(response, f"an order for {csr.identifiers[0][1]}")
+    _require_success(response, f"an order for {csr.identifiers[0][1]}")
     return response.headers.get("Location", "")
 
 
 def list_challenges(account: Account, csr: Csr, order_url: str, challenge_type: str) -> list[Challenge]:
     """Return the name and value of each HTTP-01 file or DNS-01 TXT record that must be published for an order."""
     challenges: list[Challenge] = []
-    for pending in _list_pending(account, csr, order_url, challenge_type):
+    for pending in _list_pending_authorizations(account, csr, order_url, challenge_type):
         token = pending.challenge.get("token")
         if not isinstance(token, str) or not _TOKEN.fullmatch(token):
             raise FormatError(f"the challenge for {pending.name} has an invalid token; tell the CA's operator")
@@ -183,11 +186,13 @@ def list_challenges(account: Account, csr: Csr, order_url: str, challenge_type: 
             challenges.append({"name": token, "value": key_authorization})
         else:
             digest = hashlib.sha256(key_authorization.encode()).digest()
-            challenges.append({"name": f"_acme-challenge.{pending.name}", "value": encode(digest)})
+            challenges.append({"name": f"_acme-challenge.{pending.name}", "value": encode_base64url(digest)})
     return challenges
 
 
-def _list_pending(account: Account, csr: Csr, order_url: str, challenge_type: str) -> list[_PendingAuthorization]:
+def _list_pending_authorizations(
+    account: Account, csr: Csr, order_url: str, challenge_type: str
+) -> list[_PendingAuthorization]:
     """Return the order's authorizations that are not valid yet. Raise FormatError for a name that was not ordered."""
     urls = _fetch_resource(account, order_url, "the order").get("authorizations")
     if not isinstance(urls, list) or len(urls) > len(csr.identifiers):
@@ -221,13 +226,13 @@ def _find_challenge(authorization: Mapping[str, Any], name: str, challenge_type:
     )
 
 
-def validate(account: Account, csr: Csr, order_url: str, challenge_type: str) -> None:
+def validate_challenges(account: Account, csr: Csr, order_url: str, challenge_type: str) -> None:
     """Ask the ACME server to validate an order's published challenges, and wait for the results.
 
     Raises:
         IssuerRefused: A challenge is invalid.
     """
-    pending_authorizations = _list_pending(account, csr, order_url, challenge_type)
+    pending_authorizations = _list_pending_authorizations(account, csr, order_url, challenge_type)
     for pending in pending_authorizations:
         if pending.challenge.get("status") == "pending":
             _start_validation(account, pending, challenge_type)
@@ -237,7 +242,7 @@ def validate(account: Account, csr: Csr, order_url: str, challenge_type: str) ->
         if authorization.get("status") != "valid":
             challenge = _find_challenge(authorization, pending.name, challenge_type)
             cause = describe_problem(challenge.get("error"))
-            status = show(str(authorization.get("status"))[:20])
+            status = escape_controls(str(authorization.get("status"))[:20])
             raise IssuerRefused(
                 f"the CA could not validate {pending.name} ({cause or status}); {_REMEDIES[challenge_type]}"
             )
@@ -253,17 +258,17 @@ def _start_validation(account: Account, pending: _PendingAuthorization, challeng
     authorization = _fetch_resource(account, pending.url, "an authorization")
     challenge = _find_challenge(authorization, pending.name, challenge_type)
     if challenge.get("status") == "pending":
-        _require(response, f"the challenge for {pending.name}")
+        _require_success(response, f"the challenge for {pending.name}")
 
 
-def finalize(account: Account, csr: Csr, order_url: str) -> str:
+def finalize_order(account: Account, csr: Csr, order_url: str) -> str:
     """Finalize an ACME order whose authorizations are valid, and return the certificate and its chain as PEM."""
     while True:
         order = _poll(account, order_url, "pending", "the order to become ready")
         if order.get("status") == "ready":
-            response = account.post(order.get("finalize"), {"csr": encode(csr.der)})
+            response = account.post(order.get("finalize"), {"csr": encode_base64url(csr.der)})
             if response.error_type != "orderNotReady":  # finalized by another host, or by a retry
-                _require(response, "the CSR")
+                _require_success(response, "the CSR")
             if response.body.get("status") == "processing":
                 account.server.wait(response.retry_after or 0, "the certificate")
 
@@ -272,21 +277,21 @@ def finalize(account: Account, csr: Csr, order_url: str) -> str:
             raise IssuerRefused(f"the order failed ({describe_problem(order.get('error')) or 'no reason'}); run again")
 
         download = account.post(order.get("certificate"))
-        _require(download, "the certificate's download")
+        _require_success(download, "the certificate's download")
         certificates = certificate_reading.parse(download.content, "the ACME server's reply")
         if any(certificate.key_id == csr.key_id for certificate in certificates):
             return download.content.decode("ascii", "replace")
-        order_url = _place_again(account, csr, order_url)
+        order_url = _replace_used_order(account, csr, order_url)
 
 
-def _place_again(account: Account, csr: Csr, used_url: str) -> str:
+def _replace_used_order(account: Account, csr: Csr, used_url: str) -> str:
     """Replace an ACME order that was finalized for another key, and return the new order's URL.
 
     Raises:
         IssuerRefused: The server returns the same order, or one that needs new challenges.
     """
-    account.server.wait(_FIRST_PAUSE, "an order that no other key uses")
-    url = place(account, csr)
+    account.server.wait(_MIN_POLL_DELAY, "an order that no other key uses")
+    url = create_order(account, csr)
     if url == used_url or _fetch_resource(account, url, "the order").get("status") == "pending":
         raise IssuerRefused("the order was used for another key with the same names; run again")
     return url
@@ -294,24 +299,24 @@ def _place_again(account: Account, csr: Csr, used_url: str) -> str:
 
 def _poll(account: Account, url: str, status: str, awaited: str) -> Mapping[str, Any]:
     """Poll an ACME order or authorization until it no longer has this status, and return it."""
-    delay = _FIRST_PAUSE
+    delay = _MIN_POLL_DELAY
     while True:
         response = account.post(url)
-        _require(response, awaited)
+        _require_success(response, awaited)
         if response.body.get("status") != status:
             return response.body
-        account.server.wait(max(response.retry_after or delay, _FIRST_PAUSE), awaited)
-        delay = min(2 * delay, _LONGEST_PAUSE)
+        account.server.wait(max(response.retry_after or delay, _MIN_POLL_DELAY), awaited)
+        delay = min(2 * delay, _MAX_POLL_DELAY)
 
 
 def _fetch_resource(account: Account, url: str, description: str) -> Mapping[str, Any]:
     """Return an ACME order or authorization, or raise IssuerRefused with this description."""
     response = account.post(url)
-    _require(response, description)
+    _require_success(response, description)
     return response.body
 
 
-def _require(response: AcmeAnswer, description: str) -> None:
+def _require_success(response: AcmeResponse, description: str) -> None:
     """Raise IssuerRefused with this description unless the ACME request succeeded."""
     if not response.ok:
         raise IssuerRefused(

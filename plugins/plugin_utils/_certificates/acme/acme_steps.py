@@ -16,12 +16,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acm
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import open_account
 
 
-def place_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mode: bool = False) -> TaskResult:
+def create_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mode: bool = False) -> TaskResult:
     """Create an ACME order for each CSR, and return the result of acme_order with the challenges to publish.
 
     The account is registered if it is new. If some orders fail, the failed result still contains the others.
     """
-    challenge_type = acme_ordering.choose_challenge(settings)
+    challenge_type = acme_ordering.choose_challenge_type(settings)
     empty_row: Row = {"request": None, "url": None, "challenges": []}
     with open_account(settings) as account:
 
@@ -31,11 +31,11 @@ def place_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mode
                 return {**empty_row, "request": item["request"]}
 
             account.register()
-            url = acme_ordering.place(account, csr, item["replaces"])
+            url = acme_ordering.create_order(account, csr, item["replaces"])
             challenges = acme_ordering.list_challenges(account, csr, url, challenge_type)
             return {"request": item["request"], "url": url, "challenges": challenges}
 
-        return acme_ordering.process_each(account, orders, order, empty_row)
+        return acme_ordering.process_orders(account, orders, order, empty_row)
 
 
 def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: bool = False) -> TaskResult:
@@ -43,7 +43,7 @@ def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: b
 
     If some orders fail, the failed result still contains the certificates of the others.
     """
-    challenge_type = acme_ordering.choose_challenge(settings)
+    challenge_type = acme_ordering.choose_challenge_type(settings)
     with open_account(settings) as account:
 
         def complete(order: Row) -> IssuedRow:
@@ -59,7 +59,7 @@ def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: b
             if not account.find():
                 raise OptionError("acme.account_key: it has no account; use the same key as for acme_order")
 
-            acme_ordering.validate(account, csr, url, challenge_type)
-            return {"issued": acme_ordering.finalize(account, csr, url)}
+            acme_ordering.validate_challenges(account, csr, url, challenge_type)
+            return {"issued": acme_ordering.finalize_order(account, csr, url)}
 
-        return acme_ordering.process_each(account, orders, complete, IssuedRow(issued=None))
+        return acme_ordering.process_orders(account, orders, complete, IssuedRow(issued=None))

@@ -20,20 +20,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     IssuerUnavailable,
     KeyopsError,
-    note_missing_library,
+    record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem, LookRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import encode
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import encode_base64url
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
-    AcmeAnswer,
     AcmeConnection,
+    AcmeResponse,
 )
 
 try:
     from cryptography import x509
 except ImportError as error:
-    note_missing_library(error)
+    record_missing_library(error)
 
 #: In seconds. It is short, because the server is queried for every host in every run, and its response is only advice.
 _TIMEOUT = 10
@@ -47,7 +47,7 @@ class RenewalAdvice(TypedDict, total=False):
     renew_after: datetime.datetime
 
 
-class AdvisedRow(LookRow, RenewalAdvice):
+class AdvisedRow(InspectionRow, RenewalAdvice):
     """A key's inspection row, with the renewal information for its certificate."""
 
 
@@ -63,10 +63,10 @@ def identify_certificate(certificate: x509.Certificate) -> str | None:
 
     serial = certificate.serial_number
     serial_bytes = serial.to_bytes(serial.bit_length() // 8 + 1, "big", signed=True)
-    return f"{encode(key_identifier)}.{encode(serial_bytes)}"
+    return f"{encode_base64url(key_identifier)}.{encode_base64url(serial_bytes)}"
 
 
-def look_up(server: AcmeConnection, certificate: x509.Certificate) -> AcmeAnswer | None:
+def fetch(server: AcmeConnection, certificate: x509.Certificate) -> AcmeResponse | None:
     """Fetch a certificate's renewal information from a server that offers it. Return None for an unknown one."""
     identifier = identify_certificate(certificate)
     if identifier is None:
@@ -78,8 +78,8 @@ def look_up(server: AcmeConnection, certificate: x509.Certificate) -> AcmeAnswer
     return response
 
 
-def add_windows(
-    rows: Sequence[LookRow], items: Sequence[KeyItem], now: datetime.datetime
+def add_renewal_times(
+    rows: Sequence[InspectionRow], items: Sequence[KeyItem], now: datetime.datetime
 ) -> tuple[list[AdvisedRow], list[str]]:
     """Return copies of a rotation's rows with the renewal times that their ACME servers suggest, and warnings."""
     advised_rows: list[AdvisedRow] = [{**row} for row in rows]
@@ -101,7 +101,7 @@ def _add_advice_from_server(server: AcmeConnection, rows: list[AdvisedRow], now:
     warnings = []
     for index, row in enumerate(rows):
         try:
-            row.update(_read_advice(server, row, now))
+            row.update(_fetch_advice(server, row, now))
         except IssuerUnavailable as error:
             warnings.append(_describe_missing_advice(rows[index:], error))
             break
@@ -116,7 +116,7 @@ def _describe_missing_advice(rows: Sequence[AdvisedRow], error: KeyopsError) -> 
     return f"{keys}: no renewal information, so only the expiry date counts: {error}"
 
 
-def _read_advice(server: AcmeConnection, row: LookRow, now: datetime.datetime) -> RenewalAdvice:
+def _fetch_advice(server: AcmeConnection, row: InspectionRow, now: datetime.datetime) -> RenewalAdvice:
     """Return the ACME server's renewal information for the certificate in a key's row, if there is any."""
     try:
         certificate = x509.load_der_x509_certificate(bytes.fromhex(row["leaf"] or ""))
@@ -130,7 +130,7 @@ def _read_advice(server: AcmeConnection, row: LookRow, now: datetime.datetime) -
     if "renewalInfo" not in server.directory:
         return {}
 
-    response = look_up(server, certificate)
+    response = fetch(server, certificate)
     if response is None:
         if row["issuer_id"]:
             raise FormatError(f"{server.url} does not know the certificate")
@@ -138,18 +138,18 @@ def _read_advice(server: AcmeConnection, row: LookRow, now: datetime.datetime) -
     return {"renewal_id": identify_certificate(certificate), "renew_after": _read_window_start(response)}
 
 
-def _read_window_start(response: AcmeAnswer) -> datetime.datetime:
+def _read_window_start(response: AcmeResponse) -> datetime.datetime:
     """Return the start of the suggested renewal window, or raise FormatError if there is no valid window."""
     window = response.body.get("suggestedWindow")
     if response.ok and isinstance(window, Mapping):
-        start = _read_time(window.get("start"))
-        end = _read_time(window.get("end"))
+        start = _parse_timestamp(window.get("start"))
+        end = _parse_timestamp(window.get("end"))
         if start and end and start < end:
             return start
     raise FormatError(f"the server suggests no valid window ({response.problem})")
 
 
-def _read_time(text: object) -> datetime.datetime | None:
+def _parse_timestamp(text: object) -> datetime.datetime | None:
     """Parse an RFC 3339 timestamp to whole seconds in UTC, or return None if it is invalid."""
     match = _RFC_3339.fullmatch(str(text).upper())
     if match is None:

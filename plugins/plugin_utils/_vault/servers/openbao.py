@@ -35,14 +35,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultReadOnly,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import ends, token_cache
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_expiry, token_cache
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import Answer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_listing import Listing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import ServerOptions
 
 #: The seconds to wait before each attempt to read an object that may have caused a refused ``create``.
-_STALE_PAUSES = (0.0, 0.3, 1.0)
+_STALE_READ_PAUSES = (0.0, 0.3, 1.0)
 
 
 class OpenBaoVault(Vault):
@@ -58,7 +58,7 @@ class OpenBaoVault(Vault):
         self._listing = Listing(self._server, self._fetch_names)
         self._mount = options.mount
         self._writable = writable
-        self._is_known = False
+        self._engine_is_checked = False
 
     @property
     def server(self) -> Server:
@@ -74,18 +74,18 @@ class OpenBaoVault(Vault):
         This adds no HTTP requests, because the first operation then skips the same check.
         """
         self._refuse_unless_writable("created")
-        self._know_engine()
+        self._check_engine()
 
     def share_end(self, prefix: str, number: int) -> None:
         """Cache the highest known number of the numbered objects below a prefix, for the other Ansible workers."""
         if number > self.recall_end(prefix):
-            token_cache.keep(self._name_end(prefix), number)
+            token_cache.set_value(self._build_last_number_key(prefix), number)
 
     def recall_end(self, prefix: str) -> int:
         """Return the highest object number that an Ansible worker has cached for a prefix, or 0."""
-        return token_cache.recall(self._name_end(prefix)) or 0
+        return token_cache.get_value(self._build_last_number_key(prefix)) or 0
 
-    def _name_end(self, prefix: str) -> str:
+    def _build_last_number_key(self, prefix: str) -> str:
         """Return the cache key for the highest object number below a prefix."""
         return f"{self._server.options.digest} {self._mount}/{prefix} end"
 
@@ -93,21 +93,21 @@ class OpenBaoVault(Vault):
         """Return the warnings about the server's version, without sending an HTTP request."""
         return self._server.warnings()
 
-    def remarks(self) -> Paths:
+    def credential_warnings(self) -> Paths:
         """Return a warning if less than a quarter of the AppRole secret ID's lifetime is left."""
         options = self._server.options
         if options.auth_method != "approle":
             return []
 
-        token_info = _read_data(self._server.request("get", "auth/token/lookup-self"))
+        token_info = _get_response_data(self._server.request("get", "auth/token/lookup-self"))
         token_metadata = token_info.get("meta") or {}
         approle = f"auth/{options.auth_mount}/role/{token_metadata.get('role_name')}"
 
         body = {"secret_id": options.login["secret_id"]}
         response = self._server.request("post", f"{approle}/secret-id/lookup", body)
-        return ends.list_remarks(_read_data(response), approle)
+        return server_expiry.list_secret_id_warnings(_get_response_data(response), approle)
 
-    def _know_engine(self) -> None:
+    def _check_engine(self) -> None:
         """Raise VaultError unless the mount is a suitable KV version 2 engine. Success is cached for all hosts.
 
         Without this check, a wrong mount would appear to be an empty vault. The check needs no policy of its own: the
@@ -115,8 +115,8 @@ class OpenBaoVault(Vault):
         """
         mode = "writable" if self._writable else ""
         cache_key = f"{self._server.options.digest} {self._mount} {mode}"
-        if self._is_known or token_cache.recall(cache_key):
-            self._is_known = True
+        if self._engine_is_checked or token_cache.get_value(cache_key):
+            self._engine_is_checked = True
             return
 
         response = self._server.request("get", f"sys/internal/ui/mounts/{self._mount}")
@@ -125,26 +125,26 @@ class OpenBaoVault(Vault):
                 f"vault.mount: this credential has no access to an engine at {self._mount!r}, or there is none; use "
                 "the credential of this duty, and check the mount and the namespace (role vault)"
             )
-        if response.status != 200 or not _is_kv_version_2(_read_data(response)):
-            raise self._explain_refusal(Answer(404, response.body), "use", "")
+        if response.status != 200 or not _is_kv_version_2(_get_response_data(response)):
+            raise self._build_response_error(ServerResponse(404, response.body), "use", "")
         if self._writable:
-            self._refuse_a_deleting_engine()
+            self._refuse_automatic_deletion()
 
-        self._is_known = True
-        token_cache.keep(cache_key, True)
+        self._engine_is_checked = True
+        token_cache.set_value(cache_key, True)
 
-    def _refuse_a_deleting_engine(self) -> None:
+    def _refuse_automatic_deletion(self) -> None:
         """Raise ArchiveExpires if the secrets engine is configured to delete objects after some time.
 
         A credential with the policy of an earlier release may not read the configuration (403). It detects automatic
         deletion when it creates its first object.
         """
-        config = _read_data(self._server.request("get", f"{self._mount}/config"))
+        config = _get_response_data(self._server.request("get", f"{self._mount}/config"))
         lifetime = str(config.get("delete_version_after", "0s"))
         if re.search("[1-9]", lifetime):
-            raise self._explain_expiry(f"{lifetime} after it is written")
+            raise self._build_expiry_error(f"{lifetime} after it is written")
 
-    def _explain_expiry(self, when: str) -> ArchiveExpires:
+    def _build_expiry_error(self, when: str) -> ArchiveExpires:
         """Return the error for a secrets engine that deletes objects automatically."""
         return ArchiveExpires(
             f"vault.mount: the engine {self._mount!r} deletes objects automatically ({when}), so it cannot be an "
@@ -160,42 +160,42 @@ class OpenBaoVault(Vault):
 
         def create_object(path: str) -> str | None:
             """Create one object and return its path, or None if the path was already taken."""
-            created = self._create_new(path, objects[path], writer_id)
+            created = self._create_if_absent(path, objects[path], writer_id)
             return path if created else None
 
-        outcomes = self._server.each(create_object, objects)
+        outcomes = self._server.map_concurrently(create_object, objects)
         return frozenset(path for path in outcomes if path)
 
-    def _create_new(self, path: str, content: bytes, writer_id: str) -> bool:
+    def _create_if_absent(self, path: str, content: bytes, writer_id: str) -> bool:
         """Create an object unless its path is taken, and return whether this writer has created the object."""
         secret = {"content": base64.b64encode(content).decode(), "writer": writer_id}
         response = self._server.request("post", f"{self._mount}/data/{path}", {"options": {"cas": 0}, "data": secret})
 
-        metadata = _read_data(response)
+        metadata = _get_response_data(response)
         if response.status == 200 and "version" in metadata:
             if metadata.get("deletion_time"):
-                raise self._explain_expiry(f"{path[:60]} on {metadata['deletion_time']}")
+                raise self._build_expiry_error(f"{path[:60]} on {metadata['deletion_time']}")
             return True
         if response.status == 403 or (response.status == 400 and "check-and-set" in response.errors):
             return self._was_written_by(writer_id, path, response)
-        raise self._explain_refusal(response, "create", path)
+        raise self._build_response_error(response, "create", path)
 
-    def _was_written_by(self, writer_id: str, path: str, refusal: Answer) -> bool:
+    def _was_written_by(self, writer_id: str, path: str, refusal: ServerResponse) -> bool:
         """Return whether an existing object has this writer ID, after the server has refused to create the object.
 
         Raises:
             VaultError: No object exists, so the refusal has another cause. For a 403, this is VaultForbidden.
         """
         # A leader that has just been replaced, and does not know it yet, may serve stale reads.
-        for pause in _STALE_PAUSES:
+        for pause in _STALE_READ_PAUSES:
             time.sleep(pause)
             response = self._server.request("get", f"{self._mount}/data/{path}")
             if response.status == 200:
-                secret = _read_data(response).get("data")
+                secret = _get_response_data(response).get("data")
                 return isinstance(secret, Mapping) and secret.get("writer") == writer_id
             if self._read_metadata(path).status == 200:
                 return False  # The object is destroyed, or this credential may not read it.
-        raise self._explain_refusal(refusal, "create", path)
+        raise self._build_response_error(refusal, "create", path)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
         """Return the paths whose objects exist and are neither destroyed nor deleted."""
@@ -203,23 +203,23 @@ class OpenBaoVault(Vault):
         def confirm_path(path: str) -> str | None:
             """Return the path if its object exists, or else None."""
             response = self._read_metadata(path)
-            if _means_absent(response):
+            if _is_not_found(response):
                 return None
 
-            versions = _read_data(response).get("versions")
+            versions = _get_response_data(response).get("versions")
             if response.status != 200 or not isinstance(versions, Mapping):
-                raise self._explain_refusal(response, "look up", path)
+                raise self._build_response_error(response, "look up", path)
 
             version = versions.get("1")
-            if not version or version.get("destroyed") or ends.is_past(version.get("deletion_time")):
+            if not version or version.get("destroyed") or server_expiry.has_passed(version.get("deletion_time")):
                 return None
             return path
 
-        self._know_engine()
-        outcomes = self._server.each(confirm_path, paths)
+        self._check_engine()
+        outcomes = self._server.map_concurrently(confirm_path, paths)
         return frozenset(path for path in outcomes if path)
 
-    def _read_metadata(self, path: str) -> Answer:
+    def _read_metadata(self, path: str) -> ServerResponse:
         return self._server.request("get", f"{self._mount}/metadata/{path}")
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
@@ -228,32 +228,32 @@ class OpenBaoVault(Vault):
         def read_object(path: str) -> tuple[str, bytes | None]:
             """Return the path and the object's content, which is None if the object does not exist."""
             response = self._server.request("get", f"{self._mount}/data/{path}")
-            if _means_absent(response):
+            if _is_not_found(response):
                 return path, None
 
-            secret = _read_data(response).get("data")
+            secret = _get_response_data(response).get("data")
             if response.status != 200 or not isinstance(secret, Mapping):
-                raise self._explain_refusal(response, "read", path)
-            return path, _read_content(secret)
+                raise self._build_response_error(response, "read", path)
+            return path, _decode_content(secret)
 
-        self._know_engine()
-        outcomes = self._server.each(read_object, paths)
+        self._check_engine()
+        outcomes = self._server.map_concurrently(read_object, paths)
         return {path: content for path, content in outcomes if content is not None}
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
         """Return up to ``limit`` sorted paths below a prefix that are greater than ``after``."""
-        self._know_engine()
+        self._check_engine()
         return self._listing.read_page(prefix, after, limit)
 
     def _fetch_names(self, prefix: str, query: Mapping[str, object]) -> Paths:
         """Send one LIST request, and return the names directly below the prefix."""
         response = self._server.request("list", f"{self._mount}/metadata/{prefix}", query=query)
-        if _means_absent(response):
+        if _is_not_found(response):
             return []
 
-        names = _read_data(response).get("keys")
+        names = _get_response_data(response).get("keys")
         if response.status != 200 or not isinstance(names, list):
-            raise self._explain_refusal(response, "list", prefix)
+            raise self._build_response_error(response, "list", prefix)
         return [str(name) for name in names]
 
     def _destroy(self, paths: Paths) -> None:
@@ -263,18 +263,18 @@ class OpenBaoVault(Vault):
             """Destroy the only version of one object."""
             response = self._server.request("put", f"{self._mount}/destroy/{path}", {"versions": [1]})
             if response.status not in (200, 204):
-                raise self._explain_refusal(response, "destroy", path)
+                raise self._build_response_error(response, "destroy", path)
 
         self._refuse_unless_writable("destroyed")
         existing_paths = sorted(self._exists(paths))
-        self._server.each(destroy, existing_paths)
+        self._server.map_concurrently(destroy, existing_paths)
 
     def _refuse_unless_writable(self, action: str) -> None:
         """Raise VaultReadOnly in check mode. ``action`` is a participle for the message, such as "created"."""
         if not self._writable:
             raise VaultReadOnly(f"nothing is {action} in check mode")
 
-    def _explain_refusal(self, response: Answer, action: str, path: str) -> VaultError:
+    def _build_response_error(self, response: ServerResponse, action: str, path: str) -> VaultError:
         """Return the error for an unexpected HTTP response. ``action`` is a verb for the message, such as "read"."""
         display_path = f"{self._mount}/{path[:60]}"
         if response.status == 403:
@@ -297,13 +297,13 @@ def _is_kv_version_2(engine: Mapping[str, Any]) -> bool:
     return engine.get("type") == "kv" and isinstance(options, Mapping) and options.get("version") == "2"
 
 
-def _read_data(response: Answer) -> Mapping[str, Any]:
+def _get_response_data(response: ServerResponse) -> Mapping[str, Any]:
     """Return the JSON object ``data`` from a response body, or an empty mapping if there is no such object."""
     data = response.body.get("data")
     return data if isinstance(data, Mapping) else {}
 
 
-def _means_absent(response: Answer) -> bool:
+def _is_not_found(response: ServerResponse) -> bool:
     """Return whether the response is the vault server's own 404 for a missing or destroyed object.
 
     Such a response has an empty list of errors, or the metadata of the destroyed object. A 404 from another program,
@@ -312,7 +312,7 @@ def _means_absent(response: Answer) -> bool:
     return response.status == 404 and (response.body.get("errors") == [] or "data" in response.body)
 
 
-def _read_content(secret: Mapping[str, Any]) -> bytes:
+def _decode_content(secret: Mapping[str, Any]) -> bytes:
     """Return the object content that a KV secret holds in Base64.
 
     A secret that another program has written is returned as JSON, so that it cannot make a read fail.

@@ -30,16 +30,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import token_cache
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import (
-    Answer,
     Connection,
-    unavailable,
+    ServerResponse,
+    build_retry_response,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_errors import (
-    explain_unavailable,
-    named_errors,
+    build_unavailable_error,
+    translate_errors,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import ServerOptions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_product import Product, identify
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_product import (
+    Product,
+    identify_product,
+)
 
 # These libraries are loaded before Ansible forks (see open.py).
 try:
@@ -52,12 +55,12 @@ _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
 
 #: Transient HTTP statuses: too many requests, state not replicated yet, sealed, standby, no leader, storage not ready.
-_PASSING = frozenset({412, 429, 472, 473, 500, 502, 503, 504})
+_TRANSIENT_STATUSES = frozenset({412, 429, 472, 473, 500, 502, 503, 504})
 #: The errors that a new engine returns with status 400 until it is ready, first on the leader and then on the standbys.
-_UPGRADING = ("Upgrading from non-versioned", "Waiting for the primary to upgrade from non-versioned")
-_FIRST_PAUSE = 0.05
-_LONGEST_PAUSE = 3.0
-_ENDED = (
+_ENGINE_UPGRADE_ERRORS = ("Upgrading from non-versioned", "Waiting for the primary to upgrade from non-versioned")
+_INITIAL_RETRY_DELAY = 0.05
+_MAX_RETRY_DELAY = 3.0
+_APPROLE_EXPIRY_HINT = (
     ". A secret ID expires (after 90 days, by default of the role vault); an administrator of the vault server can "
     "create a new one: bao write -f -wrap-ttl=1h auth/approle/role/NAME/secret-id"
 )
@@ -66,7 +69,7 @@ _ENDED = (
 class Server:
     """A client of a vault server, with one credential.
 
-    Only the process that created the client may use it. ``each`` starts threads of its own.
+    Only the process that created the client may use it. ``map_concurrently`` starts threads of its own.
     """
 
     def __init__(self, options: ServerOptions) -> None:
@@ -77,16 +80,16 @@ class Server:
             )
         self.options = options
         self._product: Product | None = None
-        self._idle: list[Connection] = []
-        self._pool: ThreadPoolExecutor | None = None
-        self._logging_in = threading.Lock()
+        self._idle_connections: list[Connection] = []
+        self._thread_pool: ThreadPoolExecutor | None = None
+        self._login_lock = threading.Lock()
         self._token = ""
 
     def close(self) -> None:
         """Stop the thread pool and close all connections."""
-        if self._pool:
-            self._pool.shutdown(wait=True, cancel_futures=True)
-        for connection in self._idle:
+        if self._thread_pool:
+            self._thread_pool.shutdown(wait=True, cancel_futures=True)
+        for connection in self._idle_connections:
             connection.close()
 
     def warnings(self) -> list[str]:
@@ -95,37 +98,39 @@ class Server:
             return [self._product.warning]
         return []
 
-    def identify(self) -> Product:
+    def get_product(self) -> Product:
         """Return the capabilities of the server's product and version, which are detected once for all hosts."""
         cache_key = f"{self.options.digest} product"
         if not self._product:
-            cached_fields = token_cache.recall(cache_key)
+            cached_fields = token_cache.get_value(cache_key)
             if cached_fields:
                 self._product = Product(**cached_fields)
 
         if not self._product:
             health = self._retry(_read_health)
-            self._product = identify(health.body) if health.status == 200 else None
+            self._product = identify_product(health.body) if health.status == 200 else None
             if not self._product:
                 error_class = VaultForbidden if health.status == 403 else NotAVault
                 raise error_class(
                     f"vault.url: {self.options.url} answers {health.status} {health.errors!r} at sys/health; check the "
                     "address, and that any proxy passes this path"
                 )
-            token_cache.keep(cache_key, asdict(self._product))
+            token_cache.set_value(cache_key, asdict(self._product))
         return self._product
 
-    def each(self, function: Callable[[_Item], _Result], items: Iterable[_Item]) -> list[_Result]:
+    def map_concurrently(self, function: Callable[[_Item], _Result], items: Iterable[_Item]) -> list[_Result]:
         """Call a function for every item, in one thread per connection, and return the results in the items' order."""
         item_list = list(items)
         if len(item_list) < 2:
             return [function(item) for item in item_list]
 
-        if self._pool is None:
-            self._pool = ThreadPoolExecutor(self.options.connections, thread_name_prefix="vault")
-        return list(self._pool.map(function, item_list))
+        if self._thread_pool is None:
+            self._thread_pool = ThreadPoolExecutor(self.options.connections, thread_name_prefix="vault")
+        return list(self._thread_pool.map(function, item_list))
 
-    def request(self, method: str, path: str, data: object = None, query: Mapping[str, object] | None = None) -> Answer:
+    def request(
+        self, method: str, path: str, data: object = None, query: Mapping[str, object] | None = None
+    ) -> ServerResponse:
         """Send an authenticated HTTP request, retry it after transient failures, and return the response.
 
         Args:
@@ -136,9 +141,9 @@ class Server:
             VaultForbidden: The login is refused, or the configured token is no longer valid.
             VaultUnavailable: All attempts within ``timeout`` seconds failed transiently.
         """
-        return self._send_as_user(method, path, json=data, params=query)
+        return self._send_authenticated(method, path, json=data, params=query)
 
-    def submit(self, method: str, path: str, data: object) -> Answer:
+    def submit(self, method: str, path: str, data: object) -> ServerResponse:
         """Send an authenticated HTTP request to an endpoint that reports a wrong configuration with status 500.
 
         A failover also causes a 500. Unlike ``request``, this method returns the 500 if it recurs while the cluster
@@ -146,13 +151,13 @@ class Server:
         """
         for pause in (0.0, 0.3, 1.0):
             time.sleep(pause)
-            response = self._send_as_user(method, path, json=data, transient=_PASSING - {500})
+            response = self._send_authenticated(method, path, json=data, transient=_TRANSIENT_STATUSES - {500})
             if response.status != 500:
                 break
             self._send("get", "auth/token/lookup-self", self._token)  # This waits for an active node.
         return response
 
-    def _send_as_user(self, method: str, path: str, **request_args: Any) -> Answer:
+    def _send_authenticated(self, method: str, path: str, **request_args: Any) -> ServerResponse:
         """Send an HTTP request with the login token. If the token is no longer valid, log in again and resend once."""
         token = self._token
         if not token:
@@ -161,7 +166,7 @@ class Server:
         response = self._send(method, path, token, **request_args)
         if response.status != 403 or _is_policy_refusal(response):
             return response
-        if not self._is_spent(token):
+        if not self._is_token_rejected(token):
             return response
 
         if self.options.auth_method == "token":
@@ -174,7 +179,7 @@ class Server:
 
     def _log_in(self, rejected_token: str) -> str:
         """Return a login token, and log in unless another thread or worker has already replaced the rejected one."""
-        with self._logging_in:
+        with self._login_lock:
             if self._token and self._token != rejected_token:
                 return self._token
 
@@ -182,17 +187,17 @@ class Server:
             if options.auth_method == "token":
                 self._token = options.login["token"]
             else:
-                self._token = token_cache.take_shared_token(options.digest, self._make_token, rejected_token)
+                self._token = token_cache.get_shared_token(options.digest, self._request_token, rejected_token)
             return self._token
 
-    def _make_token(self) -> tuple[str, float]:
+    def _request_token(self) -> tuple[str, float]:
         """Log in with the configured auth method, and return the new token and its lifetime in seconds."""
         options = self.options
         response = self._send("post", f"auth/{options.auth_mount}/login", "", json=dict(options.login))
 
         auth = response.body.get("auth")
         if response.status != 200 or not isinstance(auth, Mapping) or not auth.get("client_token"):
-            hint = _ENDED if options.auth_method == "approle" else ""
+            hint = _APPROLE_EXPIRY_HINT if options.auth_method == "approle" else ""
             raise VaultForbidden(
                 f"vault.auth_method: the server refuses the {options.auth_method} login at auth/{options.auth_mount} "
                 f"({response.errors or response.status}); check the credential, vault.auth_mount and vault.namespace"
@@ -202,16 +207,16 @@ class Server:
         lifetime = float(auth.get("lease_duration") or 1e9)  # A token without a lease does not expire.
         return str(auth["client_token"]), lifetime
 
-    def _is_spent(self, token: str) -> bool:
+    def _is_token_rejected(self, token: str) -> bool:
         """Return whether the server rejects a login token, for example because it has expired or was revoked."""
         response = self._send("get", "auth/token/lookup-self", token)
         return response.status == 403
 
     def _send(
-        self, method: str, path: str, token: str, transient: frozenset[int] = _PASSING, **request_args: Any
-    ) -> Answer:
+        self, method: str, path: str, token: str, transient: frozenset[int] = _TRANSIENT_STATUSES, **request_args: Any
+    ) -> ServerResponse:
         """Send an HTTP request so that reads reach the active node, and retry it after the ``transient`` statuses."""
-        product = self.identify()
+        product = self.get_product()
         headers = dict(product.headers)
         if token:
             headers["X-Vault-Token"] = token
@@ -219,10 +224,10 @@ class Server:
             headers["X-Vault-Namespace"] = self.options.namespace
         request_args["headers"] = headers
 
-        def attempt(connection: Connection, deadline: float) -> Answer:
+        def attempt(connection: Connection, deadline: float) -> ServerResponse:
             """Send the HTTP request once."""
             if product.needs_active_node:
-                return connection.send_to_active(method, path, deadline, **request_args)
+                return connection.send_to_active_node(method, path, deadline, **request_args)
             return connection.send(method, path, deadline, **request_args)
 
         return self._retry(attempt, transient)
@@ -234,15 +239,17 @@ class Server:
         There are never more connections than threads that send at the same time.
         """
         try:
-            connection = self._idle.pop()
+            connection = self._idle_connections.pop()
         except IndexError:
             connection = Connection(self.options)
         try:
             yield connection
         finally:
-            self._idle.append(connection)
+            self._idle_connections.append(connection)
 
-    def _retry(self, attempt: Callable[[Connection, float], Answer], transient: frozenset[int] = _PASSING) -> Answer:
+    def _retry(
+        self, attempt: Callable[[Connection, float], ServerResponse], transient: frozenset[int] = _TRANSIENT_STATUSES
+    ) -> ServerResponse:
         """Call ``attempt`` with a connection and a deadline until it returns a response that is not transient.
 
         Raises:
@@ -250,16 +257,16 @@ class Server:
             VaultUnavailable: The timeout has passed.
         """
         deadline = time.monotonic() + self.options.timeout
-        pause = _FIRST_PAUSE
+        pause = _INITIAL_RETRY_DELAY
         while True:
             network_error: Exception | None = None
             with self._borrow_connection() as connection:
                 try:
-                    with named_errors(self.options):
+                    with translate_errors(self.options):
                         response = attempt(connection, deadline)
                 except (requests.ConnectionError, requests.Timeout, requests.exceptions.ChunkedEncodingError) as error:
                     network_error = error
-                    response = Answer(0, {})
+                    response = ServerResponse(0, {})
                 if not _should_retry(response, transient):
                     return response
                 connection.close()
@@ -267,27 +274,27 @@ class Server:
             if "no space left on device" in response.errors:
                 raise VaultFull("the vault server's disk is full; free some space there and run again, nothing is lost")
             if time.monotonic() + pause > deadline:
-                raise explain_unavailable(self.options, response.status, response.errors, network_error)
+                raise build_unavailable_error(self.options, response.status, response.errors, network_error)
 
             # The jitter keeps clients that failed together from retrying together.
             time.sleep(pause * random.uniform(0.5, 1))  # noqa: S311
-            pause = min(pause * 2, _LONGEST_PAUSE)
+            pause = min(pause * 2, _MAX_RETRY_DELAY)
 
 
-def _should_retry(response: Answer, transient: frozenset[int]) -> bool:
+def _should_retry(response: ServerResponse, transient: frozenset[int]) -> bool:
     """Return whether the response shows a network error (status 0), a transient status or an engine not yet ready."""
-    return not response.status or response.status in transient or response.errors.startswith(_UPGRADING)
+    return not response.status or response.status in transient or response.errors.startswith(_ENGINE_UPGRADE_ERRORS)
 
 
-def _read_health(connection: Connection, deadline: float) -> Answer:
+def _read_health(connection: Connection, deadline: float) -> ServerResponse:
     """Return the response of ``sys/health``, or a retryable 503 if the node has not joined its cluster yet."""
     health = connection.read_health(deadline)
-    if health.status == 200 and not identify(health.body):
-        return unavailable("it has not joined its cluster yet")
+    if health.status == 200 and not identify_product(health.body):
+        return build_retry_response("it has not joined its cluster yet")
     return health
 
 
-def _is_policy_refusal(response: Answer) -> bool:
+def _is_policy_refusal(response: ServerResponse) -> bool:
     """Return whether a 403 was caused by an ACL policy rather than by an invalid token.
 
     A policy causes exactly this message. The message for an unknown token has no error count, or a count of two.

@@ -33,14 +33,14 @@ with suppress(ImportError):  # server.py reports that hvac is missing.
     from hvac.adapters import RawAdapter
 
 #: The timeouts for connecting and for reading, in seconds.
-_CONNECT = 5.0
-_READ = 30.0
+_CONNECT_TIMEOUT = 5.0
+_READ_TIMEOUT = 30.0
 #: An unpaginated listing takes 68 bytes for each key, and an object has at most a million bytes.
-_ANSWER_LIMIT = 128_000_000
+_MAX_RESPONSE_BYTES = 128_000_000
 
 
 @dataclass(frozen=True)
-class Answer:
+class ServerResponse:
     """An HTTP response from a vault server.
 
     Attributes:
@@ -60,9 +60,9 @@ class Answer:
         return one_line[:300]
 
 
-def unavailable(reason: str) -> Answer:
+def build_retry_response(reason: str) -> ServerResponse:
     """Return a synthetic 503 response, which causes the HTTP request to be retried."""
-    return Answer(503, {"errors": [reason]})
+    return ServerResponse(503, {"errors": [reason]})
 
 
 class Connection:
@@ -70,7 +70,7 @@ class Connection:
 
     def __init__(self, options: ServerOptions) -> None:
         self._options = options
-        self._session = _open_session(options)
+        self._session = _create_session(options)
         self._active_url = ""
 
     def close(self) -> None:
@@ -78,68 +78,68 @@ class Connection:
         self._session.close()
         self._active_url = ""
 
-    def read_health(self, deadline: float) -> Answer:
+    def read_health(self, deadline: float) -> ServerResponse:
         """Return the response of ``sys/health``, or a retryable 503 if the server is sealed or not initialized.
 
         This endpoint needs neither a token nor a namespace.
         """
         query = {"standbyok": "true", "perfstandbyok": "true"}
-        response = self._exchange(self._options.url, "get", "sys/health", deadline, params=query)
+        response = self._send_to_url(self._options.url, "get", "sys/health", deadline, params=query)
         if response.body.get("sealed"):
-            return unavailable("Vault is sealed")
+            return build_retry_response("Vault is sealed")
         if response.status == 501:
-            return unavailable("Vault is not initialized")
+            return build_retry_response("Vault is not initialized")
         return response
 
-    def send(self, method: str, path: str, deadline: float, **request_args: Any) -> Answer:
+    def send(self, method: str, path: str, deadline: float, **request_args: Any) -> ServerResponse:
         """Send one HTTP request to ``vault.url``. The keyword arguments are ``headers``, ``json`` and ``params``."""
-        return self._exchange(self._options.url, method, path, deadline, **request_args)
+        return self._send_to_url(self._options.url, method, path, deadline, **request_args)
 
-    def send_to_active(self, method: str, path: str, deadline: float, **request_args: Any) -> Answer:
+    def send_to_active_node(self, method: str, path: str, deadline: float, **request_args: Any) -> ServerResponse:
         """Send one HTTP request to the cluster's active node, and return a retryable 503 if the read may be stale."""
         if not self._active_url:
-            discovery_response = self._find_active(deadline)
+            discovery_response = self._find_active_node(deadline)
             if not self._active_url:
                 return discovery_response
 
-        response = self._exchange(self._active_url, method, path, deadline, **request_args)
+        response = self._send_to_url(self._active_url, method, path, deadline, **request_args)
 
         may_be_stale = method == "list" or (method == "get" and response.status in (403, 404))
         if may_be_stale:
-            leader = self._exchange(self._active_url, "get", "sys/leader", deadline)
-            if not _is_active(leader):
-                return unavailable("the node is no longer active")
+            leader = self._send_to_url(self._active_url, "get", "sys/leader", deadline)
+            if not _is_active_node(leader):
+                return build_retry_response("the node is no longer active")
         return response
 
-    def _find_active(self, deadline: float) -> Answer:
+    def _find_active_node(self, deadline: float) -> ServerResponse:
         """Find and remember the URL of the cluster's active node.
 
         Returns:
             The response of ``sys/leader``, or a retryable 503 with the reason if the active node is not reachable.
         """
         url = self._options.url
-        leader = self._exchange(url, "get", "sys/leader", deadline)
+        leader = self._send_to_url(url, "get", "sys/leader", deadline)
         address = str(leader.body.get("leader_address") or "").rstrip("/")
         unreachable_cache_key = f"{self._options.digest} cannot reach {address}"
 
         # The node's own address is preferred: an HTTP load balancer may choose another node for each request.
-        if _is_active(leader) and (address == url or token_cache.recall(unreachable_cache_key)):
+        if _is_active_node(leader) and (address == url or token_cache.get_value(unreachable_cache_key)):
             self._active_url = url
-        elif self._reaches_active(address, deadline):
+        elif self._can_reach_active_node(address, deadline):
             self._active_url = address
-        elif _is_active(leader):
-            token_cache.keep(unreachable_cache_key, True)
+        elif _is_active_node(leader):
+            token_cache.set_value(unreachable_cache_key, True)
             self._active_url = url
         elif leader.errors:
-            return unavailable(leader.errors)
+            return build_retry_response(leader.errors)
         else:
-            return unavailable(
+            return build_retry_response(
                 f"a standby may serve stale reads, and the active node ({address[:100] or 'none'}) is not reachable "
                 "with verified TLS; set vault.url to the active node, or to a load balancer that selects it"
             )
         return leader
 
-    def _reaches_active(self, address: str, deadline: float) -> bool:
+    def _can_reach_active_node(self, address: str, deadline: float) -> bool:
         """Return whether the leader's address may be sent a credential, and answers as the cluster's active node."""
         try:
             leader_url = urlsplit(address)
@@ -153,16 +153,16 @@ class Connection:
             if not allowed:
                 return False
 
-            leader = self._exchange(address, "get", "sys/leader", deadline)
-            return _is_active(leader)
+            leader = self._send_to_url(address, "get", "sys/leader", deadline)
+            return _is_active_node(leader)
         except (ValueError, requests.RequestException):
             return False  # The caller falls back to vault.url, or reports the address.
 
-    def _exchange(self, url: str, method: str, path: str, deadline: float, **request_args: Any) -> Answer:
+    def _send_to_url(self, url: str, method: str, path: str, deadline: float, **request_args: Any) -> ServerResponse:
         """Send one HTTP request to a node and return the response. A redirect becomes a retryable 503."""
         # Wait at least a second, so that one more attempt can find out what a slow server has already done.
         remaining = max(1.0, deadline - time.monotonic())
-        timeouts = (_CONNECT, min(_READ, remaining))
+        timeouts = (_CONNECT_TIMEOUT, min(_READ_TIMEOUT, remaining))
 
         # hvac replaces a session's verify=False with its own default.
         adapter = RawAdapter(url, session=self._session, verify=self._session.verify, allow_redirects=False)
@@ -172,16 +172,16 @@ class Connection:
 
         body = _read_body(response, deadline)
         if response.is_redirect:
-            return unavailable(f"it redirects to another address ({response.status_code})")
-        return Answer(response.status_code, body)
+            return build_retry_response(f"it redirects to another address ({response.status_code})")
+        return ServerResponse(response.status_code, body)
 
 
-def _is_active(leader: Answer) -> bool:
+def _is_active_node(leader: ServerResponse) -> bool:
     """Return whether a ``sys/leader`` response comes from the active node, or from a server without a cluster."""
     return leader.body.get("is_self") is True or leader.body.get("ha_enabled") is False
 
 
-def _open_session(options: ServerOptions) -> Any:
+def _create_session(options: ServerOptions) -> Any:
     """Return a ``requests`` session with the TLS options. A server on the loopback interface never uses a proxy."""
     session = requests.Session()
     session.verify = options.verify
@@ -208,7 +208,7 @@ def _read_body(response: Any, deadline: float) -> Mapping[str, Any]:
     with response:
         for chunk in response.iter_content(1 << 16):
             content += chunk
-            if len(content) > _ANSWER_LIMIT or time.monotonic() > deadline:
+            if len(content) > _MAX_RESPONSE_BYTES or time.monotonic() > deadline:
                 raise requests.Timeout("the response does not end")
 
     try:

@@ -20,7 +20,7 @@ with suppress(ImportError):  # server.py reports that hvac, which depends on req
 
 
 @contextmanager
-def named_errors(options: ServerOptions) -> Iterator[None]:
+def translate_errors(options: ServerOptions) -> Iterator[None]:
     """Translate non-retryable TLS, URL and file exceptions into the collection's errors.
 
     A connection that is closed during TLS becomes ``requests.ConnectionError``, so that the caller retries.
@@ -42,7 +42,7 @@ def named_errors(options: ServerOptions) -> Iterator[None]:
                 "(docs/how-to/production.md, TLS)"
             )
         raise VaultUnavailable(
-            f"vault.url: the TLS connection to {options.url} fails ({_find_reason(error)}); {remedy}"
+            f"vault.url: the TLS connection to {options.url} fails ({_extract_tls_reason(error)}); {remedy}"
         ) from error
     except (requests.exceptions.InvalidURL, requests.exceptions.InvalidProxyURL) as error:
         raise OptionError(
@@ -54,7 +54,7 @@ def named_errors(options: ServerOptions) -> Iterator[None]:
         raise OptionError(f"vault: a certificate or key file cannot be read: {error.strerror or error}") from error
 
 
-def _find_reason(error: Exception) -> str:
+def _extract_tls_reason(error: Exception) -> str:
     """Return OpenSSL's reason from the message of a TLS error, or a generic reason."""
     text = str(error)
     if "[SSL" not in text:
@@ -64,7 +64,7 @@ def _find_reason(error: Exception) -> str:
     return openssl_message.split("(_ssl.c", maxsplit=1)[0].strip()
 
 
-def explain_unavailable(
+def build_unavailable_error(
     options: ServerOptions, status: int, errors: str, network_error: Exception | None
 ) -> VaultUnavailable:
     """Return the error for a vault server that stayed unavailable, from the outcome of the last attempt."""

@@ -20,13 +20,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 
 #: A valid segment of an object's path. Prefixes with other names are not entered.
-_NAME = re.compile(r"[0-9a-z]{1,64}")
+_SEGMENT_PATTERN = re.compile(r"[0-9a-z]{1,64}")
 #: The number of slashes in the longest valid path (contract.py).
-_DEPTH = 4
+_MAX_DEPTH = 4
 #: The number of names that one LIST request asks for.
-_PAGE = 1000
+_PAGE_SIZE = 1000
 #: The number of prefixes that are listed concurrently, ahead of the traversal.
-_AHEAD = 64
+_PREFETCH_COUNT = 64
 
 
 class Listing:
@@ -55,7 +55,7 @@ class Listing:
             traversal = self._walk(prefix, after, first_names)
             page = list(itertools.islice(traversal, limit))
 
-        if len(page) == limit and not self._server.identify().paginates:
+        if len(page) == limit and not self._server.get_product().paginates:
             self._unfinished[prefix] = (page, traversal)
         return page
 
@@ -81,10 +81,10 @@ class Listing:
         # The name of a prefix ends with a slash, which sorts before every other character of a name. The order of the
         # names is therefore the order of all paths below them.
         while names:
-            for start in range(0, len(names), _AHEAD):
-                paths = [prefix + name for name in names[start : start + _AHEAD]]
-                child_prefixes = [path for path in paths if _is_folder(path)]
-                first_pages = self._server.each(list_first_names, child_prefixes)
+            for start in range(0, len(names), _PREFETCH_COUNT):
+                paths = [prefix + name for name in names[start : start + _PREFETCH_COUNT]]
+                child_prefixes = [path for path in paths if _is_object_prefix(path)]
+                first_pages = self._server.map_concurrently(list_first_names, child_prefixes)
                 names_by_prefix = dict(zip(child_prefixes, first_pages))
 
                 for path in paths:
@@ -93,26 +93,26 @@ class Listing:
                     elif path > after:
                         yield path
 
-            if len(names) < _PAGE or not self._server.identify().paginates:
+            if len(names) < _PAGE_SIZE or not self._server.get_product().paginates:
                 return
-            names = self._names(prefix, names[-1])
+            names = self._list_names(prefix, names[-1])
 
     def _list_first_names(self, prefix: str, after: str) -> Paths:
         """Return the first page of names directly below a prefix that can lead to paths greater than ``after``."""
         if after.startswith(prefix):
             # The child prefix that contains ``after`` sorts directly after its own name without the slash.
             child_name = after[len(prefix) :].split("/", 1)[0]
-            return self._names(prefix, child_name)
+            return self._list_names(prefix, child_name)
         if after > prefix:
             return []  # Every path below the prefix sorts before ``after``.
-        return self._names(prefix, "")
+        return self._list_names(prefix, "")
 
-    def _names(self, prefix: str, after_name: str) -> Paths:
+    def _list_names(self, prefix: str, after_name: str) -> Paths:
         """Return the next page of sorted names directly below a prefix. Names of prefixes end with a slash."""
         query: dict[str, object] = {}
         # HashiCorp Vault ignores the query, and then answers 200 instead of 404 for an empty prefix.
-        if self._server.identify().paginates:
-            query["limit"] = _PAGE
+        if self._server.get_product().paginates:
+            query["limit"] = _PAGE_SIZE
             if after_name:
                 query["after"] = after_name
 
@@ -121,10 +121,10 @@ class Listing:
         return names[start:]
 
 
-def _is_folder(path: str) -> bool:
+def _is_object_prefix(path: str) -> bool:
     """Return whether a listed path is a prefix whose depth and last segment allow it to contain vault objects."""
-    if not path.endswith("/") or path.count("/") > _DEPTH:
+    if not path.endswith("/") or path.count("/") > _MAX_DEPTH:
         return False
 
     last_segment = path.split("/")[-2]
-    return bool(_NAME.fullmatch(last_segment))
+    return bool(_SEGMENT_PATTERN.fullmatch(last_segment))

@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 
 #: By option, the environment variables that provide its default, in order of precedence.
-_ENVIRONMENT = {
+_ENVIRONMENT_VARIABLES = {
     "url": ("BAO_ADDR", "VAULT_ADDR"),
     "namespace": ("BAO_NAMESPACE", "VAULT_NAMESPACE"),
     "ca_cert": ("BAO_CACERT", "VAULT_CACERT"),
@@ -36,13 +36,13 @@ _ENVIRONMENT = {
     "secret_id": ("BAO_SECRET_ID", "VAULT_SECRET_ID"),
 }
 #: By auth method, the options that it requires.
-_NEEDED = {
+_REQUIRED_OPTIONS = {
     "token": ("token",),
     "approle": ("role_id", "secret_id"),
     "cert": ("client_cert",),
     "jwt": ("jwt", "role"),
 }
-_SEGMENTS = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9_.-]*(?:/[A-Za-z0-9_-][A-Za-z0-9_.-]*)*")
+_API_PATH_PATTERN = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9_.-]*(?:/[A-Za-z0-9_-][A-Za-z0-9_.-]*)*")
 
 
 @dataclass(frozen=True)
@@ -98,44 +98,44 @@ def read_server_options(options: Mapping[str, object], environ: Mapping[str, str
     if options.get("path"):
         raise OptionError("vault.path: it is the file of the SQLite vault; remove it, or set vault.backend to sqlite")
 
-    merged = _from_environment(environ)
+    merged = _read_environment(environ)
     for name, value in options.items():
         if value is not None:
             merged[name] = value
 
     method = str(merged["auth_method"])
     if method == "token" and not merged.get("token"):
-        merged["token"] = _find_token_file()
+        merged["token"] = _read_token_file()
 
-    required = ("url", *_NEEDED[method])
+    required = ("url", *_REQUIRED_OPTIONS[method])
     missing = [name for name in required if not merged.get(name)]
     if missing:
-        raise OptionError("; ".join(_explain_missing(name, method) for name in missing))
+        raise OptionError("; ".join(_describe_missing_option(name, method) for name in missing))
 
-    url = _read_url(str(merged["url"]))
-    mount = _read_segments(str(merged["mount"]), "mount")
+    url = _parse_url(str(merged["url"]))
+    mount = _parse_api_path(str(merged["mount"]), "mount")
     namespace = ""
     if merged.get("namespace"):
-        namespace = _read_segments(str(merged["namespace"]), "namespace")
+        namespace = _parse_api_path(str(merged["namespace"]), "namespace")
 
     return ServerOptions(
         url=url,
         mount=mount,
         namespace=namespace,
-        verify=_verify(merged),
-        certificate=_read_certificate(merged),
+        verify=_read_tls_verification(merged),
+        certificate=_read_client_certificate_paths(merged),
         auth_method=method,
-        auth_mount=_read_segments(str(merged.get("auth_mount") or method), "auth_mount"),
-        login=_read_login(method, merged),
-        connections=_read_positive(merged, "connections", 128),
-        timeout=_read_positive(merged, "timeout", 3600),
+        auth_mount=_parse_api_path(str(merged.get("auth_mount") or method), "auth_mount"),
+        login=_build_login_body(method, merged),
+        connections=_read_positive_integer(merged, "connections", 128),
+        timeout=_read_positive_integer(merged, "timeout", 3600),
     )
 
 
-def _from_environment(environ: Mapping[str, str]) -> dict[str, object]:
+def _read_environment(environ: Mapping[str, str]) -> dict[str, object]:
     """Return the vault options that environment variables set. The first non-empty variable of an option wins."""
     options: dict[str, object] = {}
-    for name, variables in _ENVIRONMENT.items():
+    for name, variables in _ENVIRONMENT_VARIABLES.items():
         for variable in variables:
             if environ.get(variable):
                 options[name] = environ[variable]
@@ -143,7 +143,7 @@ def _from_environment(environ: Mapping[str, str]) -> dict[str, object]:
     return options
 
 
-def _find_token_file() -> str:
+def _read_token_file() -> str:
     """Return the token that the server's command line has saved in ``~/.vault-token``, or an empty string."""
     path = Path.home() / ".vault-token"
     try:
@@ -152,10 +152,10 @@ def _find_token_file() -> str:
         return ""
 
 
-def _explain_missing(option: str, auth_method: str) -> str:
+def _describe_missing_option(option: str, auth_method: str) -> str:
     """Return the message for a missing option, with the environment variables that could provide it."""
     alternative = ""
-    variables = _ENVIRONMENT.get(option)
+    variables = _ENVIRONMENT_VARIABLES.get(option)
     if variables:
         alternative = f", or {' or '.join(variables)} in the environment"
 
@@ -163,7 +163,7 @@ def _explain_missing(option: str, auth_method: str) -> str:
     return f"vault.{option}: is missing{reason}; set it{alternative}"
 
 
-def _read_url(text: str) -> str:
+def _parse_url(text: str) -> str:
     """Validate ``vault.url`` and return its scheme, host and port. Plain HTTP is allowed only for loopback hosts."""
     parts = urlsplit(text)
     if parts.scheme not in ("https", "http") or not parts.hostname or parts.username or parts.query or parts.fragment:
@@ -183,17 +183,17 @@ def is_loopback(host: str) -> bool:
         return False
 
 
-def _read_segments(text: str, option: str) -> str:
+def _parse_api_path(text: str, option: str) -> str:
     """Validate a mount or namespace path, and return it without leading and trailing slashes."""
     path = text.strip("/")
-    if not _SEGMENTS.fullmatch(path):
+    if not _API_PATH_PATTERN.fullmatch(path):
         raise OptionError(
             f"vault.{option}: it must consist of letters, digits, '_', '.' and '-', with '/' between segments"
         )
     return path
 
 
-def _verify(options: Mapping[str, object]) -> bool | str:
+def _read_tls_verification(options: Mapping[str, object]) -> bool | str:
     """Return the TLS verification setting: the path of the CA certificates, True for the system's CAs, or False."""
     if not options["validate_certs"]:
         return False
@@ -204,11 +204,11 @@ def _verify(options: Mapping[str, object]) -> bool | str:
     if not os.path.exists(path):
         raise OptionError("vault.ca_cert: there is no such file or directory")
     if os.path.isfile(path):
-        _check_bundle(path)
+        _check_ca_bundle(path)
     return path
 
 
-def _check_bundle(path: str) -> None:
+def _check_ca_bundle(path: str) -> None:
     """Raise OptionError, with the cause, if the TLS library cannot parse the CA certificates in a file."""
     try:
         ssl.create_default_context(cafile=path)
@@ -225,7 +225,7 @@ def _check_bundle(path: str) -> None:
         return  # An unreadable file is reported when the server is contacted.
 
 
-def _read_certificate(options: Mapping[str, object]) -> tuple[str, str] | None:
+def _read_client_certificate_paths(options: Mapping[str, object]) -> tuple[str, str] | None:
     """Return the paths of the TLS client certificate and its key, or None. By default, both are in the same file."""
     certificate_path = options.get("client_cert")
     if not certificate_path:
@@ -239,16 +239,16 @@ def _read_certificate(options: Mapping[str, object]) -> tuple[str, str] | None:
     return str(certificate_path), str(key_path)
 
 
-def _read_login(auth_method: str, options: Mapping[str, object]) -> dict[str, str]:
+def _build_login_body(auth_method: str, options: Mapping[str, object]) -> dict[str, str]:
     """Return the body of the login request for an auth method."""
     if auth_method != "cert":
-        return {name: str(options[name]) for name in _NEEDED[auth_method]}
+        return {name: str(options[name]) for name in _REQUIRED_OPTIONS[auth_method]}
     if options.get("role"):
         return {"name": str(options["role"])}
     return {}
 
 
-def _read_positive(options: Mapping[str, object], option: str, maximum: int) -> int:
+def _read_positive_integer(options: Mapping[str, object], option: str, maximum: int) -> int:
     """Return an integer option, and raise OptionError unless it is between 1 and the maximum."""
     value = int(str(options[option]))
     if not 1 <= value <= maximum:

@@ -21,7 +21,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 #: A storage index that no server has reached.
-_NEWEST = str(2**63 - 1)
+_UNREACHED_INDEX = str(2**63 - 1)
 
 
 @dataclass(frozen=True)
@@ -41,7 +41,7 @@ class Product:
     warning: str = ""
 
 
-def identify(health: Mapping[str, Any]) -> Product | None:
+def identify_product(health: Mapping[str, Any]) -> Product | None:
     """Return a vault server's capabilities from the body of its ``sys/health`` response.
 
     Return None while a current OpenBao has no cluster ID, without which it ignores the forwarding headers.
@@ -63,7 +63,7 @@ def identify(health: Mapping[str, Any]) -> Product | None:
 
     if not health.get("cluster_id"):
         return None
-    future_state = json.dumps({"cluster": health["cluster_id"], "value": _NEWEST})
+    future_state = json.dumps({"cluster": health["cluster_id"], "value": _UNREACHED_INDEX})
     index = base64.b64encode(future_state.encode()).decode()
     return Product(headers={"X-Vault-Inconsistent": "forward-active-node", "X-Vault-Index": index})
 

@@ -20,11 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_settings import Row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import readme
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import Answer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
 
 
 @dataclass(frozen=True)
-class Outcome:
+class ReadmeOutcome:
     """The README's part of the result of vault_settings: a row and a diff, or a warning about missing permissions."""
 
     rows: list[Row] = field(default_factory=list)
@@ -32,7 +32,7 @@ class Outcome:
     warnings: list[str] = field(default_factory=list)
 
 
-def settle(server: Server, check_mode: bool) -> Outcome:
+def update_readme(server: Server, check_mode: bool) -> ReadmeOutcome:
     """Write the vault's README secret if it is missing or outdated. A lack of permission is only a warning.
 
     Raises:
@@ -41,32 +41,32 @@ def settle(server: Server, check_mode: bool) -> Outcome:
     path = f"{server.options.mount}/data/README"
     response = server.request("get", path)
     if response.status == 403:
-        return _make_forbidden(path)
+        return _build_forbidden_outcome(path)
     if response.status not in (200, 404):
-        raise _make_refusal(path, response)
+        raise _build_response_error(path, response)
 
     existing_pages, version = _parse_secret(response)
-    desired_pages = readme.write_pages()
+    desired_pages = readme.load_pages()
     differing = sorted(name for name, text in desired_pages.items() if existing_pages.get(name) != text)
-    changed = readme.is_due(existing_pages)
+    changed = readme.needs_update(existing_pages)
     row = Row(path=path, changed=changed, existed=bool(existing_pages), fields=[])
     if not changed:
-        return Outcome([row])
+        return ReadmeOutcome([row])
     row["fields"] = differing
 
     if not check_mode:
         response = server.request("post", path, {"options": {"cas": version}, "data": desired_pages})
         if response.status == 403:
-            return _make_forbidden(path)
+            return _build_forbidden_outcome(path)
         if response.status != 200:
-            raise _make_refusal(path, response)
+            raise _build_response_error(path, response)
 
-    before = _read_digests(existing_pages)
-    after = _read_digests(desired_pages)
-    return Outcome([row], [Diff(before_header=path, after_header=path, before=before, after=after)])
+    before = _hash_pages(existing_pages)
+    after = _hash_pages(desired_pages)
+    return ReadmeOutcome([row], [Diff(before_header=path, after_header=path, before=before, after=after)])
 
 
-def _parse_secret(response: Answer) -> tuple[Mapping[str, Any], int]:
+def _parse_secret(response: ServerResponse) -> tuple[Mapping[str, Any], int]:
     """Return the fields and the current version of a KV secret. The version of a missing secret is 0."""
     secret = response.body.get("data") or {}
     fields = secret.get("data") or {}
@@ -74,14 +74,14 @@ def _parse_secret(response: Answer) -> tuple[Mapping[str, Any], int]:
     return fields, metadata.get("version", 0)
 
 
-def _read_digests(pages: Mapping[str, Any]) -> dict[str, str]:
+def _hash_pages(pages: Mapping[str, Any]) -> dict[str, str]:
     """Return the SHA-256 digest of each README page, which the diff shows instead of the text."""
     return {name: f"sha256 {canonical.hash_bytes(str(text).encode())}" for name, text in pages.items()}
 
 
-def _make_forbidden(path: str) -> Outcome:
+def _build_forbidden_outcome(path: str) -> ReadmeOutcome:
     """Return an outcome with the warning that the credential may not write the README secret."""
-    return Outcome(
+    return ReadmeOutcome(
         warnings=[
             f"readme: this credential may not write {path}, so the vault does not tell how to open its keys without "
             f'this software; add to its policy: path "{path}" {{ capabilities = ["create", "read", "update"] }}'
@@ -89,6 +89,6 @@ def _make_forbidden(path: str) -> Outcome:
     )
 
 
-def _make_refusal(path: str, response: Answer) -> VaultError:
+def _build_response_error(path: str, response: ServerResponse) -> VaultError:
     """Return the error for an unexpected response to reading or writing the README secret."""
     return VaultError(f"readme: the server refuses {path}: {response.status} {response.errors}; run the task again")

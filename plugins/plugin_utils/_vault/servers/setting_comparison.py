@@ -13,9 +13,9 @@ import ipaddress
 import re
 from collections.abc import Mapping
 
-_UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+_SECONDS_PER_UNIT = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 _DURATION = re.compile(r"(?:[0-9]+[smhd])+")
-_TRUTH = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False, "": False, "none": False}
+_BOOLEANS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False, "": False, "none": False}
 
 
 def is_same_value(desired: object, existing: object) -> bool:
@@ -24,31 +24,31 @@ def is_same_value(desired: object, existing: object) -> bool:
         existing_members = existing if isinstance(existing, Mapping) else {}
         return all(is_same_value(value, existing_members.get(name)) for name, value in desired.items())
     if isinstance(desired, (list, tuple)) or isinstance(existing, (list, tuple)):
-        return _read_members(desired) == _read_members(existing)
+        return _normalize_list(desired) == _normalize_list(existing)
     if isinstance(desired, bool) or isinstance(existing, bool):
-        return _TRUTH.get(str(desired).lower()) is _TRUTH.get(str(existing).lower())
+        return _BOOLEANS.get(str(desired).lower()) is _BOOLEANS.get(str(existing).lower())
     if isinstance(desired, (int, float)) or isinstance(existing, (int, float)):
-        return _read_seconds(desired) == _read_seconds(existing)
-    return _read_text(desired) == _read_text(existing)
+        return _normalize_duration(desired) == _normalize_duration(existing)
+    return _normalize_text(desired) == _normalize_text(existing)
 
 
-def lasts(desired: object, existing: object) -> bool:
+def is_long_enough(desired: object, existing: object) -> bool:
     """Return whether the server's duration is at least as long as the desired one."""
-    minimum = _read_seconds(desired)
-    seconds = _read_seconds(existing)
+    minimum = _normalize_duration(desired)
+    seconds = _normalize_duration(existing)
     return isinstance(minimum, float) and isinstance(seconds, float) and seconds >= minimum
 
 
-def _read_members(value: object) -> list[str]:
+def _normalize_list(value: object) -> list[str]:
     """Return the sorted, normalized items of a list or of a comma-separated string."""
     if value is None or value == "":
         return []
 
     items = value if isinstance(value, (list, tuple)) else str(value).split(",")
-    return sorted(_read_network(str(item).strip()) for item in items)
+    return sorted(_normalize_network(str(item).strip()) for item in items)
 
 
-def _read_network(text: str) -> str:
+def _normalize_network(text: str) -> str:
     """Return an IP address or network in canonical CIDR notation, and any other text unchanged."""
     try:
         return str(ipaddress.ip_network(text, strict=False))
@@ -56,13 +56,13 @@ def _read_network(text: str) -> str:
         return text
 
 
-def _read_seconds(value: object) -> float | str:
+def _normalize_duration(value: object) -> float | str:
     """Return a number or a duration such as ``1h30m`` as seconds, an empty value as 0, and anything else as text."""
-    text = _read_text(value)
+    text = _normalize_text(value)
     if _DURATION.fullmatch(text):
         seconds = 0
         for number, unit in re.findall("([0-9]+)([smhd])", text):
-            seconds += int(number) * _UNITS[unit]
+            seconds += int(number) * _SECONDS_PER_UNIT[unit]
         return float(seconds)
 
     try:
@@ -71,6 +71,6 @@ def _read_seconds(value: object) -> float | str:
         return text
 
 
-def _read_text(value: object) -> str:
+def _normalize_text(value: object) -> str:
     """Return a value as text without surrounding whitespace. None becomes an empty string."""
     return "" if value is None else str(value).strip()

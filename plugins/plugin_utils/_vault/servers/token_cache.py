@@ -24,16 +24,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
 
 #: A token is no longer used when it expires within this many seconds.
-_MARGIN = 30.0
+_EXPIRY_MARGIN = 30.0
 
-_LIMIT = 1 << 20
+_MAX_CACHE_BYTES = 1 << 20
 
-_thread = threading.RLock()
+_thread_lock = threading.RLock()
 #: One entry for each nested use of ``_locked`` in this process.
-_holders: list[int] = []
+_lock_stack: list[int] = []
 
 
-def _reserve() -> int | None:
+def _create_cache_file() -> int | None:
     """Create the cache's in-memory file and return its descriptor, or None if the system cannot create one."""
     try:
         return memory_file.create("keyops-tokens")
@@ -41,10 +41,10 @@ def _reserve() -> int | None:
         return None
 
 
-_memory = _reserve()
+_cache_descriptor = _create_cache_file()
 
 
-def take_shared_token(cache_key: str, log_in: Callable[[], tuple[str, float]], refused: str = "") -> str:
+def get_shared_token(cache_key: str, log_in: Callable[[], tuple[str, float]], refused: str = "") -> str:
     """Return the cached login token, or a new one from ``log_in``. One worker logs in while the others wait.
 
     Args:
@@ -55,17 +55,17 @@ def take_shared_token(cache_key: str, log_in: Callable[[], tuple[str, float]], r
     Raises:
         KeyopsError: The login failed. The workers that were waiting for that login raise the same error.
     """
-    if _memory is None:
+    if _cache_descriptor is None:
         token, _lifetime = log_in()
         return token
 
     # All processes of the machine share the monotonic clock.
     waiting_since = time.monotonic()
-    with _locked(_memory):
-        entries = _read(_memory)
+    with _locked(_cache_descriptor):
+        entries = _read(_cache_descriptor)
         now = time.monotonic()
         token, expires_at = entries.get(cache_key, ("", 0.0))
-        if token and token != refused and now < expires_at - _MARGIN:
+        if token and token != refused and now < expires_at - _EXPIRY_MARGIN:
             return str(token)
 
         failure_key = f"{cache_key} failed"
@@ -79,49 +79,49 @@ def take_shared_token(cache_key: str, log_in: Callable[[], tuple[str, float]], r
         try:
             token, lifetime = log_in()
         except _errors.KeyopsError as error:
-            keep(failure_key, (time.monotonic(), type(error).__name__, str(error)))
+            set_value(failure_key, (time.monotonic(), type(error).__name__, str(error)))
             raise
-        keep(cache_key, (token, time.monotonic() + lifetime))
+        set_value(cache_key, (token, time.monotonic() + lifetime))
         return token
 
 
-def recall(cache_key: str) -> Any:
+def get_value(cache_key: str) -> Any:
     """Return the value that any Ansible worker has cached under this key, or None."""
-    if _memory is None:
+    if _cache_descriptor is None:
         return None
-    with _locked(_memory):
-        return _read(_memory).get(cache_key)
+    with _locked(_cache_descriptor):
+        return _read(_cache_descriptor).get(cache_key)
 
 
-def keep(cache_key: str, value: Any) -> None:
+def set_value(cache_key: str, value: Any) -> None:
     """Cache a JSON-serializable value for all Ansible workers. The value must remain correct while the play runs."""
-    if _memory is None:
+    if _cache_descriptor is None:
         return
-    with _locked(_memory):
-        entries = _read(_memory)
+    with _locked(_cache_descriptor):
+        entries = _read(_cache_descriptor)
         entries[cache_key] = value
-        _write(_memory, entries)
+        _write(_cache_descriptor, entries)
 
 
 @contextlib.contextmanager
 def _locked(descriptor: int) -> Iterator[None]:
     """Lock the cache against other threads and processes. The lock is reentrant, because a login uses the cache."""
     # A POSIX lock belongs to the process, not to the open file that forks share. Only the outermost use takes it.
-    with _thread:
-        _holders.append(descriptor)
+    with _thread_lock:
+        _lock_stack.append(descriptor)
         try:
-            if len(_holders) == 1:
+            if len(_lock_stack) == 1:
                 fcntl.lockf(descriptor, fcntl.LOCK_EX)
             yield
         finally:
-            _holders.pop()
-            if not _holders:
+            _lock_stack.pop()
+            if not _lock_stack:
                 fcntl.lockf(descriptor, fcntl.LOCK_UN)
 
 
 def _read(descriptor: int) -> dict[str, Any]:
     """Return all entries of the cache file. A damaged file counts as empty."""
-    content = os.pread(descriptor, _LIMIT, 0)
+    content = os.pread(descriptor, _MAX_CACHE_BYTES, 0)
     if not content:
         return {}
     try:

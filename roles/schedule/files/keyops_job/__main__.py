@@ -28,19 +28,19 @@ import time
 from pathlib import Path
 from typing import NoReturn, TextIO
 
-from job_check import check
-from job_files import Job, Problem, locked, opened_log, read_json, say, write_over, write_whole
-from job_metric import metric_of
-from job_run import CALLBACK, call_hook, play
-from job_secret_id import refuse_what_ends_soon, renew
+from job_check import check_job
+from job_files import Job, Problem, locked, open_log, overwrite_in_place, read_json, write_atomically, write_log_line
+from job_metric import format_metrics
+from job_run import CALLBACK, call_failure_hook, run_playbook
+from job_secret_id import check_remaining_lifetime, renew_secret_id
 
-LOG_CUT = 65  # the event log no longer contains the head that the last run saw
+EVENT_LOG_TRUNCATED = 65  # the event log no longer contains the head that the last run saw
 NO_STATISTICS = 70  # the callback plugin did not run, or the event log head is missing
 NOT_WRITTEN = 74  # the state or the metric could not be written
 INTERRUPTED = 143
 
 
-def judge(job: Job, status: int, statistics: dict, previous_head: dict | None) -> None:
+def validate_run(job: Job, status: int, statistics: dict, previous_head: dict | None) -> None:
     """Raise Problem unless the playbook succeeded and left statistics, and the event log was not rolled back."""
     if status:
         raise Problem(status, "failed", f"ansible-playbook exited with status {status}")
@@ -51,7 +51,9 @@ def judge(job: Job, status: int, statistics: dict, previous_head: dict | None) -
     head = get_event_log_head(statistics)
     if not head:
         if statistics.get("log") or job.options["playbook"] == "keyops.lifecycle.verify_log":
-            text = f"the run left no verified head of the event log, so truncation would go undetected; see {job.log}"
+            text = (
+                f"the run left no verified head of the event log, so truncation would go undetected; see {job.log_file}"
+            )
             raise Problem(NO_STATISTICS, "statistics", text)
         return
 
@@ -60,7 +62,7 @@ def judge(job: Job, status: int, statistics: dict, previous_head: dict | None) -
         is_rewritten = head["number"] == previous_head["number"] and head != previous_head
         if is_shorter or is_rewritten:
             text = f"the event log no longer has event {previous_head['number']} as the last run saw it"
-            raise Problem(LOG_CUT, "log", text)
+            raise Problem(EVENT_LOG_TRUNCATED, "log", text)
 
 
 def get_event_log_head(statistics: dict) -> dict | None:
@@ -69,21 +71,21 @@ def get_event_log_head(statistics: dict) -> dict | None:
     return verification.get("head")
 
 
-def numbers_of(job: Job, log: TextIO) -> dict:
+def read_valid_statistics(job: Job, log: TextIO) -> dict:
     """Return the statistics of the playbook run. Malformed statistics are logged and count as empty."""
     try:
-        return job.numbers()
+        return job.read_statistics()
     except Problem as problem:
-        say(log, f"{problem}; ignoring the statistics")
+        write_log_line(log, f"{problem}; ignoring the statistics")
         return {}
 
 
-def unwritten(error: OSError) -> Problem:
+def build_write_problem(error: OSError) -> Problem:
     """Convert the error from writing one of the job's files into a Problem."""
     return Problem(NOT_WRITTEN, "metric", f"{error.filename} cannot be written: {error.strerror}")
 
 
-def see_to_login(job: Job, run_metrics: dict, log: TextIO) -> Problem | None:
+def maintain_secret_id(job: Job, run_metrics: dict, log: TextIO) -> Problem | None:
     """Renew the job's AppRole secret ID if that is due, and add its expiry time to ``run_metrics``.
 
     This is also done after a run that failed.
@@ -92,14 +94,14 @@ def see_to_login(job: Job, run_metrics: dict, log: TextIO) -> Problem | None:
         The problem that occurred, such as a secret ID that expires soon, or None.
     """
     try:
-        renewal_state = renew(job, log)
+        renewal_state = renew_secret_id(job, log)
         if renewal_state.get("ends"):
             run_metrics["secret_id_end_timestamp_seconds"] = renewal_state["ends"]
-            refuse_what_ends_soon(job, renewal_state)
+            check_remaining_lifetime(job, renewal_state)
     except Problem as problem:
         return problem
     except OSError as error:
-        return unwritten(error)
+        return build_write_problem(error)
     return None
 
 
@@ -114,61 +116,61 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
     state: dict = {}
     statistics: dict = {}
     problem = None
-    say(log, f"{job.name} started")
+    write_log_line(log, f"{job.name} started")
 
     try:
-        state = job.state()
+        state = job.read_state()
         previous_head = state.get("head")
         try:
-            status = play(job, previous_head, lock, log)
+            status = run_playbook(job, previous_head, lock, log)
         finally:
-            statistics = numbers_of(job, log)
-        judge(job, status, statistics, previous_head)
+            statistics = read_valid_statistics(job, log)
+        validate_run(job, status, statistics, previous_head)
 
         head = get_event_log_head(statistics) or previous_head
         new_state = {"last_success": round(start_time, 3), "head": head}
-        write_whole(job.state_file, json.dumps(new_state))
+        write_atomically(job.state_file, json.dumps(new_state))
         state = new_state
     except Problem as error:
         problem = error
     except OSError as error:
-        problem = unwritten(error)
+        problem = build_write_problem(error)
 
     duration = round(time.monotonic() - start_clock, 3)
     run_metrics = {"last_run_timestamp_seconds": round(start_time, 3), "last_duration_seconds": duration}
     if problem is None or problem.status != INTERRUPTED:
-        renewal_problem = see_to_login(job, run_metrics, log)
+        renewal_problem = maintain_secret_id(job, run_metrics, log)
         if problem is None:
             problem = renewal_problem
 
     signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the remaining steps are brief
     run_metrics["last_exit_status"] = problem.status if problem else 0
     try:
-        write_over(job.metric, metric_of(job, state, run_metrics, statistics))
+        overwrite_in_place(job.metric_file, format_metrics(job, state, run_metrics, statistics))
     except OSError as error:
-        metric_problem = unwritten(error)
-        say(log, str(metric_problem))
+        metric_problem = build_write_problem(error)
+        write_log_line(log, str(metric_problem))
         if problem is None:
             problem = metric_problem
 
     key_counts = statistics.get("keys") or {}
     counts = ", ".join(f"{name} {count}" for name, count in key_counts.items())
-    say(log, f"{job.name} finished after {duration} s, keys: {counts or 'none'}; {problem or 'success'}")
+    write_log_line(log, f"{job.name} finished after {duration} s, keys: {counts or 'none'}; {problem or 'success'}")
     if problem:
-        call_hook(job, problem, log)
+        call_failure_hook(job, problem, log)
         raise problem
 
 
-def interrupted(_signal_number: int, _frame: object) -> NoReturn:
+def handle_sigterm(_signal_number: int, _frame: object) -> NoReturn:
     """Handle SIGTERM, which comes from systemd or a shutdown, by raising Problem."""
     raise Problem(INTERRUPTED, "interrupted", "terminated by SIGTERM")
 
 
-def try_job(user: str, config_dir: str) -> int:
+def check_job_from_stdin(user: str, config_dir: str) -> int:
     """Test whether the job whose configuration is on standard input can run, and return the exit status."""
     options = json.load(sys.stdin)
     try:
-        check(options, user, config_dir)
+        check_job(options, user, config_dir)
     except Problem as problem:
         print(f"The job {options['name']} cannot run: {problem}.", file=sys.stderr)
         return problem.status
@@ -181,16 +183,16 @@ def main(arguments: list[str]) -> int:
     A successful run prints nothing. A failure prints one line on standard error, which cron sends as mail.
     """
     os.umask(0o077)
-    signal.signal(signal.SIGTERM, interrupted)
+    signal.signal(signal.SIGTERM, handle_sigterm)
     try:
         if arguments[:1] == ["--check"]:
-            return try_job(*arguments[1:])
+            return check_job_from_stdin(*arguments[1:])
 
         config_path = Path(arguments[-1] if arguments else "missing")
         job = Job(read_json(config_path, "the configuration"))
         if "--now" not in arguments:
             time.sleep(random.uniform(0, job.options["jitter"]))  # noqa: S311
-        with locked(job) as lock, opened_log(job) as log:
+        with locked(job) as lock, open_log(job) as log:
             run_locked(job, lock, log)
     except Problem as problem:
         print(f"keyops-job: {arguments[-1:]}: {problem}", file=sys.stderr)

@@ -25,19 +25,19 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from job_files import UNUSABLE, Job, Problem, locked, opened_log, parsed, say, secrets_of
-from job_run import CALLBACK, clean_environment, play
-from job_secret_id import with_renewed
+from job_files import UNUSABLE, Job, Problem, locked, open_log, read_environment_file, read_secrets, write_log_line
+from job_run import CALLBACK, build_base_environment, run_playbook
+from job_secret_id import apply_renewed_secret_id
 
 #: The time limit in seconds for each of the two test runs.
-PATIENCE = 300
+TRIAL_TIMEOUT = 300
 #: The remedy if the collection is not found.
-COLLECTION = "correct the name, or set ANSIBLE_COLLECTIONS_PATH in the job's environment"
+COLLECTION_REMEDY = "correct the name, or set ANSIBLE_COLLECTIONS_PATH in the job's environment"
 #: The line in which Ansible reports an error. Group 1 is a plain message, and group 2 a task's message in JSON.
-_CAUSE = re.compile(r"^(?:\[ERROR\]: |ERROR! )(.+)|^fatal: .*?\"msg\": (\"(?:[^\"\\]|\\.)*\")", re.MULTILINE)
+_ANSIBLE_ERROR = re.compile(r"^(?:\[ERROR\]: |ERROR! )(.+)|^fatal: .*?\"msg\": (\"(?:[^\"\\]|\\.)*\")", re.MULTILINE)
 
 
-def check(options: dict, user: str, config_dir: str) -> None:
+def check_job(options: dict, user: str, config_dir: str) -> None:
     """Raise Problem unless a job with this configuration can run as this user. This process becomes that user.
 
     Args:
@@ -48,38 +48,42 @@ def check(options: dict, user: str, config_dir: str) -> None:
     environment_file = job.options["environment_file"]
     secrets = None
     if environment_file and job.options["credential"]:
-        secrets = parsed(Path(environment_file), False)  # 1
+        secrets = read_environment_file(Path(environment_file), False)  # 1
 
-    become(user)  # 2
+    switch_user(user)  # 2
 
-    inaccessible = list(unusable(job, config_dir))  # 3
+    inaccessible = list(find_inaccessible_paths(job, config_dir))  # 3
     if inaccessible:
-        raise problem(f"{user} cannot use {', '.join(inaccessible)}: correct the path, or give {user} access")
+        raise build_configuration_problem(
+            f"{user} cannot use {', '.join(inaccessible)}: correct the path, or give {user} access"
+        )
 
     if secrets is None:
-        secrets = secrets_of(job)
-    environment = {**job.options["environment"], **with_renewed(job, secrets)}
-    with tempfile.TemporaryDirectory(dir=job.folder) as state_dir:
+        secrets = read_secrets(job)
+    environment = {**job.options["environment"], **apply_renewed_secret_id(job, secrets)}
+    with tempfile.TemporaryDirectory(dir=job.directory) as state_dir:
         trial_options = {
             **options,
             "environment": environment,
             "environment_file": "",
             "credential": False,
             "state_dir": state_dir,
-            "timeout": min(options["timeout"], PATIENCE),
+            "timeout": min(options["timeout"], TRIAL_TIMEOUT),
         }
-        try_out(job, trial_options, options["playbook"], "--syntax-check")  # 4
-        statistics = try_out(job, trial_options, "keyops.lifecycle.check_vault", "--check")  # 5
+        run_trial(job, trial_options, options["playbook"], "--syntax-check")  # 4
+        statistics = run_trial(job, trial_options, "keyops.lifecycle.check_vault", "--check")  # 5
         if not statistics:
-            raise problem(f"the callback plugin {CALLBACK} wrote no statistics: {COLLECTION}")
+            raise build_configuration_problem(
+                f"the callback plugin {CALLBACK} wrote no statistics: {COLLECTION_REMEDY}"
+            )
 
 
-def problem(text: str) -> Problem:
+def build_configuration_problem(text: str) -> Problem:
     """Return a Problem which reports that the job cannot run with its configuration."""
     return Problem(UNUSABLE, "configuration", text)
 
 
-def become(user: str) -> None:
+def switch_user(user: str) -> None:
     """Switch this process to this user and the user's groups, permanently."""
     try:
         account = pwd.getpwnam(user)
@@ -88,17 +92,19 @@ def become(user: str) -> None:
             os.setgid(account.pw_gid)
             os.setuid(account.pw_uid)
     except KeyError:
-        raise problem(f"there is no user {user}: create the account, or choose another user") from None
+        raise build_configuration_problem(
+            f"there is no user {user}: create the account, or choose another user"
+        ) from None
     except PermissionError:
-        raise problem(f"only root can test a job of {user}: run the role as root") from None
+        raise build_configuration_problem(f"only root can test a job of {user}: run the role as root") from None
 
 
-def unusable(job: Job, config_dir: str) -> Iterator[str]:
+def find_inaccessible_paths(job: Job, config_dir: str) -> Iterator[str]:
     """Yield each file, directory or failure hook of a job for which the current user lacks the needed access."""
     needed_access = {
-        job.folder: os.W_OK | os.X_OK,
-        job.log.parent: os.W_OK | os.X_OK,
-        job.metric: os.W_OK,
+        job.directory: os.W_OK | os.X_OK,
+        job.log_file.parent: os.W_OK | os.X_OK,
+        job.metric_file: os.W_OK,
         Path(config_dir): os.X_OK,
         Path(__file__).parent: os.R_OK | os.X_OK,
     }
@@ -112,11 +118,11 @@ def unusable(job: Job, config_dir: str) -> Iterator[str]:
             yield str(path)
 
     hook = job.options["failure_hook"]
-    if hook and not shutil.which(hook[0], path=clean_environment(job)["PATH"]):
+    if hook and not shutil.which(hook[0], path=build_base_environment(job)["PATH"]):
         yield f"the failure hook {hook[0]}"
 
 
-def try_out(job: Job, options: dict, playbook: str, argument: str) -> dict:
+def run_trial(job: Job, options: dict, playbook: str, argument: str) -> dict:
     """Run a playbook as the job would, with one more argument, and return the callback plugin's statistics.
 
     Raises:
@@ -124,24 +130,26 @@ def try_out(job: Job, options: dict, playbook: str, argument: str) -> dict:
     """
     arguments = [*options["arguments"], argument]
     trial = Job({**options, "playbook": playbook, "arguments": arguments})
-    trial.folder.mkdir(exist_ok=True)
+    trial.directory.mkdir(exist_ok=True)
 
-    output_path = trial.folder / "output"
+    output_path = trial.directory / "output"
     with output_path.open("w+", encoding="utf-8", errors="replace") as output, locked(trial) as lock:
-        status = play(trial, None, lock, output)
+        status = run_playbook(trial, None, lock, output)
         if not status:
-            return trial.numbers()
+            return trial.read_statistics()
         output.seek(0)
         text = output.read()
 
-    with opened_log(job) as log:
-        say(log, f"{job.name} failed its test run:\n{text}")
-    raise problem(f"{playbook}: {cause(text, status)}. The full output is in {job.log}")
+    with open_log(job) as log:
+        write_log_line(log, f"{job.name} failed its test run:\n{text}")
+    raise build_configuration_problem(
+        f"{playbook}: {explain_playbook_failure(text, status)}. The full output is in {job.log_file}"
+    )
 
 
-def cause(output: str, status: int) -> str:
+def explain_playbook_failure(output: str, status: int) -> str:
     """Extract the error message from the output of ansible-playbook, and add a remedy if something was not found."""
-    match = _CAUSE.search(output)
+    match = _ANSIBLE_ERROR.search(output)
     if not match:
         return f"ansible-playbook exited with status {status}"
 
@@ -149,5 +157,5 @@ def cause(output: str, status: int) -> str:
     message = message[:500].rstrip(".")
     # Ansible reports this only as text. The wording selects a hint, and affects nothing else.
     if "could not be found" in message or "couldn't resolve" in message or "was not found" in message:
-        return f"{message}; {COLLECTION}"
+        return f"{message}; {COLLECTION_REMEDY}"
     return message

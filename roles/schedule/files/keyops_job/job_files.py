@@ -52,7 +52,7 @@ def read_json(path: Path, description: str) -> dict:
     return value
 
 
-def write_whole(path: Path, content: str, mode: int = 0o600) -> None:
+def write_atomically(path: Path, content: str, mode: int = 0o600) -> None:
     """Replace a file atomically.
 
     Only the holder of the job's lock writes, so the temporary file can have a fixed name.
@@ -67,7 +67,7 @@ def write_whole(path: Path, content: str, mode: int = 0o600) -> None:
     os.replace(temporary, path)
 
 
-def write_over(path: Path, content: str) -> None:
+def overwrite_in_place(path: Path, content: str) -> None:
     """Overwrite a world-readable file in place, for a directory in which this user may not create files.
 
     A single write replaces the content and pads it with blank lines to the old size, so that a concurrent reader gets
@@ -100,20 +100,20 @@ class Job:
         self.options = options
         try:
             self.name: str = self.options["name"]
-            self.folder = Path(self.options["state_dir"]) / self.name
-            self.log = Path(self.options["log_dir"]) / self.name / f"{self.name}.log"
-            self.metric = Path(self.options["metrics_dir"]) / f"keyops_{self.name}.prom"
+            self.directory = Path(self.options["state_dir"]) / self.name
+            self.log_file = Path(self.options["log_dir"]) / self.name / f"{self.name}.log"
+            self.metric_file = Path(self.options["metrics_dir"]) / f"keyops_{self.name}.prom"
         except KeyError as error:
             raise Problem(UNUSABLE, "configuration", f"the configuration has no {error}") from error
 
-        self.state_file = self.folder / "state.json"
-        self.statistics = self.folder / "statistics.json"
-        self.variables = self.folder / "variables.json"
-        self.skipped = self.folder / "skipped"
-        self.secret_id_file = self.folder / "secret_id.json"
-        self.id_file = self.folder / "ids.jsonl"
+        self.state_file = self.directory / "state.json"
+        self.statistics_file = self.directory / "statistics.json"
+        self.variables_file = self.directory / "variables.json"
+        self.skipped_runs_file = self.directory / "skipped"
+        self.secret_id_file = self.directory / "secret_id.json"
+        self.id_file = self.directory / "ids.jsonl"
 
-    def state(self) -> dict:
+    def read_state(self) -> dict:
         """Return the time of the last successful run (``last_success``) and the event log head (``head``), if known.
 
         Raises:
@@ -128,21 +128,21 @@ class Job:
             raise Problem(UNUSABLE, "configuration", f"the state file {self.state_file} is malformed")
         return state
 
-    def numbers(self) -> dict:
+    def read_statistics(self) -> dict:
         """Return the statistics that the callback plugin wrote for this run, or an empty dictionary if there are none.
 
         Raises:
             Problem: The statistics are unreadable or malformed.
         """
-        if not self.statistics.exists():
+        if not self.statistics_file.exists():
             return {}
 
-        statistics = read_json(self.statistics, "the statistics file")
+        statistics = read_json(self.statistics_file, "the statistics file")
         key_counts = statistics.get("keys") or {}
         host_counts = statistics.get("hosts") or {}
         verification = statistics.get("log") or None
-        if not (is_count_mapping(key_counts) and is_count_mapping(host_counts) and is_log(verification)):
-            raise Problem(UNUSABLE, "statistics", f"the statistics file {self.statistics} is malformed")
+        if not (is_count_mapping(key_counts) and is_count_mapping(host_counts) and is_log_verification(verification)):
+            raise Problem(UNUSABLE, "statistics", f"the statistics file {self.statistics_file} is malformed")
 
         head = self._read_head()
         if head:
@@ -182,7 +182,7 @@ def is_count_mapping(value: object) -> bool:
     return isinstance(value, dict) and all(is_count(count) for count in value.values())
 
 
-def is_log(value: object) -> bool:
+def is_log_verification(value: object) -> bool:
     """Return whether a value is None or a well-formed result of verifying the event log."""
     if value is None:
         return True
@@ -213,23 +213,23 @@ def locked(job: Job) -> Iterator[int]:
     The playbook inherits the lock. The kernel releases it when both this process and the playbook have exited, for
     whatever reason.
     """
-    with (job.folder / "lock").open("a") as lock:
+    with (job.directory / "lock").open("a") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
-            with job.skipped.open("ab") as skipped:
+            with job.skipped_runs_file.open("ab") as skipped:
                 skipped.write(b".")  # the file's size is the count, because appending needs no lock
             raise Problem(SKIPPED, "skipped", "skipped, because the previous run is still in progress") from error
         yield lock.fileno()
 
 
 @contextlib.contextmanager
-def opened_log(job: Job) -> Iterator[TextIO]:
+def open_log(job: Job) -> Iterator[TextIO]:
     """Open the job's log file for appending, after rotating it if it has become too large."""
     backup_count = job.options["log_keep"]
-    if job.log.exists() and job.log.stat().st_size > job.options["log_bytes"]:
-        rotate_log(job.log, backup_count)
-    with job.log.open("a", encoding="utf-8") as log:
+    if job.log_file.exists() and job.log_file.stat().st_size > job.options["log_bytes"]:
+        rotate_log(job.log_file, backup_count)
+    with job.log_file.open("a", encoding="utf-8") as log:
         yield log
 
 
@@ -247,14 +247,14 @@ def rotate_log(path: Path, backup_count: int) -> None:
             generations[index].replace(generations[index + 1])
 
 
-def say(log: TextIO, text: str) -> None:
+def write_log_line(log: TextIO, text: str) -> None:
     """Append a line with a UTC timestamp to the job's log."""
     timestamp = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
     log.write(f"{timestamp} keyops-job: {text}\n")
     log.flush()
 
 
-def secrets_of(job: Job) -> dict[str, str]:
+def read_secrets(job: Job) -> dict[str, str]:
     """Return the secret variables from the job's environment file, or from systemd's credential with a copy of it."""
     environment_file = job.options["environment_file"]
     if not environment_file:
@@ -262,11 +262,11 @@ def secrets_of(job: Job) -> dict[str, str]:
     if job.options["credential"]:
         # systemd has read the file as root, and lets only this unit's user read its copy.
         credentials_directory = os.environ.get("CREDENTIALS_DIRECTORY", "/nowhere")
-        return parsed(Path(credentials_directory, "environment"), False)
-    return parsed(Path(environment_file), True)
+        return read_environment_file(Path(credentials_directory, "environment"), False)
+    return read_environment_file(Path(environment_file), True)
 
 
-def parsed(path: Path, require_private: bool) -> dict[str, str]:
+def read_environment_file(path: Path, require_private: bool) -> dict[str, str]:
     """Read an environment file with lines ``NAME=value``, in which the value may be quoted.
 
     Args:

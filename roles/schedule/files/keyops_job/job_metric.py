@@ -29,7 +29,7 @@ METRICS = (
 )
 
 
-def metric_of(job: Job, state: dict, run_metrics: dict, statistics: dict) -> str:
+def format_metrics(job: Job, state: dict, run_metrics: dict, statistics: dict) -> str:
     """Return the job's metrics in the text format of Prometheus. Every value is a number that this program produces."""
     values = collect_values(job, state, run_metrics, statistics)
 
@@ -52,7 +52,7 @@ def collect_values(job: Job, state: dict, run_metrics: dict, statistics: dict) -
     """Return the value of each of the job's metrics that is known, by name."""
     values: dict[str, float] = dict(run_metrics)
     values["last_success_timestamp_seconds"] = state.get("last_success", 0)
-    values["skipped_runs_total"] = job.skipped.stat().st_size if job.skipped.exists() else 0
+    values["skipped_runs_total"] = job.skipped_runs_file.stat().st_size if job.skipped_runs_file.exists() else 0
 
     for group in ("keys", "hosts"):
         counts = statistics.get(group) or {}

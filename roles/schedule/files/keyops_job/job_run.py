@@ -21,26 +21,28 @@ import time
 from pathlib import Path
 from typing import TextIO
 
-from job_files import UNUSABLE, Job, Problem, say, secrets_of, write_whole
-from job_secret_id import with_renewed
+from job_files import UNUSABLE, Job, Problem, read_secrets, write_atomically, write_log_line
+from job_secret_id import apply_renewed_secret_id
 
 TIMED_OUT = 124
 
-GRACE = 30  # seconds between SIGTERM and SIGKILL for a playbook
-HOOK_TIME = 60  # seconds for the failure hook
-SUBREAPER = 36  # the prctl option that makes a process the parent of its orphaned descendants (PR_SET_CHILD_SUBREAPER)
-SEARCH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+GRACE_PERIOD = 30  # seconds between SIGTERM and SIGKILL for a playbook
+HOOK_TIMEOUT = 60  # seconds for the failure hook
+PR_SET_CHILD_SUBREAPER = (
+    36  # the prctl option that makes a process the parent of its orphaned descendants (PR_SET_CHILD_SUBREAPER)
+)
+SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 CALLBACK = "keyops.lifecycle.job_statistics"
 
 
-def clean_environment(job: Job) -> dict[str, str]:
+def build_base_environment(job: Job) -> dict[str, str]:
     """Return the minimal environment for every process of the job. It inherits nothing from cron or a shell."""
     user = pwd.getpwuid(os.geteuid())
-    search_path = f"{Path(job.options['ansible_playbook']).parent}:{SEARCH}"
+    search_path = f"{Path(job.options['ansible_playbook']).parent}:{SYSTEM_PATH}"
     return {"PATH": search_path, "HOME": user.pw_dir, "USER": user.pw_name, "LOGNAME": user.pw_name, "LANG": "C.UTF-8"}
 
 
-def play(job: Job, previous_head: dict | None, lock: int, log: TextIO) -> int:
+def run_playbook(job: Job, previous_head: dict | None, lock: int, log: TextIO) -> int:
     """Run the job's playbook, and return the exit status of ansible-playbook.
 
     Args:
@@ -50,20 +52,20 @@ def play(job: Job, previous_head: dict | None, lock: int, log: TextIO) -> int:
     Raises:
         Problem: The playbook cannot be started, or was terminated because of the job's time limit or SIGTERM.
     """
-    secrets = with_renewed(job, secrets_of(job))
+    secrets = apply_renewed_secret_id(job, read_secrets(job))
     variables = {**job.options["variables"]}
     if previous_head:
         configured_heads = variables.get("keyops_expected_heads", [])
         variables["keyops_expected_heads"] = [*configured_heads, previous_head]
-    write_whole(job.variables, json.dumps(variables))
-    for stale in (job.statistics, job.id_file):
+    write_atomically(job.variables_file, json.dumps(variables))
+    for stale in (job.statistics_file, job.id_file):
         stale.unlink(missing_ok=True)
 
     environment = build_playbook_environment(job, secrets)
     command = build_playbook_command(job)
 
     # Daemonised processes stay descendants of this process, so that none of them outlives a terminated run.
-    ctypes.CDLL(None).prctl(SUBREAPER, 1, 0, 0, 0)
+    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
     try:
         process = subprocess.Popen(  # noqa: S603
             command,
@@ -81,29 +83,29 @@ def play(job: Job, previous_head: dict | None, lock: int, log: TextIO) -> int:
     try:
         return process.wait(timeout=job.options["timeout"])
     except subprocess.TimeoutExpired:
-        end(process)
+        terminate_playbook(process)
         raise Problem(TIMED_OUT, "timeout", f"timed out after {job.options['timeout']} seconds") from None
     except Problem:  # from the handler of SIGTERM
-        end(process)
+        terminate_playbook(process)
         raise
 
 
 def build_playbook_environment(job: Job, secrets: dict[str, str]) -> dict[str, str]:
     """Return the environment of ansible-playbook, with the job's secrets and with the statistics callback enabled."""
-    environment = {**clean_environment(job), **job.options["environment"], **secrets}
+    environment = {**build_base_environment(job), **job.options["environment"], **secrets}
     environment["KEYOPS_ID_FILE"] = str(job.id_file)
 
     callbacks = [CALLBACK]
     if environment.get("ANSIBLE_CALLBACKS_ENABLED"):
         callbacks.insert(0, environment["ANSIBLE_CALLBACKS_ENABLED"])
     environment["ANSIBLE_CALLBACKS_ENABLED"] = ",".join(callbacks)
-    environment["KEYOPS_JOB_STATISTICS"] = str(job.statistics)
+    environment["KEYOPS_JOB_STATISTICS"] = str(job.statistics_file)
     return environment
 
 
 def build_playbook_command(job: Job) -> list[str]:
     """Return the ansible-playbook command line of a job."""
-    command = [job.options["ansible_playbook"], "--extra-vars", f"@{job.variables}"]
+    command = [job.options["ansible_playbook"], "--extra-vars", f"@{job.variables_file}"]
     for inventory in job.options["inventory"]:
         command += ["--inventory", inventory]
     command.extend(job.options["arguments"])
@@ -111,15 +113,15 @@ def build_playbook_command(job: Job) -> list[str]:
     return command
 
 
-def end(process: subprocess.Popen) -> None:
+def terminate_playbook(process: subprocess.Popen) -> None:
     """Send SIGTERM to the playbook and wait for a grace period. Then kill all descendants of this process."""
     with contextlib.suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGTERM)
     with contextlib.suppress(subprocess.TimeoutExpired):
-        process.wait(timeout=GRACE)
+        process.wait(timeout=GRACE_PERIOD)
 
     for _attempt in range(20):
-        remaining = descendants(os.getpid())
+        remaining = list_descendants(os.getpid())
         for pid in remaining:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
@@ -138,7 +140,7 @@ def reap_children() -> None:
                 return
 
 
-def descendants(ancestor: int) -> list[int]:
+def list_descendants(ancestor: int) -> list[int]:
     """Return the IDs of a process's children, their children, and so on."""
     parents: dict[int, int] = {}
     for path in Path("/proc").glob("[0-9]*/stat"):
@@ -153,7 +155,7 @@ def descendants(ancestor: int) -> list[int]:
     return family[1:]
 
 
-def call_hook(job: Job, problem: Problem, log: TextIO) -> None:
+def call_failure_hook(job: Job, problem: Problem, log: TextIO) -> None:
     """Run the job's failure hook, if it has one. The hook gets three variables about the failure, and no secret."""
     if not job.options["failure_hook"]:
         return
@@ -162,14 +164,14 @@ def call_hook(job: Job, problem: Problem, log: TextIO) -> None:
     try:
         completed = subprocess.run(  # noqa: S603
             job.options["failure_hook"],
-            env={**clean_environment(job), **failure},
+            env={**build_base_environment(job), **failure},
             cwd="/",
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=subprocess.STDOUT,
-            timeout=HOOK_TIME,
+            timeout=HOOK_TIMEOUT,
             check=False,
         )
-        say(log, f"the failure hook exited with status {completed.returncode}")
+        write_log_line(log, f"the failure hook exited with status {completed.returncode}")
     except (OSError, subprocess.TimeoutExpired) as error:
-        say(log, f"the failure hook failed: {type(error).__name__}")
+        write_log_line(log, f"the failure hook failed: {type(error).__name__}")

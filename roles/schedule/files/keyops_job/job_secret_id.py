@@ -32,29 +32,29 @@ import time
 import urllib.error
 from typing import Any, TextIO
 
-from job_files import Job, Problem, read_json, say, secrets_of, write_whole
-from job_vault import Server, variable
+from job_files import Job, Problem, read_json, read_secrets, write_atomically, write_log_line
+from job_vault import Server, get_vault_variable
 
-ENDS_SOON = 77  # the secret ID expires soon, and this job cannot renew it
+SECRET_ID_EXPIRING = 77  # the secret ID expires soon, and this job cannot renew it
 
 #: The seconds until the server is contacted again after a failure.
-AGAIN = 3600
+RETRY_INTERVAL = 3600
 #: The seconds to wait before each login with a new ID, because a standby server may learn of the ID slightly later.
-PAUSES = (0.0, 0.3, 1.0, 3.0)
+LOGIN_DELAYS = (0.0, 0.3, 1.0, 3.0)
 #: The properties of a secret ID that a renewed one would lack.
 RESTRICTIONS = ("secret_id_num_uses", "cidr_list", "token_bound_cidrs", "metadata")
 
 
-def with_renewed(job: Job, secrets: dict[str, str]) -> dict[str, str]:
+def apply_renewed_secret_id(job: Job, secrets: dict[str, str]) -> dict[str, str]:
     """Return the environment file's variables, with the renewed secret ID, if any, overriding the original one."""
-    renewal_state = kept_of(job, variable(secrets, "SECRET_ID"))
+    renewal_state = read_renewal_state(job, get_vault_variable(secrets, "SECRET_ID"))
     renewed_id = renewal_state.get("secret_id")
     if not renewed_id:
         return secrets
     return {**secrets, "BAO_SECRET_ID": renewed_id}
 
 
-def kept_of(job: Job, original_id: str) -> dict[str, Any]:
+def read_renewal_state(job: Job, original_id: str) -> dict[str, Any]:
     """Return the stored renewal state of this secret ID, or an empty dictionary if there is none for this ID.
 
     Raises:
@@ -64,96 +64,100 @@ def kept_of(job: Job, original_id: str) -> dict[str, Any]:
         return {}
 
     renewal_state = read_json(job.secret_id_file, "the renewed secret ID")
-    if renewal_state.get("of") != digest_of(original_id):
+    if renewal_state.get("of") != hash_secret_id(original_id):
         return {}
     return renewal_state
 
 
-def digest_of(secret_id: str) -> str:
+def hash_secret_id(secret_id: str) -> str:
     """Return the SHA-256 digest that identifies a secret ID. The ID is too random to be guessed from it."""
     return hashlib.sha256(secret_id.encode()).hexdigest()
 
 
-def renew(job: Job, log: TextIO) -> dict[str, Any]:
+def renew_secret_id(job: Job, log: TextIO) -> dict[str, Any]:
     """Renew the job's AppRole secret ID if that is due, and return its renewal state.
 
     The result is empty if the job does not log in with a secret ID. A failed request to the server is only logged.
     """
-    environment = {**job.options["environment"], **secrets_of(job)}
-    original_id = variable(environment, "SECRET_ID")
-    role_id = variable(environment, "ROLE_ID")
-    if not (original_id and role_id and variable(environment, "ADDR")):
+    environment = {**job.options["environment"], **read_secrets(job)}
+    original_id = get_vault_variable(environment, "SECRET_ID")
+    role_id = get_vault_variable(environment, "ROLE_ID")
+    if not (original_id and role_id and get_vault_variable(environment, "ADDR")):
         return {}
 
-    renewal_state = kept_of(job, original_id)
+    renewal_state = read_renewal_state(job, original_id)
     if not renewal_state:
-        renewal_state = {"of": digest_of(original_id)}
+        renewal_state = {"of": hash_secret_id(original_id)}
     if time.time() < renewal_state.get("ask", 0):
         return renewal_state
 
-    renewal_state["ask"] = time.time() + AGAIN
+    renewal_state["ask"] = time.time() + RETRY_INTERVAL
     current_id = renewal_state.get("secret_id") or original_id
     try:
         server = Server(environment, job.options.get("auth_mount", "approle"))
-        changes = looked_after(server, role_id, current_id, log)
+        changes = renew_on_server(server, role_id, current_id, log)
         renewal_state.update(changes)
     except urllib.error.HTTPError as error:
-        say(log, f"the secret ID was not renewed: the vault server returned HTTP {error.code}")
+        write_log_line(log, f"the secret ID was not renewed: the vault server returned HTTP {error.code}")
         if error.code == 400 and "secret_id" in renewal_state:
-            say(log, "the server rejects the renewed secret ID; the next run uses the one in the environment file")
-            renewal_state = {"of": digest_of(original_id)}
+            write_log_line(
+                log, "the server rejects the renewed secret ID; the next run uses the one in the environment file"
+            )
+            renewal_state = {"of": hash_secret_id(original_id)}
     except (OSError, ValueError, KeyError) as error:
-        say(log, f"the secret ID was not renewed: {type(error).__name__}")
+        write_log_line(log, f"the secret ID was not renewed: {type(error).__name__}")
 
-    write_whole(job.secret_id_file, json.dumps(renewal_state))  # 4
+    write_atomically(job.secret_id_file, json.dumps(renewal_state))  # 4
     return renewal_state
 
 
-def refuse_what_ends_soon(job: Job, renewal_state: dict[str, Any]) -> None:
+def check_remaining_lifetime(job: Job, renewal_state: dict[str, Any]) -> None:
     """Raise Problem if less than a quarter of the secret ID's lifetime is left, so that its renewal is long overdue."""
     seconds_left = renewal_state["ends"] - time.time()
     if seconds_left < renewal_state["seconds"] / 4:
         expiry = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(renewal_state["ends"]))
         file = job.options["environment_file"]
-        raise Problem(ENDS_SOON, "secret_id", f"the job's secret ID expires at {expiry}: put a new one into {file}")
+        raise Problem(
+            SECRET_ID_EXPIRING, "secret_id", f"the job's secret ID expires at {expiry}: put a new one into {file}"
+        )
 
 
-def looked_after(server: Server, role_id: str, current_id: str, log: TextIO) -> dict[str, Any]:
+def renew_on_server(server: Server, role_id: str, current_id: str, log: TextIO) -> dict[str, Any]:
     """Look up a secret ID on the vault server, and request a new one if half of its lifetime is over.
 
     Returns:
         The members of the renewal state to update. They describe the ID that the next run uses.
     """
     with server.logged_in(role_id, current_id) as approle:  # 1
-        properties = server.ask(f"{approle}/secret-id/lookup", {"secret_id": current_id})
+        properties = server.post(f"{approle}/secret-id/lookup", {"secret_id": current_id})
         lifetime = properties["secret_id_ttl"]
         if not lifetime:
-            return {"ends": None, "ask": time.time() + 24 * AGAIN}
+            return {"ends": None, "ask": time.time() + 24 * RETRY_INTERVAL}
 
         expiry = calendar.timegm(time.strptime(properties["expiration_time"][:19], "%Y-%m-%dT%H:%M:%S"))
         renewal_time = expiry - lifetime / 2
         if time.time() < renewal_time:
             return {"ends": expiry, "seconds": lifetime, "ask": renewal_time}
         if any(properties.get(name) for name in RESTRICTIONS):
-            say(log, "the secret ID has its own restrictions, so it must be renewed manually")
+            write_log_line(log, "the secret ID has its own restrictions, so it must be renewed manually")
             return {"ends": expiry, "seconds": lifetime, "ask": expiry}
-        issued = server.ask(f"{approle}/secret-id", {})  # 2
+        issued = server.post(f"{approle}/secret-id", {})  # 2
 
-    see_it_work(server, role_id, issued["secret_id"])  # 3
-    say(log, "the secret ID was renewed")
+    verify_login(server, role_id, issued["secret_id"])  # 3
+    write_log_line(log, "the secret ID was renewed")
 
     now = time.time()
     lifetime = issued["secret_id_ttl"]
     return {"secret_id": issued["secret_id"], "ends": now + lifetime, "seconds": lifetime, "ask": now + lifetime / 2}
 
 
-def see_it_work(server: Server, role_id: str, secret_id: str) -> None:
+def verify_login(server: Server, role_id: str, secret_id: str) -> None:
     """Log in with a new secret ID to verify it. Raise HTTPError if the server still refuses it after some retries."""
-    for pause in PAUSES:
+    for pause in LOGIN_DELAYS:
         time.sleep(pause)
         try:
             with server.logged_in(role_id, secret_id):
                 return
         except urllib.error.HTTPError:
-            if pause == PAUSES[-1]:
+            if pause == LOGIN_DELAYS[-1]:
                 raise

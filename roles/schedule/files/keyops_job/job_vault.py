@@ -19,11 +19,11 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 from urllib.parse import urlsplit
 
-PATIENCE = 10  # seconds for one response
-HERE = ("localhost", "127.0.0.1", "::1")
+TIMEOUT = 10  # seconds for one response
+LOOPBACK_HOSTS = ("localhost", "127.0.0.1", "::1")
 
 
-def variable(environment: Mapping[str, str], name: str) -> str:
+def get_vault_variable(environment: Mapping[str, str], name: str) -> str:
     """Return the value of ``BAO_<name>``, or else of ``VAULT_<name>``, or "", as the modules' vault option does."""
     return environment.get(f"BAO_{name}") or environment.get(f"VAULT_{name}") or ""
 
@@ -42,13 +42,13 @@ class Server:
     """
 
     def __init__(self, environment: Mapping[str, str], auth_mount: str) -> None:
-        self._address = variable(environment, "ADDR").rstrip("/")
-        self._login = f"auth/{auth_mount.strip('/')}"
+        self._address = get_vault_variable(environment, "ADDR").rstrip("/")
+        self._auth_path = f"auth/{auth_mount.strip('/')}"
         url = urlsplit(self._address)
-        is_local = url.hostname in HERE
+        is_local = url.hostname in LOOPBACK_HOSTS
         if url.scheme != "https" and not (url.scheme == "http" and is_local):
             raise ValueError("plain http")
-        self._namespace = variable(environment, "NAMESPACE")
+        self._namespace = get_vault_variable(environment, "NAMESPACE")
         self._token = ""
 
         # urllib reads the proxies, and the hosts that are exempt from them, from the environment of this process.
@@ -56,7 +56,9 @@ class Server:
             if name.lower().endswith("_proxy"):
                 os.environ[name] = value
 
-        handlers: list[urllib.request.BaseHandler] = [urllib.request.HTTPSHandler(context=_context(environment))]
+        handlers: list[urllib.request.BaseHandler] = [
+            urllib.request.HTTPSHandler(context=_create_tls_context(environment))
+        ]
         if is_local:
             handlers.append(urllib.request.ProxyHandler({}))  # disables all proxies
         self._opener = urllib.request.build_opener(NoRedirection, *handlers)
@@ -64,22 +66,22 @@ class Server:
     @contextlib.contextmanager
     def logged_in(self, role_id: str, secret_id: str) -> Iterator[str]:
         """Log in with an AppRole for the duration of the block, and yield the API path of that role."""
-        response = self._answer(f"{self._login}/login", {"role_id": role_id, "secret_id": secret_id})
+        response = self._send_request(f"{self._auth_path}/login", {"role_id": role_id, "secret_id": secret_id})
         auth = response["auth"]
         self._token = auth["client_token"]
         try:
-            yield f"{self._login}/role/{auth['metadata']['role_name']}"
+            yield f"{self._auth_path}/role/{auth['metadata']['role_name']}"
         finally:
             with contextlib.suppress(OSError):  # the token expires soon anyway
-                self._answer("auth/token/revoke-self", {})
+                self._send_request("auth/token/revoke-self", {})
             self._token = ""
 
-    def ask(self, path: str, data: dict[str, str]) -> dict[str, Any]:
+    def post(self, path: str, data: dict[str, str]) -> dict[str, Any]:
         """Send a POST request to the vault server, and return the member ``data`` of its response."""
-        response = self._answer(path, data)
+        response = self._send_request(path, data)
         return dict(response["data"])
 
-    def _answer(self, path: str, data: dict[str, str]) -> dict[str, Any]:
+    def _send_request(self, path: str, data: dict[str, str]) -> dict[str, Any]:
         """Send a POST request to the vault server, and return its whole JSON response."""
         headers = {}
         if self._token:
@@ -90,19 +92,19 @@ class Server:
         url = f"{self._address}/v1/{path}"
         body = json.dumps(data).encode()
         request = urllib.request.Request(url, body, headers, method="POST")  # noqa: S310 (the scheme was checked)
-        with self._opener.open(request, timeout=PATIENCE) as response:
+        with self._opener.open(request, timeout=TIMEOUT) as response:
             return dict(json.loads(response.read() or b"{}"))
 
 
-def _context(environment: Mapping[str, str]) -> ssl.SSLContext:
+def _create_tls_context(environment: Mapping[str, str]) -> ssl.SSLContext:
     """Create a TLS context with the CA certificates and the client certificate that the job's environment names."""
-    ca_path = variable(environment, "CACERT")
+    ca_path = get_vault_variable(environment, "CACERT")
     if os.path.isdir(ca_path):
         context = ssl.create_default_context(capath=ca_path)
     else:
         context = ssl.create_default_context(cafile=ca_path or None)
 
-    client_certificate = variable(environment, "CLIENT_CERT")
+    client_certificate = get_vault_variable(environment, "CLIENT_CERT")
     if client_certificate:
-        context.load_cert_chain(client_certificate, variable(environment, "CLIENT_KEY") or None)
+        context.load_cert_chain(client_certificate, get_vault_variable(environment, "CLIENT_KEY") or None)
     return context

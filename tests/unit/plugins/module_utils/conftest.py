@@ -86,8 +86,8 @@ class Workshop:
         """What a tool says on standard error."""
         return subprocess.run([str(word) for word in command], capture_output=True, check=True).stderr.decode()
 
-    def places(self, *extra: Path) -> ssh.SshPlaces:
-        return ssh.SshPlaces(str(self.folder / "passwd"), str(self.sshd), tuple(str(path) for path in extra))
+    def places(self, *extra: Path) -> ssh.SshPaths:
+        return ssh.SshPaths(str(self.folder / "passwd"), str(self.sshd), tuple(str(path) for path in extra))
 
     def key(self, algorithm: str, name: str = "key.pem") -> Path:
         """A key; each test run makes one per algorithm and name, since making RSA keys is slow."""

@@ -50,17 +50,17 @@ def test_a_policy_can_name_it(word: str) -> None:
     definitions = json.loads(SCHEMA.read_text())["$defs"]
     assert re.search(definitions["algorithms"]["items"]["pattern"], word)
     wanted = {"signature": "signing", "key_transport": "transport", "key_agreement": "agreement"}
-    for usage in set(_algorithms.usages_of(word)) & set(wanted):
+    for usage in set(_algorithms.get_usages(word)) & set(wanted):
         assert re.search(definitions[f"{wanted[usage]}_algorithms"]["items"]["pattern"], word)
 
 
 def test_a_curve_in_numbers_is_the_curve_by_its_name() -> None:
-    assert set(explicit_curve._KNOWN.values()) == set(_algorithms.CURVES)
+    assert set(explicit_curve._OID_BY_DIGEST.values()) == set(_algorithms.CURVES)
 
 
 @pytest.mark.parametrize("word", _algorithms.ALGORITHMS)
 def test_an_algorithm_that_can_only_sign_has_no_nonsigning_usage(word: str) -> None:
-    possible = set(_algorithms.usages_of(word))
+    possible = set(_algorithms.get_usages(word))
     assert possible and _algorithms.can_only_sign(word) == (not possible & set(_algorithms.NONSIGNING))
     assert _algorithms.can_only_agree(word) == (possible == {"key_agreement"})
     for usage in _algorithms.USAGES:
@@ -73,7 +73,7 @@ def test_an_algorithm_that_can_only_sign_has_no_nonsigning_usage(word: str) -> N
 
 @pytest.mark.parametrize("word", ["ec-secp256k1", "dsa", "rsassa-pss", "ml-dsa-65", "2.16.840.1.101.3.4.3.20", "x"])
 def test_other_types_have_no_usage(word: str) -> None:
-    assert _algorithms.usages_of(word) == ()
+    assert _algorithms.get_usages(word) == ()
 
 
 @pytest.mark.parametrize("word", ["ec-brainpoolp384r1", "x448"])
@@ -85,22 +85,22 @@ def test_a_new_algorithm_touches_five_files(word: str) -> None:
 
 
 #: One RSA size stands for all, because they share a row.
-SUPPORTED = ["rsa-2048", *(word for word, row in _algorithms.BY_WORD.items() if row.usages)]
+SUPPORTED = ["rsa-2048", *(word for word, row in _algorithms.BY_NAME.items() if row.usages)]
 
 
 def generate_key(word: str):
     if word == "rsa-2048":
         return rsa.generate_private_key(65537, 2048)
-    row = _algorithms.BY_WORD[word]
+    row = _algorithms.BY_NAME[word]
     if row.oid in _algorithms.CURVES:
         return ec.generate_private_key(row.curve())
-    return row.keys("Private").generate()
+    return row.get_key_class("Private").generate()
 
 
 @pytest.mark.parametrize("word", SUPPORTED)
 def test_a_key_object_finds_its_row(word: str) -> None:
     key = generate_key(word)
-    row = _algorithms.find_by_word(word)
+    row = _algorithms.find_by_name(word)
     assert row is not None
     assert _algorithms.find_by_key(key, "Private") is row
     assert _algorithms.find_by_key(key.public_key(), "Public") is row
@@ -114,26 +114,26 @@ def test_every_usage_has_a_working_proof_of_possession(word: str) -> None:
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
     key_id = identity.key_id(public_key)
-    for usage in _algorithms.usages_of(word):
-        _algorithms.check_new(word, usage)
+    for usage in _algorithms.get_usages(word):
+        _algorithms.check_can_generate(word, usage)
         if usage in _algorithms.SIGNING:
             signing_proof.verify(signing_proof.prove(key, key_id), public_key, key_id)
         else:
-            challenge, expected = possession.make_challenge(public_key, key_id)
+            challenge, expected = possession.generate_challenge(public_key, key_id)
             assert possession.answer_challenge(key, key_id, challenge) == expected
 
 
 @pytest.mark.parametrize(("usage", "missing"), [("signature", "signature_scheme"), ("key_agreement", "challenge")])
 def test_a_row_without_a_proof_generates_no_key(usage: str, missing: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    incomplete = dataclasses.replace(_algorithms.BY_WORD["ec-p256"], **{missing: ""})
-    monkeypatch.setitem(_algorithms.BY_WORD, "ec-p256", incomplete)
+    incomplete = dataclasses.replace(_algorithms.BY_NAME["ec-p256"], **{missing: ""})
+    monkeypatch.setitem(_algorithms.BY_NAME, "ec-p256", incomplete)
     with pytest.raises(_errors.AlgorithmError, match="no proof of possession"):
         generate.generate([("ec-p256", usage)])
 
 
 def test_a_signing_type_that_cannot_sign_statements_fails(monkeypatch: pytest.MonkeyPatch) -> None:
-    unimplemented = dataclasses.replace(_algorithms.BY_WORD["ed448"], signature_scheme="unimplemented")
-    monkeypatch.setattr(_algorithms, "_PLAIN", (unimplemented,))
+    unimplemented = dataclasses.replace(_algorithms.BY_NAME["ed448"], signature_scheme="unimplemented")
+    monkeypatch.setattr(_algorithms, "_RFC8410_TYPES", (unimplemented,))
     with pytest.raises(_errors.PossessionNotProven):
         generate.generate([("ed448", "signature")])
     with pytest.raises(_errors.PossessionNotProven):
@@ -156,7 +156,7 @@ def test_a_curve_without_a_row_verifies_but_has_no_usage(monkeypatch: pytest.Mon
 
 
 def test_the_types_of_agents_keys_are_those_of_the_stored_formats() -> None:
-    words = {word for word, row in _algorithms.BY_WORD.items() if row.for_agents}
+    words = {word for word, row in _algorithms.BY_NAME.items() if row.for_agents}
     assert words == {"ec-p256", "ec-p384", "ec-p521", "ed25519", "ed448"}
 
 

@@ -39,12 +39,15 @@ def test_decryption_names_fips_and_oaep_still_works() -> None:
     decryptor = Decryptor("key", SimpleNamespace(public_key=key.public_key, decrypt=refusing(key.decrypt)))
     wrapped = key.public_key().encrypt(content_key, padding.PKCS1v15())
     with pytest.raises(DataUnsupported, match="FIPS"):
-        decryptor.open(EncryptedKey(RecipientId(), RSA_PKCS1, wrapped), 16)
+        decryptor.decrypt_content_key(EncryptedKey(RecipientId(), RSA_PKCS1, wrapped), 16)
     file: Any = SimpleNamespace(holders=[SimpleNamespace(key=EncryptedKey(RecipientId(), RSA_PKCS1, wrapped))])
     with pytest.raises(DataUnsupported, match="FIPS"):
-        efs_keys.open_key(file, [decryptor])
+        efs_keys.decrypt_file_key(file, [decryptor])
     wrapped = key.public_key().encrypt(content_key, padding.OAEP(padding.MGF1(hashes.SHA256()), hashes.SHA256(), None))
-    assert decryptor.open(EncryptedKey(RecipientId(), RSA_OAEP, wrapped, "sha256", "sha256"), 16) == content_key
+    assert (
+        decryptor.decrypt_content_key(EncryptedKey(RecipientId(), RSA_OAEP, wrapped, "sha256", "sha256"), 16)
+        == content_key
+    )
 
 
 def test_delivery_by_mail_names_fips(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -27,7 +27,7 @@ import first
 import inner.second
 print(json.dumps([compiled.count(inner.second.__file__), inner.second.__file__, inner.__path__, inner.second.NAME]))
 """
-USE = "sys.path.append({folder!r}); import _importing; _importing.compile_less({loader})"
+USE = "sys.path.append({folder!r}); import _importing; _importing.install_zip_importer({loader})"
 
 
 def played(tmp_path: Path, use: str) -> list:
@@ -55,5 +55,5 @@ def test_every_file_is_compiled_once(tmp_path: Path) -> None:
 
 def test_it_is_not_used_where_python_imports_by_itself() -> None:
     hooks, finders = list(sys.path_hooks), list(sys.meta_path)
-    _importing.compile_less(_importing.__spec__.loader)
+    _importing.install_zip_importer(_importing.__spec__.loader)
     assert (sys.path_hooks, sys.meta_path) == (hooks, finders)

@@ -15,13 +15,13 @@ import pytest
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import folder_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import directory_certificates
 
 MISSING: dict[str, Callable[[str], object]] = {
     "folder": lambda folder: safe_files.check_target(f"{folder}/a/b/c.key"),
     "user": lambda folder: safe_files.check_target(f"{folder}/c.key", "nobody-yet"),
     "group": lambda folder: safe_files.check_target(f"{folder}/c.key", None, "nobody-yet"),
-    "folder to search": lambda folder: folder_certificates.search([f"{folder}/a"]),
+    "folder to search": lambda folder: directory_certificates.search([f"{folder}/a"]),
 }
 
 
@@ -31,27 +31,27 @@ def test_what_comes_later(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     with pytest.raises(KeyopsError, match="create it first"):
         MISSING[name](str(tmp_path))
-    _predictions.begin()
+    _predictions.enter_check_mode()
     for dummy in range(2):
         MISSING[name](str(tmp_path))
-    (warning,) = _predictions.make_warnings()
+    (warning,) = _predictions.list_warnings()
     assert "create it first" in warning
 
 
 def test_what_is_in_the_way_stays_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(_predictions._state, "warnings", None)
-    _predictions.begin()
+    _predictions.enter_check_mode()
     (tmp_path / "file").write_text("")
     with pytest.raises(KeyopsError):
         safe_files.check_target(f"{tmp_path}/file/c.key")
     with pytest.raises(KeyopsError):
-        folder_certificates.search([f"{tmp_path}/file"])
+        directory_certificates.search([f"{tmp_path}/file"])
 
 
 def test_the_owner_of_a_file_that_is_there_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(_predictions._state, "warnings", None)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
-    _predictions.begin()
+    _predictions.enter_check_mode()
     (tmp_path / "a.key").write_text("")
     existing = safe_files.read_existing(f"{tmp_path}/a.key")
-    assert existing and safe_files.needs_attributes(existing, None, "nobody-yet", None)
+    assert existing and safe_files.needs_attribute_change(existing, None, "nobody-yet", None)

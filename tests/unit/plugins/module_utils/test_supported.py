@@ -25,11 +25,13 @@ def test_only_what_is_outside_of_the_range_is_told(
     monkeypatch: pytest.MonkeyPatch, version: str, has_remark: bool
 ) -> None:
     monkeypatch.setitem(sys.modules, "cryptography", types.SimpleNamespace(__version__=version))
-    remarks = _supported.list_remarks("a host", {"cryptography": ("3.4.8", "51")})
+    remarks = _supported.list_version_warnings("a host", {"cryptography": ("3.4.8", "51")})
     assert len(remarks) == has_remark
     assert all(f"cryptography {version} on a host" in remark for remark in remarks)
 
 
 def test_this_python_is_supported_and_a_library_that_is_not_loaded_is_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delitem(sys.modules, "hvac", raising=False)
-    assert _supported.list_remarks("a host", {"Python": _supported.HOSTS["Python"], "hvac": ("99", "99")}) == []
+    assert (
+        _supported.list_version_warnings("a host", {"Python": _supported.HOSTS["Python"], "hvac": ("99", "99")}) == []
+    )

@@ -13,7 +13,7 @@ import story
 @pytest.fixture(scope="session")
 def enrolled(tmp_path_factory: pytest.TempPathFactory) -> story.Scene:
     """Three agents, made once; tests take their own vault and hosts through ``scene``."""
-    return story.make_scene(tmp_path_factory.mktemp("agents"))
+    return story.create_scene(tmp_path_factory.mktemp("agents"))
 
 
 @pytest.fixture

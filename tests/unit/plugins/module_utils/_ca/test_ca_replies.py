@@ -13,18 +13,18 @@ from pathlib import Path
 
 import authorities
 import pytest
-from authorities import Made, authority
+from authorities import CaFiles, authority
 from story import openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 
 
-def own(made: Made) -> str:
+def own(made: CaFiles) -> str:
     return openssl("x509", "-in", made.certificate).decode()
 
 
-def cross_sign(made: Made, by: Made, days: int) -> str:
+def cross_sign(made: CaFiles, by: CaFiles, days: int) -> str:
     return openssl("x509", "-in", made.certificate, "-CA", by.certificate, "-CAkey", by.key, "-days", days).decode()
 
 
@@ -34,8 +34,8 @@ def _pems(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     root, old = authority(folder / "root"), authority(folder / "old")
     sub = authority(folder / "sub", root)
     return {
-        "leaf": authorities.signed_by_openssl(sub, authorities.request(folder, "web")),
-        "other": authorities.signed_by_openssl(sub, authorities.request(folder, "other")),
+        "leaf": authorities.signed_by_openssl(sub, authorities.create_csr(folder, "web")),
+        "other": authorities.signed_by_openssl(sub, authorities.create_csr(folder, "other")),
         "sub": own(sub),
         "root": own(root),
         "old": own(old),

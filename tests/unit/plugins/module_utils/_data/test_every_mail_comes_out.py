@@ -22,21 +22,21 @@ import mail_forms
 import pytest
 import soak
 from encrypted_mail import Person
-from mail_forms import Post, Sent
+from mail_forms import MailGenerator, SampleMail
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import whole_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery
 
 
 @pytest.fixture(scope="module")
 def owner(tmp_path_factory: pytest.TempPathFactory) -> Person:
-    return encrypted_mail.person(tmp_path_factory.mktemp("owner"), "owner", "p256")
+    return encrypted_mail.create_person(tmp_path_factory.mktemp("owner"), "owner", "p256")
 
 
 @pytest.fixture(scope="module")
-def post(owner: Person, tmp_path_factory: pytest.TempPathFactory) -> Post:
-    return Post(owner, encrypted_mail.person(tmp_path_factory.mktemp("stranger"), "stranger", "p256"))
+def post(owner: Person, tmp_path_factory: pytest.TempPathFactory) -> MailGenerator:
+    return MailGenerator(owner, encrypted_mail.create_person(tmp_path_factory.mktemp("stranger"), "stranger", "p256"))
 
 
 def recover(owner: Person, src: Path, dest: Path) -> dict:
@@ -47,12 +47,12 @@ def recover(owner: Person, src: Path, dest: Path) -> dict:
     return data_recovery.run(HostTask({"keys": [key], "sources": [source], **options})).results[0]
 
 
-def check(mails: Sequence[Sent], row: dict, output: Path) -> None:
+def check(mails: Sequence[SampleMail], row: dict, output: Path) -> None:
     """Every mail is counted as it should be, and in the output, in clear if it can be."""
     expected = Counter(mail.status for mail in mails)
     counts = {status: row[status] for status in ("decrypted", "kept", "failed")}
     assert counts == {status: expected[status] for status in counts}, row["failures"]
-    content = mail_forms.read_below(output.parent if output.is_file() else output)
+    content = mail_forms.read_normalized(output.parent if output.is_file() else output)
     for mail in mails:
         assert content.count(b"Message-ID: %s\n" % mail.identifier.encode()) == 1, mail.content
     for text, count in Counter(mail.text for mail in mails).items():
@@ -61,20 +61,20 @@ def check(mails: Sequence[Sent], row: dict, output: Path) -> None:
 
 
 @pytest.mark.parametrize("ending", ["", *mail_forms.COMPRESSIONS])
-def test_mailboxes(owner: Person, post: Post, tmp_path: Path, ending: str) -> None:
+def test_mailboxes(owner: Person, post: MailGenerator, tmp_path: Path, ending: str) -> None:
     for number in range(soak.times(2 if ending else 25)):
         mails = [post.write() for dummy in range(random.randint(1, 12))]
         src, dest = tmp_path / f"box{number}{ending}", tmp_path / f"out{number}" / f"box{ending}"
-        content = mail_forms.write_mailbox(mails)
+        content = mail_forms.build_mailbox(mails)
         src.write_bytes(mail_forms.COMPRESSIONS[ending](content) if ending else content)
         check(mails, recover(owner, src, dest), dest)
 
 
 def test_a_compressed_mailbox_that_cannot_be_read(
-    owner: Person, post: Post, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    owner: Person, post: MailGenerator, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(whole_files, "_MOST_UNPACKED", 1000)
-    mailbox = mail_forms.write_mailbox([post.write("encrypted")])
+    monkeypatch.setattr(streamed_files, "_MIN_SIZE_LIMIT", 1000)
+    mailbox = mail_forms.build_mailbox([post.write("encrypted")])
     cases = {
         "DataDamaged": gzip.compress(mailbox)[:-20],
         "DataTooLarge": gzip.compress(mailbox + bytes(10_000_000)),
@@ -89,7 +89,7 @@ def test_a_compressed_mailbox_that_cannot_be_read(
 
 
 def test_what_needs_a_program_is_tried_again_with_it(
-    owner: Person, post: Post, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    owner: Person, post: MailGenerator, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     src, dest = tmp_path / "a.eml", tmp_path / "out/a.eml"
     src.write_bytes(mail_forms.compress_zstd(post.write("encrypted").content))
@@ -103,7 +103,7 @@ def test_what_needs_a_program_is_tried_again_with_it(
     assert row["decrypted"] == 1, row["failures"]
 
 
-def test_folders(owner: Person, post: Post, tmp_path: Path) -> None:
+def test_folders(owner: Person, post: MailGenerator, tmp_path: Path) -> None:
     """Single mails, also of Apple and with a byte-order mark, mailboxes, and a Maildir of Dovecot, below one folder."""
     for number in range(soak.times(3)):
         src, dest = tmp_path / f"export{number}", tmp_path / f"out{number}" / "export"
@@ -115,9 +115,9 @@ def test_folders(owner: Person, post: Post, tmp_path: Path) -> None:
             mails += some
             mail = random.choice(mail_forms.LINE_ENDS)(some[0].content)
             if len(some) > 1:
-                (folder / f"box{place}").write_bytes(mail_forms.write_mailbox(some))
+                (folder / f"box{place}").write_bytes(mail_forms.build_mailbox(some))
             elif random.random() < 0.3:
-                (folder / f"{place}.emlx").write_bytes(mail_forms.write_emlx(mail))
+                (folder / f"{place}.emlx").write_bytes(mail_forms.build_emlx(mail))
             elif random.random() < 0.3:
                 (folder / f"{place}.host:2,S").write_bytes(mail_forms.compress_zstd(mail))
             else:
@@ -127,7 +127,7 @@ def test_folders(owner: Person, post: Post, tmp_path: Path) -> None:
         assert names == {path.relative_to(dest) for path in dest.rglob("*")}
 
 
-def test_what_else_is_in_a_maildir(owner: Person, post: Post, tmp_path: Path) -> None:
+def test_what_else_is_in_a_maildir(owner: Person, post: MailGenerator, tmp_path: Path) -> None:
     """An old mailbox, a mail that a killed delivery left, a file: all come out. A server's notes do not."""
     src, dest = tmp_path / "Maildir", tmp_path / "out" / "Maildir"
     mails = [post.write("encrypted") for dummy in range(5)]
@@ -136,7 +136,7 @@ def test_what_else_is_in_a_maildir(owner: Person, post: Post, tmp_path: Path) ->
         "new/2": mails[1].content,
         ".Sent/cur/3:2,S": mails[2].content,
         ".Sent/tmp/4": mails[3].content,
-        "Archive/2019.mbox": mail_forms.FIRST_LINES[0] + mails[4].content + b"\n",
+        "Archive/2019.mbox": mail_forms.FROM_LINES[0] + mails[4].content + b"\n",
         "notes.txt": b"notes",
         "dovecot.index.log": b"1",
         ".Sent/dovecot-uidlist": b"2",
@@ -156,7 +156,7 @@ def test_what_else_is_in_a_maildir(owner: Person, post: Post, tmp_path: Path) ->
     assert (dest / "notes.txt").read_bytes() == b"more notes"
 
 
-def test_a_folder_that_happens_to_be_called_new(owner: Person, post: Post, tmp_path: Path) -> None:
+def test_a_folder_that_happens_to_be_called_new(owner: Person, post: MailGenerator, tmp_path: Path) -> None:
     src, dest = tmp_path / "exports", tmp_path / "out" / "exports"
     mails = [post.write("encrypted") for dummy in range(2)]
     for folder, mail in zip(("new", "old"), mails):
@@ -165,7 +165,7 @@ def test_a_folder_that_happens_to_be_called_new(owner: Person, post: Post, tmp_p
     check(mails, recover(owner, src, dest), dest)
 
 
-def test_the_archive_of_a_leaver(owner: Person, post: Post, tmp_path: Path) -> None:
+def test_the_archive_of_a_leaver(owner: Person, post: MailGenerator, tmp_path: Path) -> None:
     """Twelve forms at once, a hundredth unreadable: each mail is accounted for, and the overview says it."""
     count = 5000
     shares = leaver_archive.write_archive(tmp_path / "mail", post, count)
@@ -180,7 +180,7 @@ def test_the_archive_of_a_leaver(owner: Person, post: Post, tmp_path: Path) -> N
     for row, (name, mails) in zip(done.results, shares.items()):
         expected = Counter(mail.status for mail in mails) + Counter(kept=name == "export")
         assert {status: row[status] for status in expected} == expected, row
-        content = mail_forms.read_below(tmp_path / "out" / name)
+        content = mail_forms.read_normalized(tmp_path / "out" / name)
         assert all(b"Message-ID: %s\n" % mail.identifier.encode() in content for mail in mails)
         assert {text: content.count(text) for text in {mail.text for mail in mails}} == Counter(
             mail.text for mail in mails

@@ -20,7 +20,7 @@ import pytest
 import soak
 from encrypted_mail import Person
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives, encrypted_marks
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives, encryption_markers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError, DataUnsupported
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery
@@ -30,7 +30,7 @@ _DOCUMENT = {"[Content_Types].xml": b"<Types/>", "word/document.xml": b"text"}
 
 @pytest.fixture(scope="module")
 def owner(tmp_path_factory: pytest.TempPathFactory) -> Person:
-    return encrypted_mail.person(tmp_path_factory.mktemp("owner"), "owner", "p256")
+    return encrypted_mail.create_person(tmp_path_factory.mktemp("owner"), "owner", "p256")
 
 
 @pytest.fixture(scope="module")
@@ -124,7 +124,7 @@ def test_a_mailbox_saved_as_unicode(owner: Person, mail: bytes, tmp_path: Path, 
 def test_a_text_in_openpgp() -> None:
     """The next step is that of its format: no run of data_recovery opens it, whatever is named as a source."""
     text = b"Anna wrote:\n-----BEGIN PGP MESSAGE-----\n\nhQEMA\n=abcd\n-----END PGP MESSAGE-----\n"
-    error = encrypted_marks.find_leftovers(text)
+    error = encryption_markers.find_remaining_ciphertext(text)
     assert isinstance(error, DataUnsupported)
     assert "gpg --decrypt" in str(error)
     assert "source" not in str(error)
@@ -177,7 +177,7 @@ def test_what_does_not_come_out_of_an_archive(owner: Person, mail: bytes, tmp_pa
 
 def test_damaged_archives(owner: Person, mail: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     whole = write_zip({"a.eml": mail})
-    monkeypatch.setattr(archives, "_LEAST_UNPACKED", 1000)
+    monkeypatch.setattr(archives, "_MIN_SIZE_LIMIT", 1000)
     contents = {"cut.zip": whole[:-30], "cut.tar.gz": write_tar({"a.eml": mail}, "w:gz")[:-30]}
     write(tmp_path / "files", {**contents, "bomb.zip": write_zip({"a": bytes(10_000_000)})})
     outcomes = recover(owner, tmp_path / "files", tmp_path / "out/files")
@@ -201,13 +201,13 @@ def test_altered_archives_end_in_reasons(mail: bytes, tmp_path: Path) -> None:
             contextlib.suppress(DataError),
             archives.unpack(file, str(tmp_path / "beside")) as inside,
         ):
-            assert inside is None or os.path.isdir(inside.folder)
+            assert inside is None or os.path.isdir(inside.directory)
     assert list((tmp_path / "beside").iterdir()) == []
 
 
 def test_an_archive_in_a_mail(owner: Person, mail: bytes, tmp_path: Path) -> None:
     for number, files in enumerate(({"a.eml": mail}, {"a.txt": b"text"}, _DOCUMENT)):
-        whole = encrypted_mail.attach(write_zip(files))
+        whole = encrypted_mail.build_mail_with_attachment(write_zip(files))
         write(tmp_path, {f"{number}.eml": whole})
         outcomes = recover(owner, tmp_path / f"{number}.eml", tmp_path / f"out/{number}.eml")
         assert outcomes == {"": (0, int(number > 0))}

@@ -116,12 +116,12 @@ def test_made_up_files_fill_no_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     file_key = efs_metadata.FileKey("AES-256", bytes(32))
     monkeypatch.setattr(
         efs_keys,
-        "open_key",
+        "decrypt_file_key",
         lambda file, keys: SimpleNamespace(
             by=SimpleNamespace(key_id="0" * 64, on_token=True), certificate=None, file_key=file_key
         ),
     )
-    monkeypatch.setattr(efs_files, "_MAPPED_EACH", 1)
+    monkeypatch.setattr(efs_files, "_STORED_BYTES_FACTOR", 1)
     outcomes = run(image, tmp_path / "out")
     assert {
         name: outcome.item.detail.split(";")[0] for name, outcome in outcomes.items() if outcome.item.status == FAILED

@@ -17,7 +17,7 @@ import soak
 from encrypted_mail import Person
 from outlook_file import Mail
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import unpacked
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import extracted_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError
@@ -29,11 +29,11 @@ _PLAIN = Mail("lunch", "at noon", (("menu.txt", "text/plain", b"soup"),))
 
 @pytest.fixture(scope="module")
 def owner(tmp_path_factory: pytest.TempPathFactory) -> Person:
-    return encrypted_mail.person(tmp_path_factory.mktemp("owner"), "owner", "p256")
+    return encrypted_mail.create_person(tmp_path_factory.mktemp("owner"), "owner", "p256")
 
 
 def write_secret(owner: Person, text: bytes) -> Mail:
-    return outlook_file.encrypted("secret", owner.encrypt(b"Content-Type: text/plain\r\n\r\n%s\r\n" % text))
+    return outlook_file.build_encrypted_mail("secret", owner.encrypt(b"Content-Type: text/plain\r\n\r\n%s\r\n" % text))
 
 
 def recover(owner: Person, src: Path, dest: Path, check_mode: bool = False) -> dict:
@@ -91,7 +91,7 @@ def test_one_in_a_mail(owner: Person, tmp_path: Path) -> None:
     """It is kept if it has nothing encrypted; otherwise it is to be saved."""
     for secrets, status in (([], "kept"), ([write_secret(owner, b"the plan")], "failed")):
         outlook_file.write(tmp_path / "anna.pst", {"Inbox": [_PLAIN, *secrets]})
-        mail = encrypted_mail.attach((tmp_path / "anna.pst").read_bytes())
+        mail = encrypted_mail.build_mail_with_attachment((tmp_path / "anna.pst").read_bytes())
         assert mail_files.recover(mail, [owner.decryptor()]).status == status
 
 
@@ -136,7 +136,7 @@ def test_a_full_disk_is_an_obstacle(owner: Person, tmp_path: Path, monkeypatch: 
     src, dest = tmp_path / "anna.pst", tmp_path / "out" / "anna"
     outlook_file.write(src, {"Inbox": [write_secret(owner, b"the plan")]})
     with monkeypatch.context() as patch:
-        patch.setattr(unpacked, "_LEAST_FREE", 1 << 62)
+        patch.setattr(extracted_files, "_MIN_FREE_BYTES", 1 << 62)
         assert [failure["reason"] for failure in recover(owner, src, dest)["failures"]] == ["FileError"]
     assert count(recover(owner, src, dest)) == (1, 0, 0)
 

@@ -26,12 +26,12 @@ def children() -> str:
 @pytest.mark.parametrize("count", [1, 2, 5])
 def test_results_come_in_the_order_of_the_tasks(count: int) -> None:
     before = children()
-    assert list(process_pool.work_in_order(lambda task: task * task, range(200), count)) == [
+    assert list(process_pool.map_in_order(lambda task: task * task, range(200), count)) == [
         task * task for task in range(200)
     ]
-    assert list(process_pool.work_in_order(str, [], count)) == []
-    assert list(process_pool.work_in_order(str, [7], count)) == ["7"]
-    large = list(process_pool.work_in_order(lambda task: bytes([task]) * 3_000_000, range(9), count))
+    assert list(process_pool.map_in_order(str, [], count)) == []
+    assert list(process_pool.map_in_order(str, [7], count)) == ["7"]
+    large = list(process_pool.map_in_order(lambda task: bytes([task]) * 3_000_000, range(9), count))
     assert [(len(content), content[:1]) for content in large] == [(3_000_000, bytes([task])) for task in range(9)]
     assert children() == before
 
@@ -45,7 +45,7 @@ def test_tasks_are_taken_as_they_are_needed() -> None:
             taken = number
             yield number
 
-    results = process_pool.work_in_order(lambda task: task, tasks(), 2)
+    results = process_pool.map_in_order(lambda task: task, tasks(), 2)
     assert next(results) == 1
     assert taken < 10
     results.close()  # type: ignore[attr-defined]
@@ -66,11 +66,11 @@ def test_errors_and_dead_processes_end_the_work() -> None:
 
     results: list[int] = []
     with pytest.raises(_errors.FileError, match="five"):
-        results.extend(process_pool.work_in_order(refused, range(50), 2))
+        results.extend(process_pool.map_in_order(refused, range(50), 2))
     with pytest.raises(_errors.HostError, match=r"ZeroDivisionError at test_process_pool\.py"):
-        results.extend(process_pool.work_in_order(lambda task: task // (task - 5), range(50), 2))
+        results.extend(process_pool.map_in_order(lambda task: task // (task - 5), range(50), 2))
     with pytest.raises(_errors.HostError, match="exited unexpectedly"):
-        results.extend(process_pool.work_in_order(killed, range(50), 2))
+        results.extend(process_pool.map_in_order(killed, range(50), 2))
     assert children() == before
 
 
@@ -89,14 +89,14 @@ def test_a_worker_killed_halfway_through_its_result_is_an_error() -> None:
         return bytes(size)
 
     with pytest.raises(_errors.HostError):
-        list(process_pool.work_in_order(work, [1, 3_000_000, 1], 2))
+        list(process_pool.map_in_order(work, [1, 3_000_000, 1], 2))
 
 
 @pytest.mark.parametrize("size", [1, 3_000_000], ids=["idle", "sending a result"])
 def test_workers_exit_when_their_parent_is_killed(size: int) -> None:
     program = (
-        f"import os; from {process_pool.__name__} import work_in_order\n"
-        f"for result in work_in_order(bytes, [{size}] * 9, 3): os.kill(os.getpid(), 9)"
+        f"import os; from {process_pool.__name__} import map_in_order\n"
+        f"for result in map_in_order(bytes, [{size}] * 9, 3): os.kill(os.getpid(), 9)"
     )
     path = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
     # The workers inherit standard output, so this returns only when the last of them has exited.

@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import
     mbox,
     single_messages,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import data_report, single_outputs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
@@ -47,15 +47,18 @@ class Scene:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.old, self.new = encrypted_mail.person(folder, "old"), encrypted_mail.person(folder, "new", "p256")
-        self.stranger = encrypted_mail.person(folder, "stranger", "p256")
+        self.old, self.new = (
+            encrypted_mail.create_person(folder, "old"),
+            encrypted_mail.create_person(folder, "new", "p256"),
+        )
+        self.stranger = encrypted_mail.create_person(folder, "stranger", "p256")
         self.mails = {
             person.name: person.mail(ENTITY).replace(b"\r\n", b"\n") for person in (self.old, self.new, self.stranger)
         }
         sealed = self.new.mail(ENTITY, "-aes-256-gcm").replace(b"\r\n", b"\n")
         self.broken = [
             sealed[:700],
-            encrypted_mail.altered(sealed),
+            encrypted_mail.corrupt_mail(sealed),
             self.mails["stranger"],
             sealed.replace(sealed.splitlines(keepends=True)[-5], b""),
         ]
@@ -270,7 +273,7 @@ def test_two_mails_of_one_name(scene: Scene, tmp_path: Path) -> None:
 def test_a_mail_that_is_too_large_to_be_looked_at_is_compared(
     scene: Scene, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(maildir, "LARGEST", 10)
+    monkeypatch.setattr(maildir, "MAX_MAIL_SIZE", 10)
     src, dest = tmp_path / "Maildir", tmp_path / "out/Maildir"
     key = mailbox.Maildir(src).add(scene.mails["old"])
     for check, changed in ((True, True), (False, True), (False, False), (True, False)):
@@ -286,8 +289,8 @@ def test_a_mail_that_is_too_large_to_be_looked_at_is_compared(
 def test_large_mails_with_nothing_encrypted_are_kept(
     scene: Scene, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(maildir, "LARGEST", 10)
-    monkeypatch.setattr(mbox, "LARGEST", 10)
+    monkeypatch.setattr(maildir, "MAX_MAIL_SIZE", 10)
+    monkeypatch.setattr(mbox, "MAX_MAIL_SIZE", 10)
     contents = (b"Subject: large\n\nmail\n", scene.mails["old"].replace(b"\r\n", b"\n"))
     first_line = b"From a@example.com Mon Jan  1 00:00:00 2024\n"
     (tmp_path / "box").write_bytes(b"".join(first_line + mail + b"\n" for mail in contents))
@@ -348,8 +351,8 @@ def test_single_files(scene: Scene, tmp_path: Path) -> None:
 
 def test_large_files_are_streamed(scene: Scene, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Alone and in a folder; what is not decrypted is there as it was, and the rest comes out."""
-    monkeypatch.setattr(single_messages, "LARGEST", 1000)
-    monkeypatch.setattr(mail_files, "LARGEST", 1000)
+    monkeypatch.setattr(single_messages, "MAX_SIZE", 1000)
+    monkeypatch.setattr(mail_files, "MAX_SIZE", 1000)
     plain = os.urandom(5000)
     made = {
         "backup.tar.p7m": scene.new.encrypt(plain),
@@ -401,12 +404,12 @@ def test_a_folder_is_done_again_with_more_keys(scene: Scene, tmp_path: Path) -> 
     assert {failure["item"] for failure in row["failures"]} == {"INBOX.msf", "link"}
 
 
-@pytest.mark.parametrize("largest", [mail_files.LARGEST, 512])
+@pytest.mark.parametrize("largest", [mail_files.MAX_SIZE, 512])
 def test_the_image_of_a_disk_in_a_folder_is_named(
     scene: Scene, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, largest: int
 ) -> None:
     """It may hold EFS files; as part of a folder it is copied, however large it is."""
-    monkeypatch.setattr(mail_files, "LARGEST", largest)
+    monkeypatch.setattr(mail_files, "MAX_SIZE", largest)
     (tmp_path / "export").mkdir()
     contents = {"pc1.vhdx": b"vhdxfile", "pc2.ntfs": b"\xeb\x52\x90NTFS    "}
     for name, begin in contents.items():
@@ -434,7 +437,7 @@ def test_a_folder_is_sealed(scene: Scene, tmp_path: Path, monkeypatch: pytest.Mo
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patch:
-        patch.setattr(sealed_folder, "seal", kill)
+        patch.setattr(sealed_directory, "seal", kill)
         with pytest.raises(KeyboardInterrupt):
             scene.run((src, case / "export"), **options)
     planted = case / "export/below/planted.eml"
@@ -507,7 +510,9 @@ def test_a_full_disk_is_no_end(scene: Scene, tmp_path: Path, monkeypatch: pytest
         sources[1][0].write_bytes(b"From x\n" + mail)
         mailbox.Maildir(sources[2][0]).add(mail)
         with monkeypatch.context() as patch:
-            patch.setattr(single_outputs, "create", lambda _dir, fresh: dict.fromkeys(fresh, _errors.FileError("full")))
+            patch.setattr(
+                single_outputs, "write_outputs", lambda _dir, fresh: dict.fromkeys(fresh, _errors.FileError("full"))
+            )
             patch.setattr(maildir, "recover", full)
             patch.setattr(mbox, "recover", full)
             again = scene.run(*sources)
@@ -525,11 +530,11 @@ def test_a_file_that_appears_meanwhile_stays(scene: Scene, tmp_path: Path, monke
         make(path)
         dest.write_bytes(b"another's")
 
-    make = safe_files.make_private_folder
+    make = safe_files.create_private_directory
     with monkeypatch.context() as patch:
         patch.setattr(
             single_outputs.safe_files,
-            "make_private_folder",
+            "create_private_directory",
             lambda path: appears(path) if path == str(dest.parent) else make(path),
         )
         (row,) = scene.run((src, dest), state_dir=str(tmp_path / "state")).results
@@ -575,12 +580,12 @@ def test_the_report_takes_no_place_of_another_file(scene: Scene, tmp_path: Path)
     assert not scene.run((src, dest), report=str(report), check=True).changed
 
 
-@pytest.mark.parametrize("at", ["_note", "name"])
+@pytest.mark.parametrize("at", ["_record_states", "publish"])
 def test_a_report_of_a_killed_run_is_ours(
     scene: Scene, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, at: str
 ) -> None:
     src, dest, report = tmp_path / "mail.eml", tmp_path / "out/mail", tmp_path / "out/report"
-    owner = data_report.Report if at == "_note" else streamed_output.Output
+    owner = data_report.Report if at == "_record_states" else streamed_output.FileOutput
 
     class Killed(BaseException):
         pass
@@ -613,20 +618,20 @@ def test_where_mails_begin(tmp_path: Path) -> None:
     path = tmp_path / "box"
     path.write_bytes(box)
     with path.open("rb") as file:
-        places = list(mbox.find_places(file.fileno(), len(box)))
+        places = list(mbox.find_mails(file.fileno(), len(box)))
     begins = [box[place.offset : place.offset + 8].split(b"\n")[0] for place in places]
     assert b"".join(box[place.offset : place.offset + place.size] for place in places) == box
     assert begins == [b"From a@b", b"From x", b"From a@b", b"From b\r", b"From c\r", b"From "]
     long = (time_line + b"S: x\n\n" + b"y" * 5000 + b"\n\n") * 300
     path.write_bytes(long)
-    chunk = mbox._CHUNK
+    chunk = mbox._CHUNK_SIZE
     try:
         for size in (1500, 4096, 5041, 5042, 5043, 65536):
-            mbox._CHUNK = size
+            mbox._CHUNK_SIZE = size
             with path.open("rb") as file:
-                assert [place.size for place in mbox.find_places(file.fileno(), len(long))] == [len(long) // 300] * 300
+                assert [place.size for place in mbox.find_mails(file.fileno(), len(long))] == [len(long) // 300] * 300
     finally:
-        mbox._CHUNK = chunk
+        mbox._CHUNK_SIZE = chunk
 
 
 def test_lines_that_begin_no_mail_cost_no_more(tmp_path: Path) -> None:
@@ -636,7 +641,7 @@ def test_lines_that_begin_no_mail_cost_no_more(tmp_path: Path) -> None:
     path.write_bytes(first + second)
     started = time.process_time()
     with path.open("rb") as file:
-        assert [place.size for place in mbox.find_places(file.fileno(), path.stat().st_size)] == [
+        assert [place.size for place in mbox.find_mails(file.fileno(), path.stat().st_size)] == [
             len(first),
             len(second),
         ]
@@ -728,7 +733,7 @@ def test_a_mailbox_that_changes_is_an_error(scene: Scene, tmp_path: Path) -> Non
                 file.fileno(),
                 size,
                 [scene.old.decryptor()],
-                streamed_output.Nowhere(),
+                streamed_output.HashingOutput(),
                 item_outcomes.Tally(),
                 lambda _done: None,
             )
@@ -736,12 +741,14 @@ def test_a_mailbox_that_changes_is_an_error(scene: Scene, tmp_path: Path) -> Non
 
 def test_an_image_that_changes_is_an_error(scene: Scene, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     image, dest = tmp_path / "image", tmp_path / "out"
-    efs_image.make_image(image, [])
+    efs_image.create_image(image, [])
     result = scene.run((image, dest))
     assert result.results[0]["failed"] == 0
     (source,) = [item_outcomes.Source(str(image), str(dest), "ntfs", ())]
     known = done.read(str(tmp_path / "state"), source)
-    assert known is not None and known.before == streamed_output.read_state_at(str(image))  # which sealing compares
+    assert known is not None and known.source_state == streamed_output.read_state_at(
+        str(image)
+    )  # which sealing compares
 
     def while_another_writes(*arguments: Any) -> Iterator[efs_volume.Outcome]:
         yield from recover(*arguments)
@@ -757,14 +764,14 @@ def test_running_again_takes_nothing_of_the_image_before(
     scene: Scene, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Two clusters of an image could not be read, the run ended with an error, and a better image came in its place."""
-    image, dest, content = tmp_path / "image", tmp_path / "out", efs_image.content_of("one", 30_000)
-    efs_image.make_image(image, [efs_image.EfsFile("one.txt", content, [scene.old.certificate.read_text()])])
+    image, dest, content = tmp_path / "image", tmp_path / "out", efs_image.build_content("one", 30_000)
+    efs_image.create_image(image, [efs_image.EfsFile("one.txt", content, [scene.old.certificate.read_text()])])
     good = image.read_bytes()
     with image.open("rb") as file:
         volume = ntfs_volume.Volume(file.fileno(), 0, image.stat().st_size)
-        (damaged,) = [file for streams in efs_files.find(volume) for file in streams]
+        (damaged,) = [file for streams in efs_files.find_encrypted_files(volume) for file in streams]
         assert isinstance(damaged, efs_files.EncryptedFile)
-        first = next(volume.extents(damaged.data))[0]
+        first = next(volume.walk_extents(damaged.data))[0]
     assert first is not None
     image.write_bytes(good[: first + 8192] + bytes(8192) + good[first + 16384 :])
 

@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import file_contents, search
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import Contents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.folder_walk import Bounds
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_walk import Limits
 
 MEGABYTE = 1 << 20
 
@@ -207,7 +207,7 @@ def test_the_kernels_own_file_systems_are_not_entered() -> None:
 def test_time_is_up(workshop, monkeypatch: pytest.MonkeyPatch) -> None:
     for number in range(300):
         (workshop.keys / f"{number}").write_text("text")
-    wanted = search.Wanted((str(workshop.keys),), Bounds(deadline=time.monotonic() - 1), ssh=workshop.places())
+    wanted = search.SearchSpec((str(workshop.keys),), Limits(deadline=time.monotonic() - 1), ssh=workshop.places())
     answer = search.run(wanted)
     assert not answer.complete and "search.max_seconds" in " ".join(answer.not_looked_at)
 

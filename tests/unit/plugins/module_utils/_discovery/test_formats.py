@@ -21,7 +21,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[5] / "lib"))
 
 import discovering
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import authorized
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import authorized_keys
 
 KU_RSA = "keyUsage = critical, keyEncipherment, dataEncipherment"
 
@@ -257,5 +257,7 @@ def test_authorized_keys(workshop) -> None:
 
 
 def test_an_entry_in_a_quoted_option_is_none() -> None:
-    (entry,) = authorized.read(b'command="x ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIA==" ssh-rsa AAAAB3NzaC1yc2EAAAA=')
-    assert entry.kind == "ssh-rsa" and entry.options == ("command",)
+    (entry,) = authorized_keys.read(
+        b'command="x ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIA==" ssh-rsa AAAAB3NzaC1yc2EAAAA='
+    )
+    assert entry.key_type == "ssh-rsa" and entry.options == ("command",)

@@ -14,7 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 
 @pytest.mark.parametrize("text", ["1950-01-01T00:00:00Z", "2024-02-29T23:59:59Z", "9999-12-31T23:59:59Z"])
 def test_a_time_comes_back_as_it_was(text):
-    assert times.write_time(times.parse(text)) == text
+    assert times.format_time(times.parse(text)) == text
 
 
 @pytest.mark.parametrize(
@@ -42,4 +42,4 @@ def test_refuses_every_other_form(text):
     ],
 )
 def test_a_period_ends_by_the_calendar(start, period, end):
-    assert times.write_time(times.find_period_end(times.parse(start), period)) == end
+    assert times.format_time(times.add_period(times.parse(start), period)) == end

@@ -39,8 +39,8 @@ def path(tmp_path: Path) -> Path:
 def replace(path: Path, mode: int | None = None) -> None:
     seen = safe_files.read_existing(str(path))
     assert seen is not None
-    named = safe_files.choose_next_protection(seen, mode, None, None)
-    safe_files.replace_all([safe_files.NewFile(str(path), b"new", **named, inherits=True)], [seen])
+    named = safe_files.choose_replacement_protection(seen, mode, None, None)
+    safe_files.replace_all([safe_files.NewFile(str(path), b"new", **named, inherit_attributes=True)], [seen])
     assert path.read_bytes() == b"new"
 
 
@@ -48,14 +48,14 @@ def test_list_and_attributes_are_handed_on(path: Path) -> None:
     file_acl.let_group_read(path, SERVICE)
     os.setxattr(path, "user.purpose", b"turn server")
     replace(path)
-    assert file_acl.group_reads(path, SERVICE) and os.getxattr(path, "user.purpose") == b"turn server"
+    assert file_acl.group_can_read(path, SERVICE) and os.getxattr(path, "user.purpose") == b"turn server"
     assert stat.S_IMODE(path.stat().st_mode) == 0o640
 
 
 def test_a_named_mode_closes_the_list(path: Path) -> None:
     file_acl.let_group_read(path, SERVICE)
     replace(path, 0o600)
-    assert not file_acl.group_reads(path, SERVICE) and stat.S_IMODE(path.stat().st_mode) == 0o600
+    assert not file_acl.group_can_read(path, SERVICE) and stat.S_IMODE(path.stat().st_mode) == 0o600
 
 
 def test_the_folders_default_list_opens_nothing(path: Path) -> None:
@@ -63,7 +63,7 @@ def test_the_folders_default_list_opens_nothing(path: Path) -> None:
     path.chmod(0o640)
     file_acl.let_group_read_new_files(path.parent, OTHER)
     replace(path)
-    assert stat.S_IMODE(path.stat().st_mode) == 0o640 and not file_acl.group_reads(path, OTHER)
+    assert stat.S_IMODE(path.stat().st_mode) == 0o640 and not file_acl.group_can_read(path, OTHER)
 
 
 def test_the_list_never_opens_more_than_the_mode_will(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -112,7 +112,7 @@ def test_a_file_that_was_closed_meanwhile_is_not_opened_again(path: Path) -> Non
     seen = safe_files.read_existing(str(path))
     path.chmod(0o600)
     with pytest.raises(FileError):
-        safe_files.replace_all([safe_files.NewFile(str(path), b"new", 0o640, inherits=True)], [seen])
+        safe_files.replace_all([safe_files.NewFile(str(path), b"new", 0o640, inherit_attributes=True)], [seen])
     assert (path.read_bytes(), stat.S_IMODE(path.stat().st_mode)) == (b"old", 0o600)
 
 
@@ -123,7 +123,7 @@ def test_a_group_that_is_not_the_old_one_gets_no_more_than_everybody(monkeypatch
     monkeypatch.setattr(os, "getgroups", lambda: [1000])
     for mode, after in ((0o640, 0o600), (0o644, 0o644), (0o664, 0o644)):
         theirs = safe_files.ExistingFile("/key", b"", mode, 0, SERVICE, 1)
-        assert safe_files.choose_next_protection(theirs, None, None, None) == {
+        assert safe_files.choose_replacement_protection(theirs, None, None, None) == {
             "mode": after,
             "owner": None,
             "group": None,

@@ -74,11 +74,11 @@ def test_what_is_no_file_is_no_lock(tmp_path: Path) -> None:
 
 
 def test_a_folder_that_two_paths_lead_to_is_locked_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(file_locks, "_FOLDER_PATIENCE", 0.1)
+    monkeypatch.setattr(file_locks, "_DIRECTORY_TIMEOUT", 0.1)
     with contextlib.ExitStack() as opened:
         first, second, other = (
-            opened.enter_context(safe_directories.opened(str(tmp_path), to_write=True)) for dummy in range(3)
+            opened.enter_context(safe_directories.open_directory(str(tmp_path), for_writing=True)) for dummy in range(3)
         )
-        file_locks.lock_folders([first, second])
+        file_locks.lock_directories([first, second])
         with pytest.raises(FileError, match="another process"):
-            file_locks.lock_folders([other])
+            file_locks.lock_directories([other])

@@ -70,7 +70,7 @@ def test_write_new_creates_with_mode_and_content(tmp_path, drafts):
 
 def test_a_file_in_pieces_is_whole_or_as_it_was(tmp_path, drafts):
     path = tmp_path / "a"
-    safe_files.replace(safe_files.NewFile(str(path), b"one", more=iter([b"", b"two"])))
+    safe_files.replace(safe_files.NewFile(str(path), b"one", extra_chunks=iter([b"", b"two"])))
     assert path.read_bytes() == b"onetwo"
 
     def fail():
@@ -78,9 +78,9 @@ def test_a_file_in_pieces_is_whole_or_as_it_was(tmp_path, drafts):
         raise ValueError
 
     with pytest.raises(ValueError):
-        safe_files.replace(safe_files.NewFile(str(path), b"three", more=fail()))
+        safe_files.replace(safe_files.NewFile(str(path), b"three", extra_chunks=fail()))
     assert path.read_bytes() == b"onetwo"
-    safe_files.sweep_leftovers(str(tmp_path))
+    safe_files.remove_abandoned_files(str(tmp_path))
     assert os.listdir(tmp_path) == ["a"]
 
 
@@ -165,9 +165,9 @@ def test_set_attributes_is_idempotent(tmp_path):
     path.write_bytes(b"k")
     path.chmod(0o644)
     existing = safe_files.read_existing(str(path))
-    assert safe_files.needs_attributes(existing, 0o600, None, None)
+    assert safe_files.needs_attribute_change(existing, 0o600, None, None)
     safe_files.set_attributes(existing, 0o600, None, None)
-    assert not safe_files.needs_attributes(safe_files.read_existing(str(path)), 0o600, None, None)
+    assert not safe_files.needs_attribute_change(safe_files.read_existing(str(path)), 0o600, None, None)
 
 
 def test_attributes_do_not_change_through_a_hard_link(tmp_path):
@@ -175,7 +175,7 @@ def test_attributes_do_not_change_through_a_hard_link(tmp_path):
     (tmp_path / "shadow").chmod(0o644)
     os.link(tmp_path / "shadow", tmp_path / "key")
     with pytest.raises(FileError):
-        safe_files.needs_attributes(safe_files.read_existing(str(tmp_path / "key")), 0o600, None, None)
+        safe_files.needs_attribute_change(safe_files.read_existing(str(tmp_path / "key")), 0o600, None, None)
 
 
 def test_missing_files_and_folders(tmp_path):
@@ -377,12 +377,12 @@ def test_full_disk_leaves_nothing(tmp_path):
 
 def test_private_folders(tmp_path):
     folder = tmp_path / "a" / "b"
-    safe_files.make_private_folder(str(folder))
-    safe_files.make_private_folder(str(folder))
+    safe_files.create_private_directory(str(folder))
+    safe_files.create_private_directory(str(folder))
     assert stat.S_IMODE(folder.stat().st_mode) == stat.S_IMODE(folder.parent.stat().st_mode) == 0o700
     (tmp_path / "file").write_bytes(b"")
     with pytest.raises(FileError):
-        safe_files.make_private_folder(str(tmp_path / "file"))
+        safe_files.create_private_directory(str(tmp_path / "file"))
 
 
 def test_content_is_not_in_a_repr(tmp_path):

@@ -120,14 +120,14 @@ for path, passphrase in json.load(sys.stdin).items():
     data = open(path, "rb").read()
     answer = answers[path] = {}
     try:
-        facts = file.facts_of(data, passphrase)
+        facts = file.read_facts(data, passphrase)
         answer.update(key_id=facts.key_id, algorithm=facts.algorithm, public_key=facts.public_key.hex(),
                       usage=facts.bound_usage, container=facts.container, encrypted=file.is_encrypted(data))
     except KeyopsError as error:
         answer["error"] = type(error).__name__
     try:
         key = file.load(data, passphrase)
-        file.check_fully(key)
+        file.validate_and_load(key)
         answer["same"] = (key.facts.key_id, key.facts.algorithm) == (answer["key_id"], answer["algorithm"])
     except KeyopsError as error:
         answer["check"] = type(error).__name__
@@ -186,6 +186,6 @@ def foreign(tmp_path_factory, shell):
         made[name] = Path(folder / name)
         plain = folder / f"{name}.rsa"
         if "{rsa}" in command:
-            plain.write_bytes(made_keys.rsa_key(2048))
+            plain.write_bytes(made_keys.generate_rsa_key(2048))
         shell(command.format(out=made[name], rsa=plain))
     return made

@@ -49,7 +49,7 @@ def test_facts_are_those_of_outside_tools(ask, foreign, formats, shell):
 
 
 def test_an_rsassa_pss_key_has_the_key_id_of_its_numbers(foreign, shell):
-    facts = file.facts_of(foreign["rsa-pss"].read_bytes())
+    facts = file.read_facts(foreign["rsa-pss"].read_bytes())
     modulus = shell(f"openssl rsa -in {foreign['rsa-pss']} -noout -modulus").decode().strip().split("=")[1]
     assert facts.public_key == identity.encode_rsa_public_key(int(modulus, 16), 65537)
 
@@ -66,11 +66,11 @@ def test_a_damaged_encrypted_key_is_a_wrong_passphrase_or_unreadable(foreign, fo
     data = bytearray(foreign["ec-aes-sha512"].read_bytes())
     data[-20] ^= 1
     with pytest.raises(KeyUnreadable):
-        file.facts_of(bytes(data), formats["ec-aes-sha512"][1])
+        file.read_facts(bytes(data), formats["ec-aes-sha512"][1])
 
 
 def test_a_passphrase_for_a_key_without_one_is_ignored(foreign):
-    assert file.facts_of(foreign["rsa-pkcs8"].read_bytes(), "any").algorithm == "rsa-2048"
+    assert file.read_facts(foreign["rsa-pkcs8"].read_bytes(), "any").algorithm == "rsa-2048"
 
 
 def test_only_a_file_with_other_things_in_it_is_not_only_a_key(foreign):
@@ -83,7 +83,7 @@ def test_only_a_file_with_other_things_in_it_is_not_only_a_key(foreign):
 def test_a_pkcs12_file_is_called_so(foreign, shell, tmp_path):
     shell(f"openssl pkcs12 -export -nocerts -inkey {foreign['rsa-pkcs8']} -passout pass:a -out {tmp_path}/a")
     with pytest.raises(KeyUnreadable, match="PKCS#12"):
-        file.facts_of((tmp_path / "a").read_bytes())
+        file.read_facts((tmp_path / "a").read_bytes())
 
 
 BAD = {
@@ -110,7 +110,7 @@ BAD = {
 @pytest.mark.parametrize("name", BAD)
 def test_bad_files_are_unreadable(foreign, name):
     data = BAD[name](foreign["rsa-pkcs8"].read_bytes())
-    for call in (file.facts_of, file.load, file.is_encrypted):
+    for call in (file.read_facts, file.load, file.is_encrypted):
         with pytest.raises(KeyUnreadable):
             call(data, *([] if call is file.is_encrypted else ["any"]))
 
@@ -132,14 +132,14 @@ def test_flipped_bytes_never_end_in_another_error(foreign, formats):
         for place in random.sample(range(len(data)), min(len(data), soak.times(12, 800))):
             changed = data[:place] + bytes([data[place] ^ 0x15]) + data[place + 1 :]
             try:
-                file.check_fully(file.load(changed, formats[name][1]))
+                file.validate_and_load(file.load(changed, formats[name][1]))
             except KeyopsError:
                 continue
 
 
 def test_the_library_s_words_stay_inside(foreign):
     with pytest.raises(KeyUnreadable) as caught:
-        file.facts_of(foreign["rsa-pkcs8"].read_bytes().replace(b"M", b"*", 1))
+        file.read_facts(foreign["rsa-pkcs8"].read_bytes().replace(b"M", b"*", 1))
     assert len(str(caught.value)) < 200
 
 
@@ -164,8 +164,8 @@ def test_with_usage_replaces_the_usage_and_keeps_other_attributes():
     friendly = der.read(
         der.write(der.SEQUENCE, der.oid("1.2.840.113549.1.9.20"), der.write(der.SET, der.write(0x1E, b"\0n")))
     )
-    both = pkcs8.PrivateKeyInfo(info.kind, info.parameters, info.key, (friendly, *info.attributes))
-    changed = file.bind_usage(file.load(pkcs8.compose(both)), "key_agreement")
+    both = pkcs8.PrivateKeyInfo(info.algorithm_oid, info.parameters, info.key, (friendly, *info.attributes))
+    changed = file.bind_usage(file.load(pkcs8.encode(both)), "key_agreement")
     assert changed.facts.bound_usage == "key_agreement"
     assert pkcs8.parse(changed.pkcs8).attributes[0].whole == friendly.whole
     assert len(pkcs8.parse(changed.pkcs8).attributes) == 2
@@ -176,7 +176,7 @@ def swapped_ec():
     mine, other = (pkcs8.parse(key.pkcs8) for key in generate([("ec-p256", "key_agreement")] * 2))
     fields, foreign_fields = der.read_sequence(mine.key), der.read_sequence(other.key)
     inner = der.write(der.SEQUENCE, *(field.whole for field in (*fields[:-1], foreign_fields[-1])))
-    return pkcs8.compose(pkcs8.PrivateKeyInfo(mine.kind, mine.parameters, inner, mine.attributes))
+    return pkcs8.encode(pkcs8.PrivateKeyInfo(mine.algorithm_oid, mine.parameters, inner, mine.attributes))
 
 
 def altered_rsa(place):
@@ -185,7 +185,7 @@ def altered_rsa(place):
     fields, foreign_fields = der.read_sequence(mine.key), der.read_sequence(other.key)
     fields[place] = foreign_fields[place]
     inner = der.write(der.SEQUENCE, *(field.whole for field in fields))
-    return pkcs8.compose(pkcs8.PrivateKeyInfo(mine.kind, mine.parameters, inner, mine.attributes))
+    return pkcs8.encode(pkcs8.PrivateKeyInfo(mine.algorithm_oid, mine.parameters, inner, mine.attributes))
 
 
 def test_halves_that_do_not_belong_together_are_found(ask, tmp_path):
@@ -209,7 +209,7 @@ def test_pkcs8_version_2_is_read_and_compared_and_written_as_version_0(shell):
         stated = der.write(0x81, b"\0", public)
         return der.write(der.SEQUENCE, der.write_integer(1), *(field.whole for field in fields[1:]), stated)
 
-    assert file.load(version_2(public)).pkcs8 == key.pkcs8 == pkcs8.compose(info)
+    assert file.load(version_2(public)).pkcs8 == key.pkcs8 == pkcs8.encode(info)
     shell("openssl pkey -inform DER -noout -check", file.load(version_2(public)).pkcs8)
     with pytest.raises(KeyUnreadable):
         file.load(version_2(bytes(32)))
@@ -220,21 +220,21 @@ def test_an_ec_key_with_its_curve_in_numbers(shell, container):
     named = shell("openssl ecparam -name P-256 -genkey -noout")
     data = shell(f"openssl ec -param_enc explicit | {container}", named)
     key = file.load(data)
-    assert key.facts.key_id == file.facts_of(named).key_id and key.facts.algorithm == "ec-p256"
-    file.check_fully(key)
+    assert key.facts.key_id == file.read_facts(named).key_id and key.facts.algorithm == "ec-p256"
+    file.validate_and_load(key)
     assert b"ASN1 OID: prime256v1" in shell("openssl pkey -noout -text", file.serialize(key))
 
 
 def test_parameters_beside_the_key(shell):
     """As HAProxy wants them; openssl 3 calls some "X9.42 DH PARAMETERS"."""
     key = shell("openssl genpkey -algorithm ed25519")
-    assert file.facts_of(key + shell("openssl dhparam -dsaparam 1024")) == file.facts_of(key)
+    assert file.read_facts(key + shell("openssl dhparam -dsaparam 1024")) == file.read_facts(key)
 
 
 def test_an_ec_key_on_a_curve_that_is_not_known(shell):
     data = shell("openssl ecparam -name secp112r1 -genkey -noout -param_enc explicit")
     with pytest.raises(KeyUnreadable, match="curve"):
-        file.facts_of(data)
+        file.read_facts(data)
 
 
 @pytest.mark.parametrize("iterations", [0, 20_000_001, 2**40])
@@ -247,13 +247,13 @@ def test_unreasonable_work_is_refused(foreign, formats, iterations):
         return der.write_integer(iterations) if element.tag == der.INTEGER else element.whole
 
     with pytest.raises(KeyUnreadable, match="unreasonable"):
-        file.facts_of(changed(der.read(foreign["ec-aes-sha512"].read_bytes())), formats["ec-aes-sha512"][1])
+        file.read_facts(changed(der.read(foreign["ec-aes-sha512"].read_bytes())), formats["ec-aes-sha512"][1])
 
 
 def test_no_secret_in_a_repr():
     (key,) = generate([("x25519", "key_agreement")])
     info = pkcs8.parse(key.pkcs8)
     secret = der.read(info.key).body
-    for text in (repr(key), repr(info), repr(file._recognize(key.pkcs8))):
+    for text in (repr(key), repr(info), repr(file._detect_format(key.pkcs8))):
         assert repr(secret)[2:-1] not in text
         assert secret.hex() not in text

@@ -16,14 +16,14 @@ import pytest
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ALGORITHMS, USAGES, usages_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ALGORITHMS, USAGES, get_usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file, usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
 
 #: The larger RSA keys are made in the same way and take seconds.
 MADE = [word for word in ALGORITHMS if word == "rsa-2048" or not word.startswith("rsa-")]
-PAIRS = [(word, usage) for word in MADE for usage in usages_of(word)]
+PAIRS = [(word, usage) for word in MADE for usage in get_usages(word)]
 
 #: The DER of the attribute's BIT STRING, as docs/formats.md and RFC 5280 section 4.2.1.3 give the bits.
 BITS = {
@@ -73,10 +73,10 @@ def test_openssl_accepts_every_key_and_sees_the_attribute(made, shell):
 
 def test_facts_agree_with_openssl(made, shell):
     for (word, usage), pem in made.items():
-        facts = file.facts_of(pem)
+        facts = file.read_facts(pem)
         assert (facts.algorithm, facts.bound_usage, facts.container) == (word, usage, "pkcs8")
         assert facts.public_key == shell("openssl pkey -pubout -outform DER", pem)
-        file.check_fully(file.load(pem))
+        file.validate_and_load(file.load(pem))
 
 
 def test_gnutls_and_openssh_accept_them(made, shell, tmp_path):
@@ -109,7 +109,7 @@ def test_encrypted_keys_open_with_openssl_and_keep_their_usage(shell, interprete
     shell("openssl pkey -passin env:P -noout -check", pem)
     shown = shell("openssl asn1parse", pem).decode()
     assert all(word in shown for word in ("PBES2", "PBKDF2", "hmacWithSHA256", "aes-256-cbc", ":0927C0"))
-    assert file.facts_of(pem, passphrase).bound_usage == "key_agreement"
+    assert file.read_facts(pem, passphrase).bound_usage == "key_agreement"
 
 
 def test_rsa_batches_keep_their_order_and_their_sizes():
@@ -125,7 +125,7 @@ def test_rsa_batches_keep_their_order_and_their_sizes():
 
 
 def test_every_other_pair_is_refused():
-    allowed = {(word, usage) for word in ALGORITHMS for usage in usages_of(word)}
+    allowed = {(word, usage) for word in ALGORITHMS for usage in get_usages(word)}
     assert {(word, usage) for word, usage in allowed if usage in usage_attribute.NONSIGNING} == {
         *((word, "key_transport") for word in ALGORITHMS if word.startswith("rsa-")),
         *((word, "key_agreement") for word in ALGORITHMS if word.startswith(("ec-", "x"))),
@@ -148,4 +148,4 @@ def test_a_curve_that_the_library_lacks_is_named(monkeypatch):
 
 @pytest.mark.parametrize("word", ["dsa", "rsassa-pss", "ed25519", "ed448", "ml-dsa-65", "1.2.3"])
 def test_other_types_have_no_nonsigning_usage(word):
-    assert not set(usages_of(word)) & set(usage_attribute.NONSIGNING)
+    assert not set(get_usages(word)) & set(usage_attribute.NONSIGNING)

@@ -29,7 +29,7 @@ def test_an_rsassa_pss_certificate_is_the_same_key(shell, tmp_path):
     path = tmp_path / "key"
     shell(f"openssl genpkey -algorithm RSA-PSS -out {path}")
     certificate = shell(f"openssl req -x509 -key {path} -subj /CN=a -outform DER")
-    assert identity.key_id_of_certificate(certificate) == file.facts_of(path.read_bytes()).key_id
+    assert identity.key_id_of_certificate(certificate) == file.read_facts(path.read_bytes()).key_id
 
 
 @pytest.mark.parametrize("form", ["compressed", "uncompressed", "hybrid"])
@@ -54,7 +54,7 @@ def test_a_curve_in_numbers_is_the_named_one(shell, curve, form):
     other = shell(f"openssl ec -param_enc explicit -conv_form {form} -pubout -outform DER", named)
     assert len(other) > len(public_key) + 100
     assert identity.key_id(other) == hashlib.sha256(public_key).hexdigest()
-    assert identity.algorithm_of(other) == identity.algorithm_of(public_key)
+    assert identity.read_algorithm_name(other) == identity.read_algorithm_name(public_key)
 
 
 def test_other_numbers_are_no_curve(shell):
@@ -78,7 +78,7 @@ def test_absent_rsa_parameters_are_null():
 
 @pytest.mark.parametrize("data", [b"", b"\x30\x00", b"garbage", bytes.fromhex("30053003020100"), RSA_OF_NOTHING])
 def test_others_are_refused(data):
-    for function in (identity.key_id, identity.algorithm_of, identity.make_canonical):
+    for function in (identity.key_id, identity.read_algorithm_name, identity.canonicalize):
         with pytest.raises(FormatError):
             function(data)
 

@@ -34,7 +34,7 @@ def test_what_may_only_sign_is_reported(plain, scheme, shell, tmp_path):
     shell(f"openssl pkcs8 -topk8 {options} -in {path} -out {tmp_path}/key.pem")
     data = (tmp_path / "key.pem").read_bytes()
     facts = file.load(data, "abcdef").facts
-    assert facts == replace(file.facts_of(path.read_bytes()), container="encrypted-pkcs8")
+    assert facts == replace(file.read_facts(path.read_bytes()), container="encrypted-pkcs8")
     assert facts.algorithm == algorithm
     with pytest.raises(WrongPassphrase):
         file.load(data, "wrong")
@@ -47,7 +47,7 @@ def test_a_cipher_that_is_not_known_is_named(cipher, shell, tmp_path):
     shell(f"openssl pkcs8 -topk8 -v2 {cipher} -in {tmp_path}/plain -passout pass:abcdef -out {tmp_path}/key.pem")
     for passphrase in ("abcdef", "wrong"):
         try:
-            facts = file.facts_of((tmp_path / "key.pem").read_bytes(), passphrase)
+            facts = file.read_facts((tmp_path / "key.pem").read_bytes(), passphrase)
             assert passphrase == "abcdef" and facts.algorithm == "x25519"
         except KeyUnreadable as error:
             assert error.__class__ is KeyUnreadable and "cipher 1.2." in str(error)

@@ -52,7 +52,7 @@ def as_option(data: bytes) -> str:
 @pytest.mark.parametrize("form", FORMS)
 def test_every_reader_reads_every_form(pair, form: str) -> None:
     key, certificate, name = FORMS[form](pair[0]), FORMS[form](pair[1]), pair[2]
-    assert file.facts_of(key).key_id == name
+    assert file.read_facts(key).key_id == name
     assert [key.facts.key_id for key in file_contents.read(key).keys] == [name]
     (facts,) = certificate_reading.parse(certificate, "here")
     assert (facts.key_id, facts.key_usage) == (name, ("digitalSignature", "keyAgreement"))
@@ -76,7 +76,7 @@ def test_a_bundle_has_all_its_certificates(pair, form: str) -> None:
 
 @pytest.mark.parametrize("label", ["DH PARAMETERS", "X9.42 DH PARAMETERS", "EC PARAMETERS", "PKCS #7 SIGNED DATA"])
 def test_what_lies_beside_a_key(pair, label: str) -> None:
-    assert file.facts_of(pair[1] + pair[0] + pem.write(label, b"0" * 99)).key_id == pair[2]
+    assert file.read_facts(pair[1] + pair[0] + pem.write(label, b"0" * 99)).key_id == pair[2]
 
 
 def test_an_encrypted_traditional_key_in_every_form_but_the_folded(pair, tmp_path) -> None:
@@ -85,9 +85,9 @@ def test_an_encrypted_traditional_key_in_every_form_but_the_folded(pair, tmp_pat
     for form, save in FORMS.items():
         if form == "folded by YAML":
             with pytest.raises(KeyUnreadable, match="line breaks"):
-                file.facts_of(save(sealed), "secret")
+                file.read_facts(save(sealed), "secret")
         else:
-            assert file.facts_of(save(sealed), "secret").key_id == pair[2], form
+            assert file.read_facts(save(sealed), "secret").key_id == pair[2], form
 
 
 CAUSES = {
@@ -110,7 +110,7 @@ CAUSES = {
 def test_the_rest_is_refused_with_its_cause(pair, name: str) -> None:
     spoil, cause = CAUSES[name]
     with pytest.raises(KeyUnreadable, match=cause):
-        file.facts_of(spoil(pair[0]))
+        file.read_facts(spoil(pair[0]))
     with pytest.raises(FormatError, match=cause):
         certificate_reading.parse(spoil(pair[1]), "here")
     with pytest.raises(OptionError, match=cause):

@@ -69,14 +69,14 @@ def _others(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Holder]:
 @pytest.mark.parametrize("name", ALGORITHMS)
 def test_the_holder_answers(name: str, holders: dict[str, Holder]) -> None:
     holder = holders[name]
-    challenge, expected = possession.make_challenge(holder.public_key, holder.key_id)
+    challenge, expected = possession.generate_challenge(holder.public_key, holder.key_id)
     relayed = json.loads(json.dumps(challenge))
     possession.check_answer(expected, possession.answer_challenge(holder.private_key, holder.key_id, relayed))
 
 
 @pytest.mark.parametrize("name", ALGORITHMS)
 def test_every_challenge_is_another(name: str, holders: dict[str, Holder]) -> None:
-    made = [possession.make_challenge(holders[name].public_key, holders[name].key_id) for dummy in range(5)]
+    made = [possession.generate_challenge(holders[name].public_key, holders[name].key_id) for dummy in range(5)]
     assert len({answer for _challenge, answer in made}) == 5
     assert len({challenge["nonce"] for challenge, _answer in made}) == 5
     with pytest.raises(PossessionNotProven):
@@ -86,7 +86,7 @@ def test_every_challenge_is_another(name: str, holders: dict[str, Holder]) -> No
 def test_the_answer_is_the_documents(holders: dict[str, Holder], tmp_path: Path) -> None:
     """Computed from openssl's shared secret and the standard library alone."""
     holder = holders["ec-p384"]
-    challenge, expected = possession.make_challenge(holder.public_key, holder.key_id)
+    challenge, expected = possession.generate_challenge(holder.public_key, holder.key_id)
     (tmp_path / "peer").write_bytes(base64.b64decode(challenge["ephemeral_key"]))
     peer = ("-peerkey", tmp_path / "peer", "-peerform", "DER")
     secret = _openssl("pkeyutl", "-derive", "-inkey", holder.path, *peer)
@@ -96,7 +96,7 @@ def test_the_answer_is_the_documents(holders: dict[str, Holder], tmp_path: Path)
 
 def test_the_rsa_answer_is_the_documents(holders: dict[str, Holder], tmp_path: Path) -> None:
     holder = holders["rsa-2048"]
-    challenge, expected = possession.make_challenge(holder.public_key, holder.key_id)
+    challenge, expected = possession.generate_challenge(holder.public_key, holder.key_id)
     context = f"keyops-possession/1\n{holder.key_id}\n{challenge['nonce']}".encode()
     (tmp_path / "z").write_bytes(base64.b64decode(challenge["ciphertext"]))
     options = ("rsa_padding_mode:oaep", "rsa_oaep_md:sha256", "rsa_mgf1_md:sha256", f"rsa_oaep_label:{context.hex()}")
@@ -109,7 +109,7 @@ def test_the_rsa_answer_is_the_documents(holders: dict[str, Holder], tmp_path: P
 @pytest.mark.parametrize("name", ALGORITHMS)
 def test_another_key_does_not_answer(name: str, holders: dict[str, Holder], others: dict[str, Holder]) -> None:
     holder, other = holders[name], others[name]
-    challenge, expected = possession.make_challenge(holder.public_key, holder.key_id)
+    challenge, expected = possession.generate_challenge(holder.public_key, holder.key_id)
     with pytest.raises(PossessionNotProven):
         possession.answer_challenge(other.private_key, holder.key_id, challenge)
     if "ciphertext" in challenge:
@@ -123,13 +123,13 @@ def test_another_key_does_not_answer(name: str, holders: dict[str, Holder], othe
 @pytest.mark.parametrize("name", ALGORITHMS)
 def test_a_squatted_key_id_gets_no_challenge(name: str, holders: dict[str, Holder], others: dict[str, Holder]) -> None:
     with pytest.raises(PossessionNotProven):
-        possession.make_challenge(others[name].public_key, holders[name].key_id)
+        possession.generate_challenge(others[name].public_key, holders[name].key_id)
 
 
 def test_a_message_that_was_encrypted_for_another_purpose_is_not_worked_on(holders: dict[str, Holder]) -> None:
     """The attack: a bad controller lets the host decrypt somebody's CMS content key (OAEP, 32 bytes, no label)."""
     holder = holders["rsa-2048"]
-    challenge, _expected = possession.make_challenge(holder.public_key, holder.key_id)
+    challenge, _expected = possession.generate_challenge(holder.public_key, holder.key_id)
     public_key = holder.private_key.public_key()
     context = f"keyops-possession/1\n{holder.key_id}\n{challenge['nonce']}".encode()
     attempts = [
@@ -148,8 +148,8 @@ def test_a_message_that_was_encrypted_for_another_purpose_is_not_worked_on(holde
 
 def test_every_wrong_challenge_looks_the_same(holders: dict[str, Holder]) -> None:
     for name, holder in holders.items():
-        challenge, _expected = possession.make_challenge(holder.public_key, holder.key_id)
-        other_kind = possession.make_challenge(holders["x448"].public_key, holders["x448"].key_id)[0]
+        challenge, _expected = possession.generate_challenge(holder.public_key, holder.key_id)
+        other_kind = possession.generate_challenge(holders["x448"].public_key, holders["x448"].key_id)[0]
         wrong = [
             {},
             {"nonce": challenge["nonce"]},
@@ -174,7 +174,7 @@ def test_every_wrong_challenge_looks_the_same(holders: dict[str, Holder]) -> Non
 def test_points_of_small_order_are_refused(holders: dict[str, Holder]) -> None:
     """Every key would have the same shared secret with them, so anybody could answer."""
     holder = holders["x25519"]
-    challenge, _expected = possession.make_challenge(holder.public_key, holder.key_id)
+    challenge, _expected = possession.generate_challenge(holder.public_key, holder.key_id)
     prefix = bytes.fromhex("302a300506032b656e032100")
     for point in (bytes(32), b"\x01" + bytes(31)):
         small = {**challenge, "ephemeral_key": base64.b64encode(prefix + point).decode()}
@@ -182,14 +182,14 @@ def test_points_of_small_order_are_refused(holders: dict[str, Holder]) -> None:
             possession.answer_challenge(holder.private_key, holder.key_id, small)
         public_key = prefix + point
         with pytest.raises(PossessionNotProven):
-            possession.make_challenge(public_key, hashlib.sha256(public_key).hexdigest())
+            possession.generate_challenge(public_key, hashlib.sha256(public_key).hexdigest())
 
 
 @pytest.mark.parametrize("algorithm", ("ED25519", "ED448"))
 def test_signing_keys_get_no_challenge(algorithm: str, tmp_path: Path) -> None:
     holder = Holder(tmp_path / "key", algorithm, None)
     with pytest.raises(PossessionNotProven):
-        possession.make_challenge(holder.public_key, holder.key_id)
+        possession.generate_challenge(holder.public_key, holder.key_id)
     with pytest.raises(PossessionNotProven):
         possession.answer_challenge(holder.private_key, holder.key_id, {"nonce": "0" * 32, "ephemeral_key": "AAAA"})
 
@@ -197,19 +197,19 @@ def test_signing_keys_get_no_challenge(algorithm: str, tmp_path: Path) -> None:
 def test_other_curves_get_no_challenge(tmp_path: Path) -> None:
     holder = Holder(tmp_path / "key", "EC", "ec_paramgen_curve:secp256k1")
     with pytest.raises(PossessionNotProven):
-        possession.make_challenge(holder.public_key, holder.key_id)
+        possession.generate_challenge(holder.public_key, holder.key_id)
 
 
 @settings(max_examples=soak.times(20, 1000))
 @given(data=st.binary(max_size=100))
 def test_garbage_is_no_public_key(data: bytes) -> None:
     with pytest.raises(PossessionNotProven):
-        possession.make_challenge(data, hashlib.sha256(data).hexdigest())
+        possession.generate_challenge(data, hashlib.sha256(data).hexdigest())
 
 
 @pytest.mark.parametrize("answer", ("", "0" * 64, None, 7, b"bytes", "\u0660" * 64))
 def test_wrong_answers(answer: object, holders: dict[str, Holder]) -> None:
-    _challenge, expected = possession.make_challenge(holders["x25519"].public_key, holders["x25519"].key_id)
+    _challenge, expected = possession.generate_challenge(holders["x25519"].public_key, holders["x25519"].key_id)
     for wrong in (answer, expected.upper(), expected + "0"):
         with pytest.raises(PossessionNotProven):
             possession.check_answer(expected, wrong)
@@ -221,10 +221,10 @@ def test_a_row_without_a_known_challenge_fails(
     name: str, challenge_type: str, holders: dict[str, Holder], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     holder = holders[name]
-    challenge, _expected = possession.make_challenge(holder.public_key, holder.key_id)
-    incomplete = dataclasses.replace(_algorithms.BY_WORD[name], challenge=challenge_type)
-    monkeypatch.setitem(_algorithms.BY_WORD, name, incomplete)
+    challenge, _expected = possession.generate_challenge(holder.public_key, holder.key_id)
+    incomplete = dataclasses.replace(_algorithms.BY_NAME[name], challenge=challenge_type)
+    monkeypatch.setitem(_algorithms.BY_NAME, name, incomplete)
     with pytest.raises(PossessionNotProven):
-        possession.make_challenge(holder.public_key, holder.key_id)
+        possession.generate_challenge(holder.public_key, holder.key_id)
     with pytest.raises(PossessionNotProven):
         possession.answer_challenge(holder.private_key, holder.key_id, challenge)

@@ -43,7 +43,7 @@ def test_usage(attributes, usage):
 def test_a_key_without_its_public_half_has_no_facts():
     lone = TokenObject("private_key", "lone", "01", "EC", OFF, None, None)
     with pytest.raises(KeyUnreadable, match="lone"):
-        token_facts.facts_of(lone)
+        token_facts.read_facts(lone)
 
 
 @pytest.mark.parametrize(
@@ -65,5 +65,5 @@ def test_what_all_objects_of_a_key_may_do_counts(others, usage):
     twins = [TokenObject("private_key", "twin", "02", "RSA", attributes, der, None) for attributes in others]
     stranger = TokenObject("private_key", "stranger", "01", "RSA", {**OFF, "sign": True}, b"another", None)
     half = TokenObject("public_key", "mine", "01", "RSA", {"verify": True}, der, None)
-    pool = token_facts.Pool([mine, *twins, stranger, half])
-    assert pool.facts(token_facts.facts_of(mine)).bound_usage == usage
+    pool = token_facts.UsageIndex([mine, *twins, stranger, half])
+    assert pool.merge_usages(token_facts.read_facts(mine)).bound_usage == usage

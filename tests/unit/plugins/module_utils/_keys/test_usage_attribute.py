@@ -37,7 +37,7 @@ def test_all_512_sets():
     counts = {}
     for size in range(10):
         for names in itertools.combinations(KEY_USAGE_BITS, size):
-            usage = usage_attribute.usage_of(frozenset(names))
+            usage = usage_attribute.classify_bits(frozenset(names))
             counts[usage] = counts.get(usage, 0) + 1
             if set(names) & signing:
                 assert usage not in usage_attribute.NONSIGNING

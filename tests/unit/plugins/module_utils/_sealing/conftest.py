@@ -81,7 +81,7 @@ class Workshop:
     def key(self, kind: str) -> Path:
         path = self.path(f"{kind}.key")
         if kind in RSA_SIZES:
-            path.write_bytes(made_keys.rsa_key(RSA_SIZES[kind]))
+            path.write_bytes(made_keys.generate_rsa_key(RSA_SIZES[kind]))
             return path
         algorithm, option = ALGORITHMS[kind]
         options = ("-pkeyopt", option) if option else ()
@@ -121,8 +121,10 @@ class Workshop:
         """A PrivateKey as the file layer hands it on, bound to the usage if one is given."""
         made = self.make(kind)
         info = pkcs8.parse(made.pkcs8)
-        data = pkcs8.compose(pkcs8.bind_usage(info, usage) if usage else info)
-        return PrivateKey(data, KeyFacts(made.key_id, identity.algorithm_of(made.spki), made.spki, usage, "pkcs8"))
+        data = pkcs8.encode(pkcs8.bind_usage(info, usage) if usage else info)
+        return PrivateKey(
+            data, KeyFacts(made.key_id, identity.read_algorithm_name(made.spki), made.spki, usage, "pkcs8")
+        )
 
     def agent(self, name: str, kind: str, keys: dict[str, Made]) -> RecoveryAgent:
         """An agent whose encryption key is kept in ``keys`` under its agent ID; its signing key is a P-256 one."""

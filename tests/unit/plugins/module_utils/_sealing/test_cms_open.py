@@ -47,7 +47,7 @@ def _encrypt(openssl: Callable[..., bytes], tmp_path: Path) -> Callable[..., byt
 def test_our_messages_open(kind: str, recipients: Any) -> None:
     to = recipients[kind]
     for seal, name in ((cms_seal.seal_to_certificate, to.certificate), (cms_seal.seal_to_public_key, to.spki)):
-        assert cms_open.open_with_key(seal(CONTENT, name), to.private_key, name) == CONTENT
+        assert cms_open.decrypt_with_key(seal(CONTENT, name), to.private_key, name) == CONTENT
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -55,12 +55,12 @@ def test_messages_of_openssl_in_our_form_open(kind: str, recipients: Any, encryp
     to = recipients[kind]
     # openssl chooses the AES key wrap of the content key's size by itself.
     message = encrypt("-aes-256-gcm", "-recip", to.certificate_file, *(OAEP if kind == "rsa" else ECDH))
-    assert cms_open.open_with_key(message, to.private_key, to.certificate) == CONTENT
+    assert cms_open.decrypt_with_key(message, to.private_key, to.certificate) == CONTENT
 
 
 def test_sealed_keys_of_openssl_in_our_form_open(encrypt: Callable[..., bytes]) -> None:
     message = encrypt("-aes-256-gcm", "-secretkey", KEK.hex(), "-secretkeyid", KEK_ID)
-    assert cms_open.open_with_kek(message, KEK_ID, KEK) == CONTENT
+    assert cms_open.decrypt_with_kek(message, KEK_ID, KEK) == CONTENT
 
 
 def test_null_parameters_mean_the_same(recipients: Any) -> None:
@@ -68,7 +68,7 @@ def test_null_parameters_mean_the_same(recipients: Any) -> None:
     rsa, p256 = recipients["rsa"], recipients["p256"]
     for to, make in ((rsa, _rsa_message), (p256, _ec_message)):
         for form in (0, 1):
-            assert cms_open.open_with_key(make(to, form=form), to.private_key, to.certificate) == CONTENT
+            assert cms_open.decrypt_with_key(make(to, form=form), to.private_key, to.certificate) == CONTENT
 
 
 @settings(max_examples=soak.times(6, 300), deadline=None)
@@ -76,11 +76,11 @@ def test_null_parameters_mean_the_same(recipients: Any) -> None:
 def test_every_kek_opens_any_content(content: bytes, count: int) -> None:
     keks = [(os.urandom(16).hex(), os.urandom(32)) for dummy in range(count)]
     message = cms_seal.seal_with_keks(content, keks)
-    recipients = cms_open.take_apart(message).recipients
+    recipients = cms_open.parse_envelope(message).recipients
     assert len(recipients) == count
     assert all(bytes.fromhex(kek_id) in info for (kek_id, _kek), info in zip(sorted(keks), recipients))
     for kek_id, kek in keks:
-        assert cms_open.open_with_kek(message, kek_id, kek) == content
+        assert cms_open.decrypt_with_kek(message, kek_id, kek) == content
 
 
 # --- other forms, written by openssl ------------------------------------------------------------------
@@ -112,7 +112,7 @@ def test_weaker_messages_of_openssl_are_refused(
     cipher, *key_options = options
     message = encrypt(cipher, "-recip", to.certificate_file, *key_options)
     with pytest.raises(OpenError):
-        cms_open.open_with_key(message, to.private_key, to.certificate)
+        cms_open.decrypt_with_key(message, to.private_key, to.certificate)
 
 
 def test_two_recipients_are_refused(recipients: Any, encrypt: Callable[..., bytes]) -> None:
@@ -120,7 +120,7 @@ def test_two_recipients_are_refused(recipients: Any, encrypt: Callable[..., byte
     message = encrypt("-aes-256-gcm", "-recip", first.certificate_file, *OAEP, "-recip", second.certificate_file, *ECDH)
     for to in (first, second):
         with pytest.raises(OpenError):
-            cms_open.open_with_key(message, to.private_key, to.certificate)
+            cms_open.decrypt_with_key(message, to.private_key, to.certificate)
 
 
 def test_a_key_identifier_in_place_of_issuer_and_serial_number_is_refused(
@@ -129,28 +129,28 @@ def test_a_key_identifier_in_place_of_issuer_and_serial_number_is_refused(
     to = recipients["rsa"]
     message = encrypt("-aes-256-gcm", "-keyid", "-recip", to.certificate_file, *OAEP)
     with pytest.raises(OpenError):
-        cms_open.open_with_key(message, to.private_key, to.certificate)
+        cms_open.decrypt_with_key(message, to.private_key, to.certificate)
 
 
 @pytest.mark.parametrize("cipher", ("-aes-256-cbc", "-aes-128-gcm", "-des3"))
 def test_weaker_sealed_keys_are_refused(cipher: str, encrypt: Callable[..., bytes]) -> None:
     message = encrypt(cipher, "-secretkey", KEK.hex(), "-secretkeyid", KEK_ID)
     with pytest.raises(OpenError):
-        cms_open.open_with_kek(message, KEK_ID, KEK)
+        cms_open.decrypt_with_kek(message, KEK_ID, KEK)
 
 
 @pytest.mark.parametrize("kek_id", ("00" * 15, "00" * 17))
 def test_other_sizes_of_kek_identifiers_are_refused(kek_id: str, encrypt: Callable[..., bytes]) -> None:
     message = encrypt("-aes-256-gcm", "-secretkey", KEK.hex(), "-secretkeyid", kek_id)
     with pytest.raises(OpenError):
-        cms_open.open_with_kek(message, kek_id, KEK)
+        cms_open.decrypt_with_kek(message, kek_id, KEK)
 
 
 def test_streamed_messages_are_refused(encrypt: Callable[..., bytes]) -> None:
     """Indefinite lengths are BER: the same content would have a second digest."""
     message = encrypt("-aes-256-gcm", "-stream", "-secretkey", KEK.hex(), "-secretkeyid", KEK_ID)
     with pytest.raises(OpenError):
-        cms_open.open_with_kek(message, KEK_ID, KEK)
+        cms_open.decrypt_with_kek(message, KEK_ID, KEK)
 
 
 # --- other forms, put together here ------------------------------------------------------------------
@@ -204,7 +204,7 @@ def _message(infos: bytes | None = None, key: bytes = KEK, **change: Any) -> byt
 
 
 def test_the_parts_below_make_a_message_that_opens() -> None:
-    assert cms_open.open_with_kek(_message(), KEK_ID, KEK) == CONTENT
+    assert cms_open.decrypt_with_kek(_message(), KEK_ID, KEK) == CONTENT
 
 
 _ATTRIBUTE = _sequence(der.oid("1.2.840.113549.1.9.3"), der.write(der.SET, _DATA))
@@ -235,7 +235,7 @@ CHANGED = {
 @pytest.mark.parametrize("change", CHANGED.values(), ids=CHANGED)
 def test_other_structures_are_refused(change: dict) -> None:
     with pytest.raises(OpenError):
-        cms_open.open_with_kek(_message(**change), KEK_ID, KEK)
+        cms_open.decrypt_with_kek(_message(**change), KEK_ID, KEK)
 
 
 CHANGED_RECIPIENTS = {
@@ -251,27 +251,27 @@ CHANGED_RECIPIENTS = {
 @pytest.mark.parametrize("change", CHANGED_RECIPIENTS.values(), ids=CHANGED_RECIPIENTS)
 def test_other_recipients_are_refused(change: dict) -> None:
     with pytest.raises(OpenError):
-        cms_open.open_with_kek(_message(_kek_info(**change)), KEK_ID, KEK)
+        cms_open.decrypt_with_kek(_message(_kek_info(**change)), KEK_ID, KEK)
 
 
 def test_equal_kek_identifiers_are_refused() -> None:
     infos = b"".join(sorted((_kek_info(), _kek_info(kek=b"o" * 32))))
     with pytest.raises(OpenError):
-        cms_open.open_with_kek(_message(infos), KEK_ID, KEK)
+        cms_open.decrypt_with_kek(_message(infos), KEK_ID, KEK)
 
 
 def test_recipients_out_of_their_order_are_refused() -> None:
     infos = sorted((_kek_info(), _kek_info(kek_id="ff" * 16)))
-    assert cms_open.open_with_kek(_message(b"".join(infos)), KEK_ID, KEK) == CONTENT
+    assert cms_open.decrypt_with_kek(_message(b"".join(infos)), KEK_ID, KEK) == CONTENT
     with pytest.raises(OpenError):
-        cms_open.open_with_kek(_message(b"".join(reversed(infos))), KEK_ID, KEK)
+        cms_open.decrypt_with_kek(_message(b"".join(reversed(infos))), KEK_ID, KEK)
 
 
 def test_a_recipient_of_another_kind_in_a_sealed_key_is_refused(recipients: Any) -> None:
     to = cms_parts.read_recipient(recipients["rsa"].certificate)
     other = cms_parts.encode_transport_recipient(to, b"e" * 256, cms_parts.OAEP_ALGORITHMS[0])
     with pytest.raises(OpenError):
-        cms_open.open_with_kek(_message(b"".join(sorted((other, _kek_info())))), KEK_ID, KEK)
+        cms_open.decrypt_with_kek(_message(b"".join(sorted((other, _kek_info())))), KEK_ID, KEK)
 
 
 def test_a_long_form_length_is_refused() -> None:
@@ -279,12 +279,12 @@ def test_a_long_form_length_is_refused() -> None:
     assert message[1] == 0x81  # 128 to 255 bytes
     longer = message[:1] + b"\x82\x00" + message[2:]
     with pytest.raises(OpenError):
-        cms_open.open_with_kek(longer, KEK_ID, KEK)
+        cms_open.decrypt_with_kek(longer, KEK_ID, KEK)
 
 
 def _rsa_message(to: Any, key: bytes = KEK, form: int = 0, pad: Any = None) -> bytes:
     recipient = cms_parts.read_recipient(to.certificate)
-    encrypted = recipient.public_key.encrypt(key, pad or cms_parts.make_oaep())
+    encrypted = recipient.public_key.encrypt(key, pad or cms_parts.build_oaep_padding())
     return _message(cms_parts.encode_transport_recipient(recipient, encrypted, cms_parts.OAEP_ALGORITHMS[form]))
 
 
@@ -315,8 +315,8 @@ def test_what_fails_inside_fails_alike(recipients: Any) -> None:
         _flip(cms_seal.seal_to_certificate(CONTENT, to.certificate), -1),
         _flip(cms_seal.seal_to_certificate(CONTENT, to.certificate), -30),
     ]
-    errors = {_failure(lambda m=m: cms_open.open_with_key(m, to.private_key, to.certificate)) for m in failing}
-    wrong_kek = _failure(lambda: cms_open.open_with_kek(_message(), KEK_ID, b"w" * 32))
+    errors = {_failure(lambda m=m: cms_open.decrypt_with_key(m, to.private_key, to.certificate)) for m in failing}
+    wrong_kek = _failure(lambda: cms_open.decrypt_with_kek(_message(), KEK_ID, b"w" * 32))
     assert errors == {wrong_kek}
 
 
@@ -345,7 +345,7 @@ def test_another_recipient_is_refused(kind: str, recipients: Any, workshop: Any)
         (to.private_key, to.spki),
     ):
         with pytest.raises(OpenError):
-            cms_open.open_with_key(message, key, name)
+            cms_open.decrypt_with_key(message, key, name)
 
 
 def test_a_point_that_is_not_on_the_curve_is_refused(recipients: Any) -> None:
@@ -354,7 +354,7 @@ def test_a_point_that_is_not_on_the_curve_is_refused(recipients: Any) -> None:
     for point in (b"\x04" + b"\x01" * 64, b"\x00", b"", b"\x02" + b"\x01" * 32):
         info = cms_parts.encode_agreement_recipient(recipient, point, b"w" * 40, cms_parts.ORIGINATOR_ALGORITHMS[0])
         with pytest.raises(OpenError):
-            cms_open.open_with_key(_message(info), to.private_key, to.certificate)
+            cms_open.decrypt_with_key(_message(info), to.private_key, to.certificate)
 
 
 def test_a_compressed_ephemeral_key_is_refused(recipients: Any) -> None:
@@ -363,7 +363,7 @@ def test_a_compressed_ephemeral_key_is_refused(recipients: Any) -> None:
     recipient = cms_parts.read_recipient(to.certificate)
     info = cms_parts.encode_agreement_recipient(recipient, compressed, b"w" * 40, cms_parts.ORIGINATOR_ALGORITHMS[0])
     with pytest.raises(OpenError):
-        cms_open.open_with_key(_message(info), to.private_key, to.certificate)
+        cms_open.decrypt_with_key(_message(info), to.private_key, to.certificate)
 
 
 @settings(max_examples=soak.times(60, 3000), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
@@ -375,7 +375,7 @@ def test_no_changed_bit_goes_unnoticed(data: st.DataObject, kind: str, recipient
     changed = bytearray(message)
     changed[place] ^= 1 << data.draw(st.integers(0, 7))
     with pytest.raises(OpenError):
-        cms_open.open_with_key(bytes(changed), to.private_key, to.certificate)
+        cms_open.decrypt_with_key(bytes(changed), to.private_key, to.certificate)
 
 
 @settings(max_examples=soak.times(40, 2000), deadline=None)
@@ -385,4 +385,4 @@ def test_garbage_and_cut_messages_are_refused(data: bytes, cut: int) -> None:
     for wrong in (data, message[:cut], message + data[:1] if data else b"", message[:cut] + data):
         if wrong != message:
             with pytest.raises(OpenError):
-                cms_open.open_with_kek(wrong, KEK_ID, KEK)
+                cms_open.decrypt_with_kek(wrong, KEK_ID, KEK)

@@ -16,7 +16,10 @@ from hypothesis import strategies as st
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_wrapping
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import (
+    parse_groups,
+    require_wrapping_certificates,
+)
 
 #: Certificates that openssl makes during this run are valid then.
 NOW = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=1)
@@ -224,7 +227,7 @@ def test_a_wrapping_certificate_is_kept(options: Options, workshop: Any) -> None
     (group,) = parse_groups([options.with_agent(wrapping_certificate=wrapping.pem)], 2, NOW)
     assert [agent.wrapping_certificate for agent in group.agents] == [b"", wrapping.certificate, b""]
     with pytest.raises(RecoveryGroupError, match="missing for 'agent 1', 'agent 3';"):
-        require_wrapping((group,))
+        require_wrapping_certificates((group,))
 
 
 @pytest.mark.parametrize("kind", ["p256", "ed25519"])

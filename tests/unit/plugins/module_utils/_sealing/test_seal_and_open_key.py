@@ -46,7 +46,7 @@ def _shares(sealed: SealedKey, place: int, cast: Any) -> list[Share]:
     shares = []
     for sealed_share in sealed.groups[place].shares:
         agent = sealed_share.agent
-        text = cms_open.open_with_key(
+        text = cms_open.decrypt_with_key(
             sealed_share.message, cast.keys[agent.agent_id].private_key, agent.encryption_certificate
         )
         shares.append(share_text.parse(text))
@@ -64,10 +64,10 @@ def test_every_quorum_of_every_group_opens_and_nothing_less(
     for place, (threshold, _count) in enumerate(numbers):
         shares = _shares(sealed, place, cast)
         for quorum in itertools.combinations(shares, threshold):
-            assert open_key.combine_and_open(sealed.message, sealed.digest, list(quorum)) == key.pkcs8
+            assert open_key.combine_and_decrypt(sealed.message, sealed.digest, list(quorum)) == key.pkcs8
         for fewer in ([], shares[: threshold - 1], shares[: threshold - 1] * 2):
             with pytest.raises(QuorumNotReached):
-                open_key.combine_and_open(sealed.message, sealed.digest, fewer)
+                open_key.combine_and_decrypt(sealed.message, sealed.digest, fewer)
 
 
 def test_the_parts_name_each_other(workshop: Any, cast: Any) -> None:
@@ -75,7 +75,7 @@ def test_the_parts_name_each_other(workshop: Any, cast: Any) -> None:
     groups = (cast.group("admins", 2, 3), cast.group("escrow", 1, 2))
     sealed = seal_key.seal(key, "key_transport", "mail", groups)
     assert sealed.digest == canonical.hash_bytes(sealed.message)
-    recipients = cms_open.take_apart(sealed.message).recipients
+    recipients = cms_open.parse_envelope(sealed.message).recipients
     assert [bytes.fromhex(group.kek_id) in info for group, info in zip(sealed.groups, recipients)] == [True, True]
     assert len(recipients) == 2
     assert [group.name for group in sealed.groups] == ["admins", "escrow"]
@@ -93,7 +93,7 @@ def test_a_key_from_elsewhere_is_sealed_with_its_usage(workshop: Any, cast: Any)
     key = workshop.private_key("rsa")
     assert pkcs8.parse(key.pkcs8).usage is None
     sealed = seal_key.seal(key, "key_transport", "mail", (cast.group("one", 1, 1),))
-    opened = open_key.combine_and_open(sealed.message, sealed.digest, _shares(sealed, 0, cast))
+    opened = open_key.combine_and_decrypt(sealed.message, sealed.digest, _shares(sealed, 0, cast))
     assert pkcs8.parse(opened).usage == "key_transport"
     assert _public_key(opened) == key.facts.public_key
 
@@ -102,7 +102,7 @@ def test_a_key_from_elsewhere_is_sealed_with_its_usage(workshop: Any, cast: Any)
 def test_keys_of_other_curves_are_sealed(kind: str, workshop: Any, cast: Any) -> None:
     key = workshop.private_key(kind, "key_agreement")
     sealed = seal_key.seal(key, "key_agreement", "mail", (cast.group("one", 1, 1),))
-    assert open_key.combine_and_open(sealed.message, sealed.digest, _shares(sealed, 0, cast)) == key.pkcs8
+    assert open_key.combine_and_decrypt(sealed.message, sealed.digest, _shares(sealed, 0, cast)) == key.pkcs8
 
 
 def _public_key(der: bytes) -> bytes:
@@ -205,7 +205,7 @@ def test_a_bad_share_is_named(change: dict, opened: tuple[SealedKey, list[Share]
     sealed, (first, second, _third) = opened
     bad = replace(second, **change)
     with pytest.raises(ShareMismatch) as caught:
-        open_key.combine_and_open(sealed.message, sealed.digest, [first, bad])
+        open_key.combine_and_decrypt(sealed.message, sealed.digest, [first, bad])
     assert bad.agent_id in str(caught.value)
     assert bad.values[0] not in str(caught.value)
 
@@ -213,22 +213,22 @@ def test_a_bad_share_is_named(change: dict, opened: tuple[SealedKey, list[Share]
 def test_shares_of_two_groups_do_not_mix(opened: tuple[SealedKey, list[Share]], cast: Any) -> None:
     sealed, shares = opened
     with pytest.raises(ShareMismatch):
-        open_key.combine_and_open(sealed.message, sealed.digest, [shares[0], _shares(sealed, 1, cast)[1]])
+        open_key.combine_and_decrypt(sealed.message, sealed.digest, [shares[0], _shares(sealed, 1, cast)[1]])
 
 
 def test_one_share_under_two_names_is_one(opened: tuple[SealedKey, list[Share]]) -> None:
     sealed, (first, second, _third) = opened
     with pytest.raises(QuorumNotReached):
-        open_key.combine_and_open(sealed.message, sealed.digest, [first, replace(first, agent_id=second.agent_id)])
+        open_key.combine_and_decrypt(sealed.message, sealed.digest, [first, replace(first, agent_id=second.agent_id)])
 
 
 def test_another_sealed_key_is_refused(opened: tuple[SealedKey, list[Share]]) -> None:
     sealed, shares = opened
     other = cms_seal.seal_with_keks(b"another", [(sealed.groups[0].kek_id, b"k" * 32)])
     with pytest.raises(DigestMismatch):
-        open_key.combine_and_open(other, sealed.digest, shares[:2])
+        open_key.combine_and_decrypt(other, sealed.digest, shares[:2])
     with pytest.raises(ShareMismatch):
-        open_key.combine_and_open(other, canonical.hash_bytes(other), shares[:2])
+        open_key.combine_and_decrypt(other, canonical.hash_bytes(other), shares[:2])
     relabelled = [replace(share, sealed_key=canonical.hash_bytes(other)) for share in shares[:2]]
     with pytest.raises(OpenError):
-        open_key.combine_and_open(other, canonical.hash_bytes(other), relabelled)
+        open_key.combine_and_decrypt(other, canonical.hash_bytes(other), relabelled)

@@ -36,10 +36,10 @@ def stored(request, tmp_path_factory):
         with contextlib.closing(sqlite3.connect(path)) as database:
             for name, content in database.execute("SELECT path, content FROM object"):
                 if name.startswith("signing/"):
-                    content = canonical.decode(json.loads(content)["proof"])
+                    content = canonical.decode_base64(json.loads(content)["proof"])
                 if content.startswith(b'{"payload":'):
                     envelope = json.loads(content)
-                    found.append((KINDS[envelope["payloadType"]], canonical.decode(envelope["payload"])))
+                    found.append((KINDS[envelope["payloadType"]], canonical.decode_base64(envelope["payload"])))
                 elif name.startswith("events/"):
                     found.append((KINDS["application/vnd.keyops.event.v1+json"], content))
     return found

@@ -32,7 +32,7 @@ def openssl(*arguments: object) -> str:
 def agent(folder: Path, signing: str = "ec", encryption: str = "rsa") -> dict:
     for name, kind, usage in (("signing", signing, "digitalSignature"), ("encryption", encryption, "keyEncipherment")):
         if kind == "rsa":
-            (folder / f"{name}.key").write_bytes(made_keys.rsa_key(2048))
+            (folder / f"{name}.key").write_bytes(made_keys.generate_rsa_key(2048))
         else:
             openssl("genpkey", *ALGORITHMS[kind], "-out", folder / f"{name}.key")
         extension = f"keyUsage=critical,{usage}"
@@ -144,7 +144,7 @@ def test_a_certificate_of_an_earlier_key_is_refused(tmp_path: Path) -> None:
 
 def test_a_wrapping_certificate_is_made_where_it_is_asked_for(tmp_path: Path) -> None:
     params = agent(tmp_path)
-    (tmp_path / "wrapping.key").write_bytes(made_keys.rsa_key(2048))
+    (tmp_path / "wrapping.key").write_bytes(made_keys.generate_rsa_key(2048))
     request = tmp_path / "wrapping.csr"
     openssl("req", "-new", "-key", tmp_path / "wrapping.key", "-subj", "/CN=anna (wrapping)", "-out", request)
     params.update(wrapping_request=str(request), wrapping_certificate=str(tmp_path / "wrapping.pem"))

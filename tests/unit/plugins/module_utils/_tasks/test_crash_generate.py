@@ -45,7 +45,7 @@ def check_files(host, algorithm):
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
         if not name.startswith("."):
             key = key_file.load(path.read_bytes(), None)
-            key_file.check_fully(key)
+            key_file.validate_and_load(key)
             assert (key.facts.algorithm, key.facts.bound_usage) == (algorithm, "key_agreement")
     hidden = [name for name in names if name.startswith(".")]
     return len(names) - len(hidden), hidden

@@ -45,14 +45,14 @@ class Host:
         path = self.workshop.keys / name
         kind, _hyphen, size = algorithm.partition("-")
         if kind == "rsa":
-            made = key_file.bind_usage(key_file.load(made_keys.rsa_key(int(size))), usage)
+            made = key_file.bind_usage(key_file.load(made_keys.generate_rsa_key(int(size))), usage)
         else:
             (made,) = generate([(algorithm, usage)])
         path.write_bytes(key_file.serialize(made, passphrase))
         return str(path)
 
     def archive(self, key: str, usage: str, passphrase: str | None = None) -> None:
-        facts = key_file.facts_of(Path(key).read_bytes(), passphrase)
+        facts = key_file.read_facts(Path(key).read_bytes(), passphrase)
         _receipts.write_receipts(str(self.workshop.state), [Receipt(facts.key_id, usage, "0" * 64, 0, "0" * 64)])
 
     def path(self, name: str = "request.pem") -> str:
@@ -292,7 +292,7 @@ def test_a_new_request_has_the_protection_of_the_old_one(host: Host) -> None:
     after = Path(host.path()).stat()
     assert result.changed and after.st_ino != before.st_ino
     assert (after.st_mode, after.st_uid, after.st_gid) == (before.st_mode, before.st_uid, before.st_gid)
-    assert file_acl.group_reads(host.path(), 8)
+    assert file_acl.group_can_read(host.path(), 8)
     assert result.diff[0]["after"]["mode"] == "0640"
 
 

@@ -16,7 +16,7 @@ import subprocess
 from types import SimpleNamespace
 
 import pytest
-from exporting import PASSWORD, Host, keys_in, openssl, password_in
+from exporting import PASSWORD, Host, decrypt_password, openssl, read_pkcs12
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _exports
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
@@ -67,7 +67,7 @@ def test_history_in_one_file_and_a_second_run_changes_nothing(host):
     result = host.run(item)
     (row,) = result.results
     assert (row["action"], row["profile"], row["mac"], row["certificates"]) == ("created", "modern", "hmac-sha256", 3)
-    ids, certificates = keys_in(host.out / "a.p12", PASSWORD)
+    ids, certificates = read_pkcs12(host.out / "a.p12", PASSWORD)
     assert (ids, certificates) == ({host.key_id("new"), host.key_id("old")}, 3)
     assert [key["key_id"] for key in row["keys"]] == [host.key_id("new"), host.key_id("old")]
     assert hashlib.sha256((host.out / "a.p12").read_bytes()).hexdigest() == row["digest"]
@@ -167,9 +167,9 @@ def test_a_generated_password_reaches_its_owner_and_nobody_else(host):
     to = {"certificate": host.pem("owner"), "dest": str(host.out / "password.p7m")}
     item = host.item("new", password=None, password_to=to)
     result = host.run(item)
-    password = password_in(host.out / "password.p7m", host.folder / "owner.key")
+    password = decrypt_password(host.out / "password.p7m", host.folder / "owner.key")
     assert len(password) >= 25
-    assert keys_in(host.out / "a.p12", password)[0] == {host.key_id("new")}
+    assert read_pkcs12(host.out / "a.p12", password)[0] == {host.key_id("new")}
     text = json.dumps([result.results, result.diff, result.relay, result.warnings])
     assert password not in text
     for path, content in host.snapshot().items():
@@ -186,7 +186,7 @@ def test_a_generated_password_reaches_its_owner_and_nobody_else(host):
     # With the file away, a new one has a new password.
     (host.out / "a.p12").unlink()
     host.run(item)
-    assert password_in(host.out / "password.p7m", host.folder / "owner.key") != password
+    assert decrypt_password(host.out / "password.p7m", host.folder / "owner.key") != password
 
 
 def test_a_password_for_the_vault_is_relayed_until_it_is_there(host):
@@ -198,7 +198,9 @@ def test_a_password_for_the_vault_is_relayed_until_it_is_there(host):
     assert relayed["key_ids"] == [host.key_id("new")]
     message = host.folder / "message"
     message.write_bytes(base64.b64decode(relayed["message"]))
-    assert keys_in(host.out / "a.p12", password_in(message, host.folder / "curve.key"))[0] == {host.key_id("new")}
+    assert read_pkcs12(host.out / "a.p12", decrypt_password(message, host.folder / "curve.key"))[0] == {
+        host.key_id("new")
+    }
     host.run(step="close", relay={"told": [item["dest"]]})
     assert host.run(item).relay["untold"] == []
 
@@ -220,7 +222,7 @@ def test_sealed_to_the_owner(host, form, owner):
         opened = part.get_payload(decode=True)
         assert b"To: a@b.example\r\n" in (host.out / "a.out").read_bytes()
     (host.out / "opened").write_bytes(opened)
-    assert keys_in(host.out / "opened", PASSWORD)[0] == {host.key_id("new")}
+    assert read_pkcs12(host.out / "opened", PASSWORD)[0] == {host.key_id("new")}
     assert host.run(item).results[0]["action"] == "kept"
 
 
@@ -422,14 +424,14 @@ def test_a_kill_between_message_and_file_is_mended(host, monkeypatch):
     monkeypatch.setattr(key_export, "_write", real)
     assert sorted(path.name for path in host.out.iterdir()) == ["password.p7m"]
     host.run(item)
-    password = password_in(host.out / "password.p7m", host.folder / "owner.key")
-    assert keys_in(host.out / "a.p12", password)[0] == {host.key_id("new")}
+    password = decrypt_password(host.out / "password.p7m", host.folder / "owner.key")
+    assert read_pkcs12(host.out / "a.p12", password)[0] == {host.key_id("new")}
 
 
 def test_notes_without_a_vault_do_not_grow_without_end(tmp_path):
     made = ()
     for number in range(60):
-        export = _exports.Made(f"{number}", {}, [], pending="a" * 20000)
+        export = _exports.ExportVersion(f"{number}", {}, [], pending="a" * 20000)
         _exports.write(str(tmp_path), "/a", (*made, export))
         made = _exports.read(str(tmp_path), "/a")
     assert [export.digest for export in made] == [str(number) for number in range(60 - len(made), 60)]
@@ -489,14 +491,14 @@ def test_work_without_measure_is_not_done(host):
     """A file that asks for a billion iterations, in its MAC or for its keys."""
     huge = dataclasses.replace(export_profiles.PROFILES["modern"], iterations=1_000_000_000)
     for kind in ("hmac", "pbmac1"):
-        mac = pkcs12_mac.make(b"", PASSWORD, pkcs12_mac.Mac(kind, "sha256", 999))
+        mac = pkcs12_mac.compute(b"", PASSWORD, pkcs12_mac.Mac(kind, "sha256", 999))
         assert mac.count(b"\x02\x02\x03\xe7") == 1
         with pytest.raises(_errors.FormatError, match="unreasonable"):
-            pkcs12_mac.check(der.read(_with_huge(mac)), b"", PASSWORD)
+            pkcs12_mac.verify(der.read(_with_huge(mac)), b"", PASSWORD)
     key = b"\x30\x00"
     algorithm = der.read_sequence(pkcs12_write.encrypt(key, PASSWORD, dataclasses.replace(huge, iterations=999)))[0]
     bag = der.write(0x30, _with_huge(algorithm.whole), der.write(0x04, bytes(16)))
-    assert export_profiles.scheme_of(_with_huge(algorithm.whole)).iterations == 0x3B9AC9FF
+    assert export_profiles.identify_scheme(_with_huge(algorithm.whole)).iterations == 0x3B9AC9FF
     with pytest.raises(_errors.FormatError, match="unreasonable"):
         pbes2.decrypt(bag, PASSWORD, (1_000_000, 1, 1))
 

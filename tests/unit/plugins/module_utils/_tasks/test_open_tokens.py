@@ -13,9 +13,9 @@ import pytest
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import open_tokens
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    Asked,
     OpenToken,
     OpenTokens,
+    RequestedKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library, uri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
@@ -26,7 +26,7 @@ OPS = TokenFacts(0, "", "ops", "maker", "model", "0001", ("TOKEN_INITIALIZED",),
 
 def asked(text, pin="1234"):
     whole = f"pkcs11:{text}?module-path=/usr/lib/hsm.so"
-    return Asked(whole, uri.parse(whole), pin)
+    return RequestedKey(whole, uri.parse(whole), pin)
 
 
 @pytest.fixture
@@ -54,8 +54,8 @@ def test_a_token_by_two_names_is_logged_in_to_once(logins):
     keys = [asked("token=ops;object=a"), asked("serial=0001;object=b"), asked("token=ops;object=c")]
     with OpenTokens(keys, None) as tokens:
         assert logins == ["1234"]
-        assert {id(tokens.of(key.key)) for key in keys} == {id(tokens.all[0])}
-        assert [key.uri.label for key in tokens.all[0].asked] == ["a", "b", "c"]
+        assert {id(tokens.get_token(key.key)) for key in keys} == {id(tokens.all[0])}
+        assert [key.uri.label for key in tokens.all[0].requested_keys] == ["a", "b", "c"]
     assert logins == ["1234", "out"]
 
 
@@ -75,8 +75,8 @@ def test_a_missing_token(logins):
         pass
     assert logins == []
     with OpenTokens(missing, None, missing_ok=True) as tokens:
-        assert tokens.of(missing[0].key) is tokens.all[0]
-        assert tokens.of(missing[1].key) is None
+        assert tokens.get_token(missing[0].key) is tokens.all[0]
+        assert tokens.get_token(missing[1].key) is None
 
 
 def test_a_missing_python_library_is_reported_as_such(monkeypatch):
@@ -103,7 +103,7 @@ def test_the_key_that_a_uri_names():
     ]
 
     def key(text):
-        return token.key(asked(f"token=ops;{text}").uri)
+        return token.find_key(asked(f"token=ops;{text}").uri)
 
     pair = key("object=one")
     assert (pair.private, pair.public) == (token.objects[0], token.objects[1])

@@ -15,7 +15,7 @@ import subprocess
 
 import file_acl
 import pytest
-from mixed_halves import with_half_of
+from mixed_halves import replace_private_numbers
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -68,7 +68,7 @@ def test_create_keep_remove(host):
     assert [row["encrypted"] for row in made.results] == [False, True, False]
     assert [row["mode"] for row in made.results] == ["0640", "0600", "0600"]
     for row, item in zip(made.results, keys):
-        facts = key_file.facts_of(safe_files.read_file(row["key"]), item.get("passphrase"))
+        facts = key_file.read_facts(safe_files.read_file(row["key"]), item.get("passphrase"))
         assert (row["key_id"], row["algorithm"], row["usage"]) == (facts.key_id, item["algorithm"], item["usage"])
         assert row["public_key"].startswith("-----BEGIN PUBLIC KEY-----\n")
     for row, before in zip(made.results, predicted.results):
@@ -304,7 +304,7 @@ def test_the_receipt_says_the_usage_when_a_tool_has_dropped_it(host):
     archive(host, made)
     path = host.keys / "a.key"
     openssl(f"pkey -in {path}", f"{path}.new && mv {path}.new {path}")
-    assert key_file.facts_of(path.read_bytes()).bound_usage is None
+    assert key_file.read_facts(path.read_bytes()).bound_usage is None
     result = host.run(host.key(**NONSIGNING))
     assert (result.changed, result.results[0]["usage"]) == (False, "key_agreement")
 
@@ -443,7 +443,7 @@ def test_a_key_that_takes_the_place_of_another_has_its_protection(host, named):
     after = protection(made["key"])
     assert after[1:3] == before[1:3] and after[3]["user.purpose"] == b"turn server"
     assert after[0] == (0o600 if named else 0o640)
-    assert file_acl.group_reads(made["key"], 8) is not bool(named)
+    assert file_acl.group_can_read(made["key"], 8) is not bool(named)
 
 
 def test_a_new_key_is_never_open_to_everybody(host):
@@ -457,7 +457,7 @@ def test_a_new_key_is_never_open_to_everybody(host):
 def test_a_new_key_in_a_folder_with_a_default_list(host):
     file_acl.let_group_read_new_files(host.keys, 8)
     (made,) = host.run(host.key()).results
-    assert made["mode"] == "0600" and not file_acl.group_reads(made["key"], 8)
+    assert made["mode"] == "0600" and not file_acl.group_can_read(made["key"], 8)
 
 
 # --- a key goes on the strength of its own archive only --------------------------------------------------------------
@@ -467,8 +467,8 @@ def test_a_new_key_in_a_folder_with_a_default_list(host):
 def test_a_key_whose_halves_differ_does_not_go_for_its_archive(host, way):
     made, _other = host.run(host.key(**NONSIGNING), host.key("other", **NONSIGNING)).results
     archive(host, made)
-    with_half_of(host.keys / "a.key", host.keys / "other")
-    assert key_file.facts_of((host.keys / "a.key").read_bytes()).key_id == made["key_id"]
+    replace_private_numbers(host.keys / "a.key", host.keys / "other")
+    assert key_file.read_facts((host.keys / "a.key").read_bytes()).key_id == made["key_id"]
     before = host.snapshot()
     for check in (True, False):
         with pytest.raises(HalvesDiffer):

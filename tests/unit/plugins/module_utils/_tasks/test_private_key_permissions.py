@@ -37,7 +37,7 @@ def make(path: Path, passphrase: bool = False) -> str:
         check=True,
     )
     path.chmod(0o644)
-    return "" if passphrase else key_file.facts_of(path.read_bytes(), None).key_id
+    return "" if passphrase else key_file.read_facts(path.read_bytes(), None).key_id
 
 
 def run(path: Path, check_mode: bool = False, **item: object) -> tuple[bool, dict]:

@@ -17,7 +17,7 @@ from pathlib import Path
 import authorities
 import pytest
 import story
-from authorities import Made, authority, verify
+from authorities import CaFiles, authority, verify_with_openssl
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -33,29 +33,29 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import rev
 
 
 @pytest.fixture(name="ca")
-def _ca(tmp_path: Path) -> Made:
+def _ca(tmp_path: Path) -> CaFiles:
     return authority(tmp_path / "ca", days=90)
 
 
-def options_of(ca: Made) -> dict:
+def options_of(ca: CaFiles) -> dict:
     unset = dict.fromkeys(("key_passphrase", "key_pin", "records", "crl_url"))
     return {**unset, "key": str(ca.key), "certificate": str(ca.certificate), "crl_days": 30}
 
 
-def request(ca: Made, name: str = "web") -> str:
-    return authorities.request(ca.folder.parent, name, "keyUsage=critical,digitalSignature")
+def request(ca: CaFiles, name: str = "web") -> str:
+    return authorities.create_csr(ca.folder.parent, name, "keyUsage=critical,digitalSignature")
 
 
-def sign(ca: Made, csr: str, **options: object) -> FlowResult:
+def sign(ca: CaFiles, csr: str, **options: object) -> FlowResult:
     params = {**options_of(ca), "requests": [csr], "days": 7, "on_refusal": "fail", **options}
     return signed_certificates.run(HostTask(params))
 
 
-def issue(ca: Made, csr: str, **options: object) -> str:
+def issue(ca: CaFiles, csr: str, **options: object) -> str:
     return str(sign(ca, csr, **options).results[0]["issued"])
 
 
-def revoke(ca: Made, *certificates: str, check_mode: bool = False, **options: object) -> FlowResult:
+def revoke(ca: CaFiles, *certificates: str, check_mode: bool = False, **options: object) -> FlowResult:
     params = {**options_of(ca), "certificates": certificates, "reason": "keyCompromise", **options}
     return revoked_certificates.run(HostTask(params, check_mode))
 
@@ -64,22 +64,22 @@ def states(done: FlowResult) -> list[tuple[str, bool]]:
     return [(row["state"], row["changed"]) for row in done.results]
 
 
-def find_crl(ca: Made) -> Path:
+def find_crl(ca: CaFiles) -> Path:
     (path,) = ca.folder.glob("ca-records/*/crl.pem")
     return path
 
 
-def is_revoked(ca: Made, certificate: str) -> bool:
-    said = verify(ca.certificate, certificate, "-crl_check", "-CRLfile", str(find_crl(ca)))
+def is_revoked(ca: CaFiles, certificate: str) -> bool:
+    said = verify_with_openssl(ca.certificate, certificate, "-crl_check", "-CRLfile", str(find_crl(ca)))
     assert "OK" in said or "certificate revoked" in said, said
     return "OK" not in said
 
 
-def show_crl(ca: Made, *options: str) -> str:
+def show_crl(ca: CaFiles, *options: str) -> str:
     return story.openssl("crl", "-in", find_crl(ca), "-noout", *options).decode()
 
 
-def test_only_the_revoked_certificate_is_rejected(ca: Made) -> None:
+def test_only_the_revoked_certificate_is_rejected(ca: CaFiles) -> None:
     web, mail = issue(ca, request(ca)), issue(ca, request(ca, "mail"))
     assert {path.read_text() for path in ca.folder.glob("ca-records/*/issued/*")} == {web, mail}
     assert states(revoke(ca, web, check_mode=True)) == [("revoked", True)] and not is_revoked(ca, web)
@@ -93,7 +93,7 @@ def test_only_the_revoked_certificate_is_rejected(ca: Made) -> None:
     assert states(again) == [("revoked", False)] and not again.changed
 
 
-def test_the_signature_decides_whose_certificate_it_is(ca: Made, tmp_path: Path) -> None:
+def test_the_signature_decides_whose_certificate_it_is(ca: CaFiles, tmp_path: Path) -> None:
     (tmp_path / "other").mkdir()
     foreign = authorities.signed_by_openssl(authority(tmp_path / "other" / "ca"), request(ca))
     assert states(revoke(ca, foreign)) == [("unknown", False)] and not (ca.folder / "ca-records").exists()
@@ -105,7 +105,7 @@ def test_the_signature_decides_whose_certificate_it_is(ca: Made, tmp_path: Path)
         revoke(ca, request(ca))
 
 
-def test_a_compromised_key_loses_all_certificates_and_gets_no_other(ca: Made) -> None:
+def test_a_compromised_key_loses_all_certificates_and_gets_no_other(ca: CaFiles) -> None:
     csr = request(ca)
     first = issue(ca, csr)
     revoke(ca, first, reason="cessationOfOperation")
@@ -118,17 +118,17 @@ def test_a_compromised_key_loses_all_certificates_and_gets_no_other(ca: Made) ->
         issue(ca, csr)
 
 
-def test_the_crl_is_refreshed_long_before_it_expires(ca: Made, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_crl_is_refreshed_long_before_it_expires(ca: CaFiles, monkeypatch: pytest.MonkeyPatch) -> None:
     start, numbers = times.now(), []
     for days, due in ((0, True), (9, False), (11, True), (12, False)):
         monkeypatch.setattr(times, "now", lambda days=days: start + datetime.timedelta(days=days))
         assert revoke(ca).changed is due
         numbers.append(int(show_crl(ca, "-crlnumber").partition("=")[2], 16))
     assert numbers[0] == numbers[1] < numbers[2] == numbers[3]
-    assert revoke(ca, crl_days=7).extra["next_update"] == times.write_time(start + datetime.timedelta(days=19))
+    assert revoke(ca, crl_days=7).extra["next_update"] == times.format_time(start + datetime.timedelta(days=19))
 
 
-def test_a_run_that_stopped_before_the_crl_is_completed(ca: Made, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_run_that_stopped_before_the_crl_is_completed(ca: CaFiles, monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(*_arguments: object) -> None:
         raise FileError("the disk is full")
 
@@ -139,7 +139,7 @@ def test_a_run_that_stopped_before_the_crl_is_completed(ca: Made, monkeypatch: p
     assert states(revoke(ca, web)) == [("revoked", True)] and is_revoked(ca, web)
 
 
-def test_lost_records_make_no_certificate_valid_again(ca: Made) -> None:
+def test_lost_records_make_no_certificate_valid_again(ca: CaFiles) -> None:
     csr = request(ca)
     web = issue(ca, csr)
     revoke(ca, web)
@@ -150,7 +150,7 @@ def test_lost_records_make_no_certificate_valid_again(ca: Made) -> None:
     assert is_revoked(ca, web)
 
 
-def test_concurrent_runs_lose_no_revocation(ca: Made) -> None:
+def test_concurrent_runs_lose_no_revocation(ca: CaFiles) -> None:
     certificates = [issue(ca, request(ca, f"web{number}")) for number in range(6)]
     runs = [multiprocessing.get_context("fork").Process(target=revoke, args=(ca, one)) for one in certificates]
     for run in runs:
@@ -160,7 +160,7 @@ def test_concurrent_runs_lose_no_revocation(ca: Made) -> None:
     assert all(is_revoked(ca, certificate) for certificate in certificates)
 
 
-def test_a_read_only_directory(ca: Made, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_read_only_directory(ca: CaFiles, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Simulated, because root may write anywhere."""
 
     def check_writable(path: str) -> None:
@@ -170,7 +170,9 @@ def test_a_read_only_directory(ca: Made, tmp_path: Path, monkeypatch: pytest.Mon
     monkeypatch.setattr(safe_directories, "check_writable", check_writable)
     done = sign(ca, request(ca))
     web = done.results[0]["issued"]
-    assert done.warnings and "OK" in verify(ca.certificate, web) and not (ca.folder / "ca-records").exists()
+    assert (
+        done.warnings and "OK" in verify_with_openssl(ca.certificate, web) and not (ca.folder / "ca-records").exists()
+    )
     assert states(revoke(ca, web)) == [("failed", False)]
     assert states(revoke(ca, web, records=str(tmp_path / "records"))) == [("revoked", True)]
     with pytest.raises(FileError):
@@ -184,7 +186,7 @@ def test_a_ca_without_crl_sign_issues_and_cannot_revoke(tmp_path: Path) -> None:
         issue(ca, request(ca), crl_url="http://pki.example.com/ca.crl")
 
 
-def test_certificates_name_the_urls(ca: Made) -> None:
+def test_certificates_name_the_urls(ca: CaFiles) -> None:
     urls = {name: f"http://pki.example.com/{name}" for name in ("crl_url", "ca_issuers_url", "ocsp_url")}
     shown = story.openssl("x509", "-noout", "-text", stdin=issue(ca, request(ca), **urls).encode()).decode()
     assert f"CA Issuers - URI:{urls['ca_issuers_url']}" in shown and f"OCSP - URI:{urls['ocsp_url']}" in shown

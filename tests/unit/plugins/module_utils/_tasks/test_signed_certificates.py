@@ -14,7 +14,7 @@ from pathlib import Path
 import authorities
 import pytest
 import story
-from authorities import Made, authority, certtool_verifies, verify
+from authorities import CaFiles, authority, verify_with_certtool, verify_with_openssl
 from cryptography import x509
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError, OptionError
@@ -27,7 +27,7 @@ AS_SERVER = ("-purpose", "sslserver", "-verify_hostname", "web.example.com")
 SUB_CA = ("keyUsage=critical,keyCertSign,cRLSign", "basicConstraints=critical,CA:TRUE")
 
 
-def sign(made: Made, *requests: str, check_mode: bool = False, **options: object) -> list[dict]:
+def sign(made: CaFiles, *requests: str, check_mode: bool = False, **options: object) -> list[dict]:
     params = {
         "key": str(made.key),
         "key_passphrase": None,
@@ -45,7 +45,7 @@ def sign(made: Made, *requests: str, check_mode: bool = False, **options: object
 
 
 @pytest.fixture(scope="module", name="root")
-def _root(tmp_path_factory: pytest.TempPathFactory) -> Made:
+def _root(tmp_path_factory: pytest.TempPathFactory) -> CaFiles:
     return authority(tmp_path_factory.mktemp("authorities") / "root")
 
 
@@ -59,11 +59,11 @@ def moment(issued: str, which: str) -> int:
     return ssl.cert_time_to_seconds(shown.strip().partition("=")[2])
 
 
-def test_it_says_what_was_asked_for_and_openssl_verifies_it(root: Made, tmp_path: Path) -> None:
-    asked = authorities.request(tmp_path, "web", *SERVER)
+def test_it_says_what_was_asked_for_and_openssl_verifies_it(root: CaFiles, tmp_path: Path) -> None:
+    asked = authorities.create_csr(tmp_path, "web", *SERVER)
     row, again = sign(root, asked, asked)
-    assert "OK" in verify(root.certificate, row["issued"], *AS_SERVER)
-    assert certtool_verifies(root.certificate, row["issued"])
+    assert "OK" in verify_with_openssl(root.certificate, row["issued"], *AS_SERVER)
+    assert verify_with_certtool(root.certificate, row["issued"])
     assert row["issued"].count("BEGIN") == 1, "nobody needs the root beside the key"
     assert row["issued_by"] == root.certificate.read_text()
     assert first(row["issued"]).serial_number != first(again["issued"]).serial_number
@@ -75,56 +75,56 @@ def test_it_says_what_was_asked_for_and_openssl_verifies_it(root: Made, tmp_path
     assert set(map(repr, wanted.extensions)) <= set(map(repr, certificate.extensions))
 
 
-def test_the_chain_up_to_the_root_goes_along(root: Made, tmp_path: Path) -> None:
+def test_the_chain_up_to_the_root_goes_along(root: CaFiles, tmp_path: Path) -> None:
     middle = authority(tmp_path / "middle", root)
-    (row,) = sign(middle, authorities.request(tmp_path, "web", *SERVER))
+    (row,) = sign(middle, authorities.create_csr(tmp_path, "web", *SERVER))
     assert row["issued"].count("BEGIN") == 2
-    assert "OK" in verify(root.certificate, row["issued"])
-    assert certtool_verifies(root.certificate, row["issued"])
+    assert "OK" in verify_with_openssl(root.certificate, row["issued"])
+    assert verify_with_certtool(root.certificate, row["issued"])
 
 
 def test_it_ends_with_its_authority(tmp_path: Path) -> None:
     short = authority(tmp_path / "short", days=2)
-    (row,) = sign(short, authorities.request(tmp_path, "web", *SERVER), days=365)
+    (row,) = sign(short, authorities.create_csr(tmp_path, "web", *SERVER), days=365)
     limit = short.certificate.read_text()
     assert moment(row["issued"], "end") == moment(limit, "end")
     assert moment(row["issued"], "start") >= moment(limit, "start")
-    (row,) = sign(short, authorities.request(tmp_path, "web", *SERVER), days=1)
+    (row,) = sign(short, authorities.create_csr(tmp_path, "web", *SERVER), days=1)
     assert 23 * 3600 < moment(row["issued"], "end") - time.time() <= 24 * 3600
 
 
 def test_backdating_does_not_lengthen_the_validity_period(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     made, later = authority(tmp_path / "long", days=900), times.now() + datetime.timedelta(days=1)
     monkeypatch.setattr(times, "now", lambda: later)
-    (row,) = sign(made, authorities.request(tmp_path, "web", *SERVER), days=825)
+    (row,) = sign(made, authorities.create_csr(tmp_path, "web", *SERVER), days=825)
     assert moment(row["issued"], "start") == later.timestamp() - 3600
     assert moment(row["issued"], "end") - moment(row["issued"], "start") + 1 == 825 * 86400
 
 
-def test_an_authority_that_has_ended(root: Made, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    asked = authorities.request(tmp_path, "web", *SERVER)
+def test_an_authority_that_has_ended(root: CaFiles, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    asked = authorities.create_csr(tmp_path, "web", *SERVER)
     later = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=31)
     monkeypatch.setattr(times, "now", lambda: later)
     with pytest.raises(OptionError, match="expired or not yet valid"):
         sign(root, asked)
 
 
-def test_an_authority_below_keeps_the_path_length(root: Made, tmp_path: Path) -> None:
+def test_an_authority_below_keeps_the_path_length(root: CaFiles, tmp_path: Path) -> None:
     """Of the whole chain: what is signed by one that may have one more below it can have none."""
     upper = authority(tmp_path / "upper", root, basicConstraints="critical,CA:TRUE,pathlen:2")
     lower = authority(tmp_path / "lower", upper)
-    (row,) = sign(lower, authorities.request(tmp_path, "last", *SUB_CA))
+    (row,) = sign(lower, authorities.create_csr(tmp_path, "last", *SUB_CA))
     constraints = first(row["issued"]).extensions.get_extension_for_class(x509.BasicConstraints).value
     assert constraints == x509.BasicConstraints(ca=True, path_length=0)
-    assert "OK" in verify(root.certificate, row["issued"])
-    last = Made(tmp_path / "last")
+    assert "OK" in verify_with_openssl(root.certificate, row["issued"])
+    last = CaFiles(tmp_path / "last")
     last.folder.mkdir()
     (tmp_path / "last.key").rename(last.key)
     last.certificate.write_text(row["issued"])
     with pytest.raises(IssuerRefused, match="path length"):
-        sign(last, authorities.request(tmp_path, "none", *SUB_CA))
-    (row,) = sign(last, authorities.request(tmp_path, "web", *SERVER))
-    assert "OK" in verify(root.certificate, row["issued"])
+        sign(last, authorities.create_csr(tmp_path, "none", *SUB_CA))
+    (row,) = sign(last, authorities.create_csr(tmp_path, "web", *SERVER))
+    assert "OK" in verify_with_openssl(root.certificate, row["issued"])
 
 
 CONSTRAINED = "critical,permitted;DNS:example.com,permitted;email:example.com,permitted;IP:10.0.0.0/255.0.0.0"
@@ -147,11 +147,11 @@ CONSTRAINED += ",excluded;DNS:secret.example.com,permitted;URI:.example.com"
 def test_name_constraints_as_openssl_sees_them(names: str, subject: str, fits: bool, tmp_path: Path) -> None:
     made = authority(tmp_path / "limited", nameConstraints=CONSTRAINED)
     usage = "keyUsage=critical,digitalSignature"
-    asked = authorities.request(tmp_path, "one", usage, f"subjectAltName={names}", subject=subject)
+    asked = authorities.create_csr(tmp_path, "one", usage, f"subjectAltName={names}", subject=subject)
     by_openssl = authorities.signed_by_openssl(made, asked)
-    assert ("OK" in verify(made.certificate, by_openssl)) is fits
+    assert ("OK" in verify_with_openssl(made.certificate, by_openssl)) is fits
     if fits:
-        assert "OK" in verify(made.certificate, sign(made, asked)[0]["issued"])
+        assert "OK" in verify_with_openssl(made.certificate, sign(made, asked)[0]["issued"])
         return
     with pytest.raises(IssuerRefused, match="name constraints"):
         sign(made, asked)
@@ -161,7 +161,7 @@ def test_a_wildcard_that_covers_what_is_excluded(tmp_path: Path) -> None:
     made = authority(tmp_path / "limited", nameConstraints=CONSTRAINED)
     usage = "keyUsage=critical,digitalSignature"
     with pytest.raises(IssuerRefused, match="name constraints"):
-        sign(made, authorities.request(tmp_path, "one", usage, "subjectAltName=DNS:*.example.com"))
+        sign(made, authorities.create_csr(tmp_path, "one", usage, "subjectAltName=DNS:*.example.com"))
 
 
 @pytest.mark.parametrize(
@@ -175,14 +175,14 @@ def test_a_wildcard_that_covers_what_is_excluded(tmp_path: Path) -> None:
 )
 def test_what_is_not_certified(extensions: tuple, what: str, tmp_path: Path) -> None:
     made = authority(tmp_path / "limited", extendedKeyUsage="serverAuth,clientAuth")
-    good = authorities.request(tmp_path, "good", *SERVER)
+    good = authorities.create_csr(tmp_path, "good", *SERVER)
     with pytest.raises(IssuerRefused, match=what) as raised:
-        sign(made, good, authorities.request(tmp_path, "bad", *extensions))
+        sign(made, good, authorities.create_csr(tmp_path, "bad", *extensions))
     assert "requests[1]" in str(raised.value)
 
 
-def test_further_extensions_are_certified_where_the_authority_allows_them(root: Made, tmp_path: Path) -> None:
-    asked = authorities.request(tmp_path, "web", *SERVER, "tlsfeature=status_request", "1.2.3.4=critical,DER:05:00")
+def test_further_extensions_are_certified_where_the_authority_allows_them(root: CaFiles, tmp_path: Path) -> None:
+    asked = authorities.create_csr(tmp_path, "web", *SERVER, "tlsfeature=status_request", "1.2.3.4=critical,DER:05:00")
     with pytest.raises(IssuerRefused, match=r"1\.2\.3\.4"):
         sign(root, asked)
     with pytest.raises(OptionError):  # it could let the key do more, whatever its request says
@@ -194,8 +194,8 @@ def test_further_extensions_are_certified_where_the_authority_allows_them(root: 
     assert list(extensions["1.3.6.1.5.5.7.1.24"].value) == [x509.TLSFeatureType.status_request]
 
 
-def test_a_request_that_the_key_did_not_sign(root: Made, tmp_path: Path) -> None:
-    asked = x509.load_pem_x509_csr(authorities.request(tmp_path, "web", *SERVER).encode())
+def test_a_request_that_the_key_did_not_sign(root: CaFiles, tmp_path: Path) -> None:
+    asked = x509.load_pem_x509_csr(authorities.create_csr(tmp_path, "web", *SERVER).encode())
     changed = bytearray(asked.public_bytes(authorities.DER))
     changed[-1] ^= 1
     pem = x509.load_der_x509_csr(bytes(changed)).public_bytes(authorities.PEM).decode()
@@ -204,21 +204,21 @@ def test_a_request_that_the_key_did_not_sign(root: Made, tmp_path: Path) -> None
             sign(root, broken)
 
 
-def test_check_mode_checks_and_signs_nothing(root: Made, tmp_path: Path) -> None:
-    (row,) = sign(root, authorities.request(tmp_path, "web", *SERVER), check_mode=True)
+def test_check_mode_checks_and_signs_nothing(root: CaFiles, tmp_path: Path) -> None:
+    (row,) = sign(root, authorities.create_csr(tmp_path, "web", *SERVER), check_mode=True)
     assert row["issued"] is None
     with pytest.raises(IssuerRefused):
-        sign(root, authorities.request(tmp_path, "web"), check_mode=True)
+        sign(root, authorities.create_csr(tmp_path, "web"), check_mode=True)
 
 
-def test_the_certificate_must_be_an_authority_s_with_this_key(root: Made, tmp_path: Path) -> None:
-    asked = authorities.request(tmp_path, "web", *SERVER)
+def test_the_certificate_must_be_an_authority_s_with_this_key(root: CaFiles, tmp_path: Path) -> None:
+    asked = authorities.create_csr(tmp_path, "web", *SERVER)
     other = authority(tmp_path / "other")
     leaf = tmp_path / "leaf.pem"
     leaf.write_text(sign(root, asked)[0]["issued"])
     mixed = tmp_path / "mixed.pem"
     mixed.write_bytes(root.certificate.read_bytes() + other.certificate.read_bytes())
-    cases: list[tuple[Made, dict]] = [
+    cases: list[tuple[CaFiles, dict]] = [
         *((root, {"certificate": str(path)}) for path in (other.certificate, leaf, mixed, root.key)),
         *((root, {"days": 0}), (root, {"key": str(tmp_path / "web.key"), "certificate": str(leaf)})),
     ]
@@ -231,7 +231,7 @@ def test_the_certificate_must_be_an_authority_s_with_this_key(root: Made, tmp_pa
 
 def test_an_authority_whose_key_is_on_a_token(tmp_path: Path) -> None:
     made = authority(tmp_path / "card")
-    asked = authorities.request(tmp_path, "web", *SERVER)
+    asked = authorities.create_csr(tmp_path, "web", *SERVER)
     token = story.Agent("ca", tmp_path / "card")
     for kind in ("encryption", "signing", "wrapping"):  # what the helper puts on a card
         (token.folder / f"{kind}.key").write_bytes(made.key.read_bytes())
@@ -249,19 +249,19 @@ def test_an_authority_whose_key_is_on_a_token(tmp_path: Path) -> None:
         "crl_url": None,
     }
     done = token.card.call("signed_certificates", **params)
-    assert "OK" in verify(made.certificate, done["results"][0]["issued"], *AS_SERVER)
-    assert certtool_verifies(made.certificate, done["results"][0]["issued"])
+    assert "OK" in verify_with_openssl(made.certificate, done["results"][0]["issued"], *AS_SERVER)
+    assert verify_with_certtool(made.certificate, done["results"][0]["issued"])
     options = {
         name: params[name] for name in ("key", "key_passphrase", "key_pin", "certificate", "records", "crl_days")
     }
     issued = done["results"][0]["issued"]
     token.card.call("revoked_certificates", **options, certificates=[issued], reason="keyCompromise")
     (crl,) = map(str, made.folder.glob("ca-records/*/crl.pem"))
-    assert "certificate revoked" in verify(made.certificate, issued, "-crl_check", "-CRLfile", crl)
+    assert "certificate revoked" in verify_with_openssl(made.certificate, issued, "-crl_check", "-CRLfile", crl)
 
 
 def test_a_key_under_ansible_vault_is_named_as_such(tmp_path: Path) -> None:
     made = authority(tmp_path / "vaulted")
     made.key.write_text("$ANSIBLE_VAULT;1.1;AES256\n" + "36" * 40 + "\n")
     with pytest.raises(KeyopsError, match="Ansible Vault"):
-        sign(made, authorities.request(tmp_path, "web", *SERVER))
+        sign(made, authorities.create_csr(tmp_path, "web", *SERVER))

@@ -31,7 +31,7 @@ asked = json.load(sys.stdin)
 decode, encode = base64.b64decode, lambda data: base64.b64encode(data).decode()
 told = {}
 try:
-    wanted = [card.Asked(name, uri.parse(text), pin) for name, text, pin in asked["keys"]]
+    wanted = [card.RequestedKey(name, uri.parse(text), pin) for name, text, pin in asked["keys"]]
     with card.opened(wanted) as keys:
         for (name, dummy, dummy), key in zip(asked["keys"], keys):
             what = asked["what"]

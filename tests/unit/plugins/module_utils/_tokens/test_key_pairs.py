@@ -44,8 +44,8 @@ def half(kind="private_key", object_id="", label="mail", public_key=None, **attr
 @pytest.mark.parametrize("usage", USAGES)
 def test_every_use_is_stated_and_one_is_allowed(usage):
     private, public = (
-        template(templates.make_private_template(usage, False)),
-        template(templates.make_public_template(usage)),
+        template(templates.build_private_template(usage, False)),
+        template(templates.build_public_template(usage)),
     )
     assert {name for name in PRIVATE_USES if private[name]} == ALLOWED[usage][0]
     assert {name for name in PUBLIC_USES if public[name]} == ALLOWED[usage][1]
@@ -98,13 +98,13 @@ def test_only_what_a_killed_run_left_is_an_orphan():
     public = b"any SubjectPublicKeyInfo"
     own = hashlib.sha256(public).hexdigest()[:40]
     left = {"kind": "public_key", "object_id": own, "public_key": public, "modifiable": False}
-    assert leftovers.is_orphan(half(**left), set())
-    assert not leftovers.is_orphan(half(**left), {own})
-    assert not leftovers.is_orphan(half(**{**left, "modifiable": True}), set())
-    assert not leftovers.is_orphan(half(**{**left, "kind": "private_key"}), set())
+    assert leftovers.is_orphaned_public_key(half(**left), set())
+    assert not leftovers.is_orphaned_public_key(half(**left), {own})
+    assert not leftovers.is_orphaned_public_key(half(**{**left, "modifiable": True}), set())
+    assert not leftovers.is_orphaned_public_key(half(**{**left, "kind": "private_key"}), set())
     # Somebody's public key under the same label, with an ID of its own.
-    assert not leftovers.is_orphan(half(**{**left, "object_id": "01"}), set())
-    assert leftovers.is_orphan(half(**{**left, "object_id": "01"}), set(), "01")
+    assert not leftovers.is_orphaned_public_key(half(**{**left, "object_id": "01"}), set())
+    assert leftovers.is_orphaned_public_key(half(**{**left, "object_id": "01"}), set(), "01")
 
 
 class Slot:

@@ -47,17 +47,17 @@ def test_only_what_is_over_or_the_requests_own_is_removed():
     objects = [*pair(over, b"1"), *pair(own, b"2"), *pair(running, b"3")]
     for label in others:
         objects += pair(label, b"4")
-    unwrapping.remove_one_time_keys(objects, NOW)
+    unwrapping.remove_ephemeral_keys(objects, NOW)
     assert left(objects) == {own, running, *others}
-    unwrapping.remove_one_time_keys(objects[2:], NOW, b"2")
+    unwrapping.remove_ephemeral_keys(objects[2:], NOW, b"2")
     assert left(objects) == {running, *others}
 
 
 def test_a_public_key_alone_does_not_make_a_one_time_key():
     """The owner's own key must not be taken for it, whatever a request says."""
     objects = [*pair("mail", b"1"), *pair(f"keyops-request {NONCE} 2026-02-01T12:00:00Z", b"2")]
-    assert unwrapping.find_one_time_key(objects, b"2").label.startswith("keyops-request")
+    assert unwrapping.find_ephemeral_key(objects, b"2").label.startswith("keyops-request")
     with pytest.raises(StateError):
-        unwrapping.find_one_time_key(objects, b"1")
-    unwrapping.remove_one_time_keys(objects, NOW, b"1")
+        unwrapping.find_ephemeral_key(objects, b"1")
+    unwrapping.remove_ephemeral_keys(objects, NOW, b"1")
     assert left(objects) == {item.label for item in objects}

@@ -138,7 +138,7 @@ class Host:
     def __init__(self, workshop, algorithm: str = "rsa", usage: str = "key_transport") -> None:
         self._workshop = workshop
         self.key = workshop.bind(workshop.key(algorithm), usage)
-        self._facts = key_file.facts_of(self.key.read_bytes())
+        self._facts = key_file.read_facts(self.key.read_bytes())
 
     def certificate(self, *extensions: str) -> Path:
         return self._workshop.certificate(self.key, *extensions, where=self._workshop.folder / "one.pem")
@@ -146,10 +146,10 @@ class Host:
     def judge(self, content: bytes, name: str = NAME, search: Sequence[str] = ()) -> str:
         """The usage for which the key would be archived, or the refusal's class and message."""
         (self._workshop.keys / name).write_bytes(content)
-        subject = evidence_gathering.Subject(self._facts, str(self.key))
+        subject = evidence_gathering.KeyToExamine(self._facts, str(self.key))
         gathered = evidence_gathering.gather([subject], str(self._workshop.state), search, self._workshop.places())
         try:
-            return eligibility.judge(gathered.evidence[0])
+            return eligibility.check_archivable(gathered.evidence[0])
         except _errors.ArchiveRefusal as refusal:
             return f"{type(refusal).__name__}: {refusal}"
 
@@ -272,7 +272,7 @@ def test_pkcs12_under_a_passphrase_that_everybody_knows(host: Host, bundles: Bun
 def test_pkcs12_that_was_exported_here(workshop, host: Host, bundles: Bundles) -> None:
     """Its certificates were judged when it was written."""
     data = bundles.make(bundles.encrypts)
-    made = _exports.Made(hashlib.sha256(data).hexdigest(), {})
+    made = _exports.ExportVersion(hashlib.sha256(data).hexdigest(), {})
     _exports.write(str(workshop.state), "/elsewhere/mail.p12", (made,))
     assert host.judge(data) == "key_transport"
     assert host.judge(data + b"\0").startswith("EvidenceNotReadable")

@@ -22,9 +22,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    directory_certificates,
     eligibility,
     evidence_gathering,
-    folder_certificates,
     usages,
 )
 
@@ -71,13 +71,13 @@ class Row:
 
 def judge(workshop, case: Case) -> str:
     """The way that archiving goes."""
-    facts = key_file.facts_of(case.key.read_bytes())
-    named = evidence_gathering.read_named([str(path) for path in case.certificates])
-    subject = evidence_gathering.Subject(facts, str(case.key), case.usage, named, case.accept)
+    facts = key_file.read_facts(case.key.read_bytes())
+    named = evidence_gathering.read_named_certificates([str(path) for path in case.certificates])
+    subject = evidence_gathering.KeyToExamine(facts, str(case.key), case.usage, named, case.accept)
     places = workshop.places(*case.authorized_keys)
     gathered = evidence_gathering.gather([subject], str(workshop.state), [str(path) for path in case.search], places)
-    usage = eligibility.judge(gathered.evidence[0])
-    eligibility.judge_against_vault(facts.key_id, case.registered, case.frozen)
+    usage = eligibility.check_archivable(gathered.evidence[0])
+    eligibility.check_against_vault(facts.key_id, case.registered, case.frozen)
     return usage
 
 
@@ -202,7 +202,7 @@ def receipt(algorithm: str, stated: str, usage: str | None = None) -> Callable:
 
     def make(workshop) -> Case:
         key = workshop.key(algorithm)
-        key_id = key_file.facts_of(key.read_bytes()).key_id
+        key_id = key_file.read_facts(key.read_bytes()).key_id
         _receipts.write_receipts(str(workshop.state), [Receipt(key_id, stated, "0" * 64, 0, "0" * 64)])
         return Case(key, usage)
 
@@ -212,7 +212,7 @@ def receipt(algorithm: str, stated: str, usage: str | None = None) -> Callable:
 def signing_receipt(workshop) -> Case:
     """Archiving never writes one."""
     key = workshop.key("rsa")
-    key_id = key_file.facts_of(key.read_bytes()).key_id
+    key_id = key_file.read_facts(key.read_bytes()).key_id
     contents = {"format": "keyops-receipt/1", "key_id": key_id, "usage": "signature", "log_number": 0}
     digests = {"log_digest": "0" * 64, "sealed_key": "0" * 64}
     text = json.dumps({**contents, **digests}, sort_keys=True, separators=(",", ":"))
@@ -653,8 +653,8 @@ def test_what_lies_below_a_searched_folder_and_is_not_looked_at_is_reported(work
     (folder / "a" / "b").mkdir(parents=True)
     for number in range(9):
         (folder / "a" / "b" / f"{number}.txt").write_text("text")
-    assert not folder_certificates.search([str(folder)], max_files=12).not_looked_at
-    (problem,) = folder_certificates.search([str(folder)], max_files=8).not_looked_at
+    assert not directory_certificates.search([str(folder)], max_files=12).not_looked_at
+    (problem,) = directory_certificates.search([str(folder)], max_files=8).not_looked_at
     assert "more than 8 files" in problem
 
 

@@ -76,13 +76,13 @@ def test_places(workshop, key: Path) -> None:
     central = workshop.folder / "central" / "%U"
     (workshop.sshd / "sshd_config").write_text(f"#AuthorizedKeysFile no\nMatch all\n\tAuthorizedKeysFile {central}\n")
     collected = ssh.collect(workshop.places())
-    assert set(collected.places[key_id(workshop, key)]) == {str(workshop.folder / path) for path in relative}
+    assert set(collected.paths[key_id(workshop, key)]) == {str(workshop.folder / path) for path in relative}
     assert collected.not_looked_at == ()
 
 
 def test_links_are_followed_as_sshd_does(workshop, key: Path) -> None:
     (workshop.home / ".ssh/authorized_keys").symlink_to(key.with_suffix(".pub"))
-    assert list(ssh.collect(workshop.places()).places) == [key_id(workshop, key)]
+    assert list(ssh.collect(workshop.places()).paths) == [key_id(workshop, key)]
 
 
 def fifo(path: Path) -> None:
@@ -109,12 +109,12 @@ def large(path: Path) -> None:
 def test_what_cannot_be_read_is_reported(workshop, make) -> None:
     make(workshop.home / ".ssh/authorized_keys")
     collected = ssh.collect(workshop.places())
-    assert collected.places == {} and len(collected.not_looked_at) == 1
+    assert collected.paths == {} and len(collected.not_looked_at) == 1
     assert str(workshop.home) in collected.not_looked_at[0]
 
 
 def test_a_host_without_anything(tmp_path: Path) -> None:
-    assert ssh.collect(ssh.SshPlaces(str(tmp_path / "passwd"), str(tmp_path / "ssh"))) == ssh.SshKeys()
+    assert ssh.collect(ssh.SshPaths(str(tmp_path / "passwd"), str(tmp_path / "ssh"))) == ssh.SshKeys()
 
 
 def test_a_named_file_must_be_there(workshop) -> None:

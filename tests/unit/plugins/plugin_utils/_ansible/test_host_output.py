@@ -19,7 +19,7 @@ SENT = {"key": "/srv/\u202e\x85\u2028\x1bü\U0001f511", "number": 1}
 
 
 def filtered(stdout: str) -> str:
-    output, _warnings = host_output.remove_orders({"rc": 0, "stdout": stdout, "stderr": "a\x1b[2J"})
+    output, _warnings = host_output.sanitize({"rc": 0, "stdout": stdout, "stderr": "a\x1b[2J"})
     assert (output["rc"], output["stderr"]) == (0, r"a\u001b[2J")
     return output["stdout"]
 
@@ -43,7 +43,7 @@ def test_objects_of_new_modules_become_texts() -> None:
         "warnings": [{"event": event, "__ansible_type": "WarningSummary"}, "plain", 7],
         "exception": {"event": event},
     }
-    output, warnings = host_output.remove_orders({"stdout": json.dumps(sent)})
+    output, warnings = host_output.sanitize({"stdout": json.dumps(sent)})
     assert warnings == [r"a b\u001b", "plain", "7"]
     assert json.loads(output["stdout"]) == {"exception": "1\n2\\u001b"}
 

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultFull,
     VaultUnavailable,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 
@@ -104,7 +104,7 @@ class TwoVaults(LifecycleAction):
 
     def run_module(self, _name: str, options: dict, _task_vars: dict) -> dict:
         self.sent = options
-        return {"results": [], "digest": digest_of([], None)}
+        return {"results": [], "digest": compute_result_digest([], None)}
 
     def process(self, task: ControllerTask) -> dict:
         task.send(None)
@@ -180,7 +180,7 @@ class VaultFillsUp(TwoVaults):
 
     def run_module(self, _name: str, options: dict, _task_vars: dict) -> dict:
         results = [{"key": "/k"}] if options["step"] == "first" else []
-        return {"changed": True, "results": results, "digest": digest_of(results, None)}
+        return {"changed": True, "results": results, "digest": compute_result_digest(results, None)}
 
     def process(self, task: ControllerTask) -> dict:
         for step in ("first", "second"):

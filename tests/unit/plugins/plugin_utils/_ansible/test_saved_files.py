@@ -41,7 +41,7 @@ def made(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("made")
     for name, usage in PAIRS.items():
         key, certificate = folder / f"{name}.key", folder / f"{name}.pem"
-        story.make_certificate(key, certificate, name, "EC:P-256", usage, days=99)
+        story.create_key_and_certificate(key, certificate, name, "EC:P-256", usage, days=99)
         extension = ("-addext", f"keyUsage=critical,{usage}")
         story.openssl("req", "-new", "-key", key, "-subj", f"/CN={name}", *extension, "-out", folder / f"{name}.csr")
     authority = ("-subj", "/CN=authority", "-days", "9", "-addext", "keyUsage=critical,keyCertSign")
@@ -117,7 +117,7 @@ def recovery(office: Office) -> None:
 
 
 def data_recovery(office: Office) -> None:
-    open_vault({"path": str(office.scene.vault_path)}, make=True).close()
+    open_vault({"path": str(office.scene.vault_path)}, may_create=True).close()
     output = office.host.folder / "hello"
     keys = [{"key": office.path("mail.key"), "certificates": [office.path("mail.pem")]}]
     office.host.run("data_recovery", keys=keys, sources=[{"src": office.path("mail.p7m"), "dest": str(output)}])

@@ -42,11 +42,13 @@ class Archive:
     """Two keys of one owner, and an office that asks for decisions."""
 
     def __init__(self, folder):
-        self.scene = story.make_scene(folder)
+        self.scene = story.create_scene(folder)
         self.host = self.scene.machine("mail1")
         self.key_ids = [self.archive("a.key"), self.archive("b.key")]
         self.office = self.scene.machine("office")
-        story.make_certificate(folder / "office.key", folder / "office.pem", "office", "EC:P-256", "digitalSignature")
+        story.create_key_and_certificate(
+            folder / "office.key", folder / "office.pem", "office", "EC:P-256", "digitalSignature"
+        )
 
     def archive(self, name):
         key_id = self.scene.generate(self.host, name)
@@ -209,12 +211,12 @@ def test_agents_of_a_forged_revision_decide_nothing(archive):
     friends = [story.make_agent(archive.scene.folder / "friends", f"friend-{number}", "EC:P-256") for number in (1, 2)]
     key_id = archive.key_ids[0]
     with open_vault({"backend": "sqlite", "path": str(archive.scene.vault_path)}) as vault:
-        genuine = records.walk(vault, [key_id])[key_id][0]
+        genuine = records.read_revisions(vault, [key_id])[key_id][0]
         agents = groups.parse_groups(
             [{"name": "office", "threshold": 2, "agents": [friend.option() for friend in friends]}], 2, times.now()
         )[0].agents
         forged = tuple(
-            new_revisions.make_agent(agent, b"", old.share_digest, old.share)
+            new_revisions.build_recorded_agent(agent, b"", old.share_digest, old.share)
             for agent, old in zip(agents, genuine.groups[0].agents)
         )
         story.add_record(vault, replace(genuine, groups=(replace(genuine.groups[0], agents=forged),)))
@@ -226,7 +228,7 @@ def test_agents_of_a_forged_revision_decide_nothing(archive):
 def test_pages_of_keys_with_many_shares_fit_a_vault():
     digests = tuple(f"{number:064x}" for number in range(40))
     targets = [decision_statement.Target(f"{number:064x}", "x" * 200, digests, 0) for number in range(1500)]
-    pages = decision_statement.write_pages([*targets, replace(targets[0], key_id="f" * 64, sealed_keys=digests * 150)])
+    pages = decision_statement.dump_pages([*targets, replace(targets[0], key_id="f" * 64, sealed_keys=digests * 150)])
     assert max(map(len, pages)) < contract.CONTENT_LIMIT
     read = [each for page in pages for each in decision_statement.read_page(page, canonical.hash_bytes(page))]
     assert len(read) == 1501 and read[:1500] == targets
@@ -250,7 +252,7 @@ def test_who_asks_does_not_approve_and_in_time(archive, monkeypatch):
 def test_what_was_archived_since_is_kept(archive):
     decision_id = archive.ask("destroy")
     archive.approve(decision_id, *archive.scene.agents)
-    story.make_certificate(
+    story.create_key_and_certificate(
         archive.host.folder / "x.key", archive.host.folder / "x.pem", "x", "EC:P-256", "keyAgreement"
     )
     archive.scene.agents[0] = story.make_agent(archive.scene.folder / "agents", "agent-4", "EC:P-256")

@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import freeze_id as id_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import compute_freeze_id as id_of
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement as lifts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lift_statement import Lift
@@ -74,7 +74,7 @@ class Case:
     def holds(self) -> bool:
         """As every reader of freezes sees it."""
         with self.vault() as vault:
-            held = self.key_id in freezes.find_closed(vault, [self.key_id])
+            held = self.key_id in freezes.find_fully_frozen(vault, [self.key_id])
         assert held == self.row()["frozen"]
         return held
 
@@ -85,7 +85,7 @@ class Case:
         lift = lifts.Lift(self.key_id, freeze_id, agent_id, "a test", "2026-01-31T12:00:00Z", Head(0, "0" * 64))
         key = story.read_private_key(str(self.scene.agents[signer].folder / "signing.key"), None, "key")
         with self.vault() as vault:
-            path = paths.lift(self.key_id, self.row()["freeze_id"], agent_id, 1)
+            path = paths.unfreeze_approval(self.key_id, self.row()["freeze_id"], agent_id, 1)
             assert vault.create({path: replace(lift, **changed).sign(key)})
 
     def record(self, number: int = 1) -> record.Record:
@@ -259,7 +259,7 @@ def test_a_copy_of_a_revision_with_other_signers_is_lifted_with_it_or_not_at_all
     lift = lifts.Lift(case.key_id, case.row()["freeze_id"], agent_id, "x", "2026-01-31T12:00:00Z", Head(0, "0" * 64))
     key = story.read_private_key(str(forger.folder / "signing.key"), None, "key")
     with case.vault() as vault:
-        vault.create({paths.lift(case.key_id, lift.freeze_id, agent_id, 1): lift.sign(key)})
+        vault.create({paths.unfreeze_approval(case.key_id, lift.freeze_id, agent_id, 1): lift.sign(key)})
     assert case.holds() and case.row()["lifted_for"] == []
 
 
@@ -323,12 +323,12 @@ def test_who_may_not_see_lifts_sees_a_frozen_key(case: Case) -> None:
     full = Restricted()
     full.hidden = "nothing"
     with case.vault() as vault:
-        names = [path for folder in paths.FOLDERS for path in vault.list(f"{folder}/")]
+        names = [path for folder in paths.PREFIXES for path in vault.list(f"{folder}/")]
         full.create(vault.read(names))
     assert not freezes.find_frozen(full, [case.key_id])
     for hidden in ("lifts/", "records/"):
         full.hidden = hidden
-        assert freezes.find_closed(full, [case.key_id])
+        assert freezes.find_fully_frozen(full, [case.key_id])
 
 
 @pytest.mark.parametrize(

@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 @pytest.fixture(name="scene")
 def _scene(tmp_path):
     """Two of three agents have an ML-KEM key."""
-    scene = story.make_scene(tmp_path)
+    scene = story.create_scene(tmp_path)
     for agent in scene.agents[:2]:
         agent.make_post_quantum_key()
     return scene
@@ -53,7 +53,7 @@ def test_a_key_comes_back_by_an_agent_of_each_kind(scene):
     with read_vault(scene) as vault:
         layered = vault.read(vault.list("layered/"))
         assert len(layered) == 2 and len(vault.list("shares/")) == 1
-        assert all(post_quantum_layer_open.is_layer(content) for content in layered.values())
+        assert all(post_quantum_layer_open.has_layer(content) for content in layered.values())
         assert confirmed_archives.read(vault, [key_id]).revisions
         assert not vault_facts.read_vault(vault, ()).findings
     assert not scene.archive(host)["changed"]
@@ -184,7 +184,7 @@ def test_a_released_share_has_a_layer_too(scene):
     with read_vault(scene) as vault:
         envelopes = vault.read(vault.list("approvals/")).values()
     released = [share for envelope in envelopes for share in Approval.read_unverified(envelope).shares]
-    assert len(released) == 2 and all(post_quantum_layer_open.is_layer(share.message) for share in released)
+    assert len(released) == 2 and all(post_quantum_layer_open.has_layer(share.message) for share in released)
     replies = []
 
     def note(step, results, relay):

@@ -40,7 +40,7 @@ class Case:
 
     def audit(self, *evidence: Evidence, check_mode: bool = False) -> list[dict]:
         task = ControllerTask({}, self.vault, check_mode, "localhost", "ops", lambda *_more: None)
-        return fleet_audit.respond(task, {self.key_id: evidence}, audited.read_vault(self.vault, []))[0]
+        return fleet_audit.freeze_and_raise_alarms(task, {self.key_id: evidence}, audited.read_vault(self.vault, []))[0]
 
     def lift(self) -> None:
         freeze_id = freezes.find_frozen(self.vault, [self.key_id])[self.key_id].freeze_id
@@ -54,7 +54,7 @@ class Case:
         groups = [{"name": "office", "threshold": 2, "agents": [agent.option() for agent in forgers]}]
         own_id = self.scene.generate(other)
         self.scene.archive(other, recovery_groups=groups)
-        walked = records.walk(self.vault, [self.key_id, own_id])
+        walked = records.read_revisions(self.vault, [self.key_id, own_id])
         (mine,), (own,) = walked[self.key_id], walked[own_id]
         story.add_record(self.vault, replace(mine, groups=own.groups, sealed_key=own.sealed_key))
 
@@ -62,7 +62,7 @@ class Case:
         frozen = freezes.find_frozen(self.vault, [self.key_id]).get(self.key_id)
         return [
             revision.number
-            for revision in freezes.list_usable(records.walk(self.vault, [self.key_id])[self.key_id], frozen)
+            for revision in freezes.list_usable(records.read_revisions(self.vault, [self.key_id])[self.key_id], frozen)
         ]
 
     def count(self) -> int:
@@ -71,7 +71,7 @@ class Case:
 
 @pytest.fixture
 def case(scene: story.Scene, tmp_path: Path) -> Iterator[Case]:
-    with open_vault({"path": str(scene.vault_path)}, False, make=True) as vault:
+    with open_vault({"path": str(scene.vault_path)}, False, may_create=True) as vault:
         yield Case(scene, vault)
 
 

@@ -9,12 +9,16 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import Terms, decide, to_seal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import (
+    ArchiveSpec,
+    decide,
+    list_to_seal,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem
 
 KEY = "a" * 64
-TERMS = Terms("anna", ())
+TERMS = ArchiveSpec("anna", ())
 ARCHIVE = Record(
     key_id=KEY,
     number=1,
@@ -54,7 +58,7 @@ STAYS = {"class": "NotWrappable", "message": "it stays"}
         ({}, known(RecordProblem("records/x", "edited")), TERMS, ("seal", None, False)),
         ({"receipt": None}, known(ARCHIVE), TERMS, ("seal", None, False)),
         ({"usage": "key_agreement"}, known(ARCHIVE), TERMS, ("seal", None, False)),
-        ({}, known(ARCHIVE), Terms("bert", ()), ("seal", None, False)),
+        ({}, known(ARCHIVE), ArchiveSpec("bert", ()), ("seal", None, False)),
         ({"key_id": None}, known(), TERMS, ("seal", None, False)),
         ({"key_id": None, "lost": True}, known(), TERMS, ("lost", None, False)),
         ({"refusal": SIGNS}, known(), TERMS, ("refused", "SigningCertificateRefused", False)),
@@ -64,11 +68,16 @@ STAYS = {"class": "NotWrappable", "message": "it stays"}
         ({}, known(ARCHIVE, signs=True), TERMS, ("refused", "SigningRegisterRefused", True)),
         ({}, known(frozen="it signed"), TERMS, ("refused", "FrozenRefused", False)),
         ({"stays_inside": "as it is"}, known(ARCHIVE), TERMS, ("archived", None, False)),
-        ({"stays_inside": "as it is"}, known(ARCHIVE), Terms("bert", ()), ("refused", "RestoredNotWrappable", False)),
+        (
+            {"stays_inside": "as it is"},
+            known(ARCHIVE),
+            ArchiveSpec("bert", ()),
+            ("refused", "RestoredNotWrappable", False),
+        ),
         ({"stays_inside": "as it is"}, known(), TERMS, ("refused", "NotWrappable", False)),
     ],
 )
-def test_each_rule(facts: dict, vault: KeysInVault, terms: Terms, expected: tuple) -> None:
+def test_each_rule(facts: dict, vault: KeysInVault, terms: ArchiveSpec, expected: tuple) -> None:
     (decision,) = decide([row(**facts)], {KEY: (b"old",)}, vault, terms)
     refusal = decision.refusal["class"] if decision.refusal else None
     assert (decision.state, refusal, decision.is_alarm) == expected
@@ -80,16 +89,18 @@ def test_a_new_certificate_makes_a_new_revision() -> None:
 
 
 def test_an_archive_of_another_host_is_none_that_is_outdated() -> None:
-    (decision,) = decide([row(receipt=None)], {KEY: (b"new",)}, known(ARCHIVE), Terms("bert", ()))
+    (decision,) = decide([row(receipt=None)], {KEY: (b"new",)}, known(ARCHIVE), ArchiveSpec("bert", ()))
     assert (decision.state, decision.outdated) == ("seal", ())
 
 
 def test_the_first_refusal_of_a_key_stays() -> None:
-    terms = Terms("anna", (), forbidden=lambda usage: {"class": "PolicyRefused", "message": f"no {usage}"})
+    terms = ArchiveSpec(
+        "anna", (), find_policy_refusal=lambda usage: {"class": "PolicyRefused", "message": f"no {usage}"}
+    )
     decisions = decide([row(refusal=SIGNS), row()], {KEY: ()}, known(), terms)
     assert [decision.refusal["class"] for decision in decisions] == ["SigningCertificateRefused", "PolicyRefused"]
 
 
 def test_a_key_in_several_files_is_sealed_once() -> None:
     decisions = decide([row(key="/a.p12"), row(key="/b.p12"), row(key_id=None)], {KEY: ()}, known(), TERMS)
-    assert [decision.row["key"] for decision in to_seal(decisions)] == ["/a.p12"]
+    assert [decision.row["key"] for decision in list_to_seal(decisions)] == ["/a.p12"]

@@ -67,7 +67,7 @@ def _world(enrolled: story.Scene, tmp_path_factory: pytest.TempPathFactory) -> I
         patch.setattr(story, "find_path_to_create", lambda _options: None)
         _make_keys(world)
         _ask_and_approve(world)
-        world.objects = world.vault.read(path for folder in paths.FOLDERS for path in world.vault.list(f"{folder}/"))
+        world.objects = world.vault.read(path for folder in paths.PREFIXES for path in world.vault.list(f"{folder}/"))
         yield world
 
 
@@ -140,7 +140,9 @@ def run_all(world: World, concerned: set[str]) -> str:
     assert all(rows[world.key_ids[name]]["archived"] and not rows[world.key_ids[name]]["frozen"] for name in sound)
     requester = world.scene.requester(world.host)
     asked = world.host.run("recovery_request", key_owner=world.host.name, reason="all of them", **requester)
-    request = world.vault.read([paths.request(asked["request_id"])])[paths.request(asked["request_id"])]
+    request = world.vault.read([paths.recovery_request(asked["request_id"])])[
+        paths.recovery_request(asked["request_id"])
+    ]
     assert {world.key_ids[name] for name in sound} <= set(json.loads(_payload(request))["key_ids"])
     recovered = recover(world, sound)
     assert all(row["changed"] for row in recovered["results"])
@@ -158,7 +160,7 @@ def run_all(world: World, concerned: set[str]) -> str:
 
 
 def _payload(envelope: bytes) -> bytes:
-    return canonical.decode(json.loads(envelope)["payload"])
+    return canonical.decode_base64(json.loads(envelope)["payload"])
 
 
 # --- what is broken ----------------------------------------------------------------------------------------------
@@ -166,7 +168,7 @@ def _payload(envelope: bytes) -> bytes:
 
 def rounds(world: World, genuine: str, places: list[str], folder: Path) -> Iterator[dict[str, bytes]]:
     """The genuine object, broken in every way, at as many places at once as there are."""
-    ways = [content for _what, content in broken_objects.broken(world.objects[genuine], folder)]
+    ways = [content for _what, content in broken_objects.corrupt_object(world.objects[genuine], folder)]
     for start in range(0, len(ways), len(places)):
         yield dict(zip(places, ways[start:]))
 
@@ -198,7 +200,7 @@ def test_whole(world: World) -> None:
 def test_forged_revisions(world: World, tmp_path: Path) -> None:
     """Copies of the genuine one that claim to be newer: each alone, and all in one row."""
     genuine = paths.record(world.key_ids[PLAIN], 1)
-    contents = [content for _what, content in broken_objects.broken(world.objects[genuine], tmp_path)]
+    contents = [content for _what, content in broken_objects.corrupt_object(world.objects[genuine], tmp_path)]
     for content in contents:
         world.exchange({genuine[:-1] + "2": _numbered(content, 2)})
         assert recover(world, [PLAIN])["changed"]
@@ -248,9 +250,9 @@ UNREADABLE = ["of version 7", "unreadable", "of another kind", "on an unknown cu
 
 @pytest.mark.parametrize("what", UNREADABLE)
 def test_a_copy_with_signers_that_nobody_can_read_holds_no_freeze(world: World, what: str, tmp_path: Path) -> None:
-    forged = _signed_by(world.record(LIFTED), broken_objects.certificates(tmp_path)[what])
+    forged = _signed_by(world.record(LIFTED), broken_objects.build_invalid_certificates(tmp_path)[what])
     path = paths.record(world.key_ids[LIFTED], 2)
-    lost = paths.lift(world.key_ids[LIFTED], world.freeze_id, forged.groups[0].agents[0].agent_id, 1)
+    lost = paths.unfreeze_approval(world.key_ids[LIFTED], world.freeze_id, forged.groups[0].agents[0].agent_id, 1)
     world.exchange({path: record.dump(replace(forged, number=2)), lost: None})
     agent = world.scene.agents[0]
     lifted = agent.lift(world.scene.vault_path, world.key_ids[LIFTED], world.freeze_id)["results"][0]
@@ -266,7 +268,7 @@ def _remove(world: World, name: str) -> dict:
 def test_a_key_goes_only_when_a_recovery_would_take_its_archive(world: World, tmp_path: Path) -> None:
     name = SPARE[0]
     genuine, path = world.record(name), paths.record(world.key_ids[name], 1)
-    forged = broken_objects.certificates(tmp_path)
+    forged = broken_objects.build_invalid_certificates(tmp_path)
     group = genuine.groups[0]
     useless = {
         **{what: _signed_by(genuine, certificate) for what, certificate in forged.items()},
@@ -307,11 +309,11 @@ def test_lifts(world: World, tmp_path: Path) -> None:
     """Beside the genuine ones of two agents, and in the place of the third's."""
     agents = [agent.agent_id for agent in world.record(LIFTED).groups[0].agents]
     places = [
-        paths.lift(world.key_ids[LIFTED], world.freeze_id, agent_id, number)
+        paths.unfreeze_approval(world.key_ids[LIFTED], world.freeze_id, agent_id, number)
         for agent_id in agents
         for number in (4, 3, 2)
     ]
-    places.append(paths.lift(world.key_ids[LIFTED], world.freeze_id, agents[2], 1))
+    places.append(paths.unfreeze_approval(world.key_ids[LIFTED], world.freeze_id, agents[2], 1))
     for broken in rounds(world, places[-1], places, tmp_path):
         check(world, broken, quoted, set())
 
@@ -330,10 +332,10 @@ def test_approvals(world: World, tmp_path: Path) -> None:
 
 def test_requests(world: World, tmp_path: Path) -> None:
     """Under the ID that was asked for, and under the one that the broken request has."""
-    genuine = paths.request(world.request_id)
-    for what, content in broken_objects.broken(world.objects[genuine], tmp_path):
+    genuine = paths.recovery_request(world.request_id)
+    for what, content in broken_objects.corrupt_object(world.objects[genuine], tmp_path):
         own = canonical.hash_bytes(_payload(content)) if what.startswith("payload") else canonical.hash_bytes(content)
-        world.exchange({genuine: content, paths.request(own): content})
+        world.exchange({genuine: content, paths.recovery_request(own): content})
         for request_id in (world.request_id, own):
             assert request_id in report(lambda request_id=request_id: approve(world, request_id)), what
     run_all(world, set())

@@ -126,7 +126,7 @@ def test_facts_of_one_key_and_no_ciphertext(vault):
 
 
 def test_unknown_frozen_and_registered_keys(vault):
-    entry = story.signing_entry(ed25519.Ed25519PrivateKey.generate())
+    entry = story.build_signing_entry(ed25519.Ed25519PrivateKey.generate())
     key, unknown = archived(vault, 1), entry.key_id
     freezes.freeze(vault, key, "it signed")
     signing_register.register(vault, [entry])
@@ -139,7 +139,7 @@ def test_unknown_frozen_and_registered_keys(vault):
 def test_problems_are_told_beside_what_is_sound(vault):
     key = archived(vault, 1)
     vault.create({paths.record(key, 2): b"junk", paths.record(key, 5): b"", f"records/{key}/x": b""})
-    vault.create({"records/junk/1": record.dump(records.walk(vault, [key])[key][0])})
+    vault.create({"records/junk/1": record.dump(records.read_revisions(vault, [key])[key][0])})
     rows = {row["key_id"]: row for row in looked_up(vault)["results"]}
     assert rows[key]["number"] == 1
     assert [problem["path"].rsplit("/", 1)[1] for problem in rows[key]["problems"]] == ["2", "5", "x"]
@@ -147,7 +147,7 @@ def test_problems_are_told_beside_what_is_sound(vault):
 
 
 def test_all_keys_in_pages_and_by_owner(vault, monkeypatch):
-    monkeypatch.setattr(paging, "_NAMES", 7)
+    monkeypatch.setattr(paging, "_PAGE_SIZE", 7)
     monkeypatch.setattr(key_archive_info, "_KEYS", 3)
     keys = sorted(archived(vault, number, owner=("alice", "bob")[number % 2]) for number in range(20))
     for number in range(20):

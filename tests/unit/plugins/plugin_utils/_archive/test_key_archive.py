@@ -10,7 +10,7 @@ import sqlite3
 
 import pytest
 import story
-from mixed_halves import with_half_of
+from mixed_halves import replace_private_numbers
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
@@ -58,7 +58,7 @@ def test_a_file_that_has_lost_its_archived_key_is_named(scene: story.Scene, usag
     for name in ("mail.key", "other.key"):
         scene.generate(host, name, usage, algorithm)
     scene.archive(host)
-    with_half_of(host.folder / "mail.key", host.folder / "other.key")
+    replace_private_numbers(host.folder / "mail.key", host.folder / "other.key")
     with pytest.raises(KeyUnreadable, match=r"mail\.key"):
         scene.archive(host)
 
@@ -113,7 +113,7 @@ def test_keys_on_brainpool_curves_come_back(scene: story.Scene, size: int) -> No
 def test_events_are_signed_where_a_key_is_configured(scene: story.Scene) -> None:
     host = scene.machine("mail1")
     key, certificate = host.folder / "log.key", host.folder / "log.pem"
-    story.make_certificate(key, certificate, "log", "EC:P-256", "digitalSignature")
+    story.create_key_and_certificate(key, certificate, "log", "EC:P-256", "digitalSignature")
     host.log_signing_key = str(key)
     scene.generate(host)
     scene.archive(host)

@@ -185,12 +185,12 @@ def _shortened(vault_path: Path, request_id: str) -> None:
     with sqlite3.connect(vault_path) as vault:
         for (name,) in vault.execute("SELECT name FROM sqlite_master WHERE type = 'trigger'").fetchall():
             vault.execute(f"DROP TRIGGER {name}")
-        where = (paths.request(request_id),)
+        where = (paths.recovery_request(request_id),)
         (content,) = vault.execute("SELECT content FROM object WHERE path = ?", where).fetchone()
         envelope = json.loads(content)
-        payload = json.loads(canonical.decode(envelope["payload"]))
+        payload = json.loads(canonical.decode_base64(envelope["payload"]))
         payload["key_ids"] = payload["key_ids"][:1]
-        envelope["payload"] = canonical.encode(canonical.dumps(payload))
+        envelope["payload"] = canonical.encode_base64(canonical.dumps(payload))
         vault.execute("UPDATE object SET content = ? WHERE path = ?", (canonical.dumps(envelope), *where))
 
 
@@ -202,8 +202,8 @@ def test_no_key_is_left_out_unseen(history: History, liar: str, monkeypatch: pyt
     if liar == "vault":
         _shortened(history.scene.vault_path, request_id)
     else:
-        true = key_recovery._make_items
-        monkeypatch.setattr(key_recovery, "_make_items", lambda task, request_id: true(task, request_id)[:1])
+        true = key_recovery._build_items
+        monkeypatch.setattr(key_recovery, "_build_items", lambda task, request_id: true(task, request_id)[:1])
     folder = host.folder / "alice"
     with pytest.raises(RequestMismatch):
         host.run("key_recovery", request_id=request_id, into={"folder": str(folder)})
@@ -217,7 +217,7 @@ def test_older_agents_and_forged_records_stand_in_no_keys_way(
 ) -> None:
     """A key that was archived to other agents, and one that somebody only claims: each agent releases what it can."""
     scene = history.scene
-    former = story.make_scene(tmp_path_factory.mktemp("former"))
+    former = story.create_scene(tmp_path_factory.mktemp("former"))
     old = scene.machine("old")
     oldest = scene.generate(old)
     scene.archive(old, key_owner=OWNER, recovery_groups=former.groups())

@@ -15,7 +15,7 @@ import old_archive
 import pytest
 import story
 from cryptography import x509
-from old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify, make_key
+from old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify, generate_key
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, file, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_import as flow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -56,11 +56,11 @@ class Office:
     def owners(self) -> dict[str, str]:
         """By key ID, as the vault's newest records have them."""
         with open_vault({"path": str(self.scene.vault_path)}, True) as vault:
-            assert places.from_records(vault) == {}
-            return {record.key_id: record.key_owner for record in records.walk_all(vault)}
+            assert location_notes.derive_from_records(vault) == {}
+            return {record.key_id: record.key_owner for record in records.iterate_all_valid(vault)}
 
     def add(self, name: str, *options: str, bits: tuple = ENCRYPTS, **row: str) -> old_archive.Key:
-        key = make_key()
+        key = generate_key()
         self.archive.add(name, key, certify(key, bits), *options, **{"owner": "anna", **row})
         return key
 
@@ -68,7 +68,7 @@ class Office:
         """A file with the bytes of these keys, which openssl would change, and their certificates."""
         entries = [
             pkcs12_write.Entry(
-                PrivateKey(key, file.facts_of(key)),
+                PrivateKey(key, file.read_facts(key)),
                 certificate and pem.read_contents(certificate, pem.CERTIFICATE)[0],
                 "a",
             )
@@ -91,7 +91,7 @@ def office(scene: story.Scene) -> Office:
 def test_every_file_is_accounted_for_in_batches_and_processes(office: Office, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(key_import, "BATCH", 8)
     monkeypatch.setattr(flow, "_AT_ONCE", 2)
-    expected = old_archive.fill(office.archive, 10)
+    expected = old_archive.fill_archive(office.archive, 10)
     before = {path: path.read_bytes() for path in office.archive.directory.iterdir()}
     replies = []
     office.host.on_reply = lambda _step, *reply: replies.append(reply) or reply
@@ -146,8 +146,8 @@ def test_a_file_that_is_decrypted_later_raises_the_alarm(office: Office) -> None
 
 
 def test_every_key_of_a_file_is_taken_and_marks_count_in_every_copy(office: Office) -> None:
-    keys = [make_key() for _number in range(5)]
-    marked = [old_archive.mark(key, bits) for key, bits in zip(keys, ("10", "90", "90", "90", "80"))]
+    keys = [generate_key() for _number in range(5)]
+    marked = [old_archive.add_key_usage_attribute(key, bits) for key, bits in zip(keys, ("10", "90", "90", "90", "80"))]
     certificates = [certify(keys[0]), certify(keys[1]), None, certify(keys[3], DUAL_USE), certify(keys[4])]
     office.add_written("all.pfx", *zip(marked, certificates))
     office.archive.add("copy.pfx", keys[4], certificates[4], owner="anna")
@@ -174,7 +174,7 @@ def test_several_keys_with_certificates_under_rc2(office: Office, tmp_path: Path
 
 def test_owners(office: Office) -> None:
     upn = x509.OtherName(x509.ObjectIdentifier("1.3.6.1.4.1.311.20.2.3"), der.write(0x0C, b"Ben@corp.example"))
-    keys = [make_key() for _number in range(7)]
+    keys = [generate_key() for _number in range(7)]
     office.archive.add("0.pfx", keys[0], certify(keys[0], ENCRYPTS, upn, x509.RFC822Name("Anna@Example.com")))
     office.archive.add("1.pfx", keys[1], certify(keys[1], ENCRYPTS, upn))
     office.archive.add("2.pfx", keys[2], certify(keys[2], subject="1.2.840.113549.1.9.1=cleo@example.com"))
@@ -195,7 +195,7 @@ def test_owners(office: Office) -> None:
 def test_what_cannot_be_imported_blocks_nothing_else(office: Office) -> None:
     directory, good = office.archive.directory, office.add("good.pfx")
     (directory / "cut.pfx").write_bytes((directory / "good.pfx").read_bytes()[:900])
-    (directory / "key.pem").write_bytes(make_key().pem)
+    (directory / "key.pem").write_bytes(generate_key().pem)
     (directory / "notes.txt").write_text("of 2015")
     office.archive.rows += [[name, "anna", "secret"] for name in ("cut.pfx", "key.pem", "gone.pfx", "../old.csv")]
     office.add("other.pkcs12")
@@ -206,7 +206,7 @@ def test_what_cannot_be_imported_blocks_nothing_else(office: Office) -> None:
     own = old_archive.Key((agent / "encryption.key").read_bytes(), b"")
     office.archive.add("agent.pfx", own, (agent / "encryption.pem").read_bytes(), owner="agent")
     office.add("signs.pfx", bits=SIGNS)
-    office.archive.add("bare.pfx", make_key(), b"")
+    office.archive.add("bare.pfx", generate_key(), b"")
     assert office.run()["counts"]["failed"] == 7
     assert office.column("file", "state", "error_class")[1:] == [
         *((name, "failed", "KeyUnreadable") for name in ("cut.pfx", "key.pem")),
@@ -242,7 +242,7 @@ def test_a_password_in_another_column_stays_on_the_host(office: Office) -> None:
 
 
 def test_no_cell_of_the_report_is_a_formula(office: Office) -> None:
-    key = make_key()
+    key = generate_key()
     office.archive.add("+1.pfx", key, certify(key, subject=r"CN=a\;@SUM(1)"), owner='=HYPERLINK("x");-2')
     office.run()
     assert office.column("file", "owner", "subject") == [("'+1.pfx", "'=HYPERLINK(\"x\");'-2", r"CN=a\;'@SUM(1)")]

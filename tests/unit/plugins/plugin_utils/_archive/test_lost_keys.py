@@ -15,7 +15,7 @@ import story
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyNotFound, ObjectNotFound
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -131,7 +131,7 @@ def test_an_unreadable_note_hides_no_other(scene: story.Scene, host: story.Machi
     vault = open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, check_mode=False)
     name = vault.list("places/")[0].split("/")[1]
     for number in range(1, 5):
-        vault.create({paths.places(name, number): b"junk"})
+        vault.create({paths.key_locations(name, number): b"junk"})
     vault.close()
     lose(host, "mail.key")
     assert known(host)["mail.key"]["state"] == "lost"
@@ -174,8 +174,8 @@ def forget_places(scene: story.Scene) -> None:
 def test_notes_of_many_keys_fit_a_vault(scene: story.Scene, host: story.Machine) -> None:
     vault = open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, check_mode=False)
     keys = {f"/{'k' * 900}/{number}": f"{number:064x}" for number in range(1, 1001)}
-    places.note(vault, "large", keys, {})
-    assert places.find_expected(vault, "large") == keys
+    location_notes.record_changes(vault, "large", keys, {})
+    assert location_notes.find_expected(vault, "large") == keys
     vault.close()
 
 

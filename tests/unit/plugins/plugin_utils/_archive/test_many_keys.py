@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import story
-from counted_calls import calls_of
+from counted_calls import count_calls
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 
@@ -26,4 +26,4 @@ def test_ten_times_the_keys_are_ten_times_the_work(scene: story.Scene) -> None:
             host.run("key_archive", keys=archived, key_owner=host.name, recovery_groups=groups)
 
     provision(1)  # what is loaded and remembered once
-    assert calls_of(lambda: provision(300)) < 11 * calls_of(lambda: provision(30))
+    assert count_calls(lambda: provision(300)) < 11 * count_calls(lambda: provision(30))

@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file, pem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import places
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -48,7 +48,7 @@ def pkcs12(
 ) -> str:
     """A PKCS#12 file with a new key, as openssl makes it; returns the key ID."""
     key, certificate = path.parent / "new.key", path.parent / "new.pem"
-    story.make_certificate(key, certificate, path.stem, kind, usage)
+    story.create_key_and_certificate(key, certificate, path.stem, kind, usage)
     key_id = story.canonical.hash_bytes(story.openssl("pkey", "-in", key, "-pubout", "-outform", "DER"))
     alias = ["-name", name] if name else []
     inputs = ("-inkey", key, "-in", certificate, "-passout", f"pass:{passphrase}", "-out", path)
@@ -82,7 +82,7 @@ def test_a_folder_of_files_moves_into_the_vault(scene: story.Scene, monkeypatch:
     for path in before:
         path.unlink()
     with open_vault({"path": str(scene.vault_path)}, True) as vault:
-        assert places.find_expected(vault, "office") == {} and places.from_records(vault) == {}
+        assert location_notes.find_expected(vault, "office") == {} and location_notes.derive_from_records(vault) == {}
     wanted = key_ids[FILES // 2]
     request_id = scene.ask(host, [wanted], owner="anna")
     for agent in scene.agents[:2]:
@@ -126,7 +126,7 @@ def several(path: Path, names: list[str]) -> list[str]:
     entries = []
     for name in names:
         key, certificate = path.parent / "new.key", path.parent / "new.pem"
-        story.make_certificate(key, certificate, "anna", "EC:P-256", "keyAgreement")
+        story.create_key_and_certificate(key, certificate, "anna", "EC:P-256", "keyAgreement")
         (der,) = pem.read_contents(certificate.read_bytes(), pem.CERTIFICATE)
         entries.append(pkcs12_write.Entry(file.load(key.read_bytes()), der, name))
         key.unlink(), certificate.unlink()
@@ -249,7 +249,7 @@ def test_no_password_as_windows_writes_it(scene: story.Scene, cipher: str) -> No
     """Its keys are derived from no bytes, and not from the terminator of an empty text."""
     host = scene.machine("office")
     key, certificate, path = (host.folder / name for name in ("a.key", "a.pem", "a.pfx"))
-    story.make_certificate(key, certificate, "a", "EC:P-256", "keyAgreement")
+    story.create_key_and_certificate(key, certificate, "a", "EC:P-256", "keyAgreement")
     inputs = ("--load-privkey", key, "--load-certificate", certificate, "--p12-name", "a", "--outfile", path)
     command = ["certtool", "--to-p12", "--outder", "--null-password", "--pkcs-cipher", cipher, *inputs]
     subprocess.run(command, check=True, capture_output=True, stdin=subprocess.DEVNULL)

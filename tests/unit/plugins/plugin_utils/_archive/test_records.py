@@ -83,7 +83,7 @@ def make(group):
         sealed = SealedKey(key_id, "alice", "key_agreement", canonical.hash_bytes(message), (group,), message)
         facts = KeyFacts(key_id, "ec-p256", spki, "key_agreement", "pkcs8")
         options = {"host": "web1", "place": "/etc/k.pem", "certificates": [request, certificate, request], **changed}
-        return new_archives.record_of(sealed, facts, **options)
+        return new_archives.build_record(sealed, facts, **options)
 
     return made
 
@@ -108,7 +108,7 @@ def test_record_of_names_everything(make, group):
 
 def test_objects_of_names_sealed_key_and_shares(group):
     sealed = SealedKey("5" * 64, "alice", "key_agreement", canonical.hash_bytes(b"m"), (group,), b"m")
-    objects = new_archives.objects_of(sealed)
+    objects = new_archives.build_vault_objects(sealed)
     assert objects[paths.sealed_key(canonical.hash_bytes(b"m"))] == b"m" and len(objects) == 4
     first = group.shares[0]
     assert objects[paths.share(first.agent.agent_id, canonical.hash_bytes(first.message))] == first.message
@@ -124,14 +124,14 @@ def test_record_of_refuses_what_does_not_belong_together(make, group):
     for key_id, message in (("5" * 64, b"m"), (facts.key_id, b"other")):
         sealed = SealedKey(key_id, "alice", "key_agreement", canonical.hash_bytes(b"m"), (group,), message)
         with pytest.raises(RecordMismatch):
-            new_archives.record_of(sealed, facts, host="h", place="/k")
+            new_archives.build_record(sealed, facts, host="h", place="/k")
 
 
 def test_revisions_count_up_and_are_walked(vault, make):
     entry, other = make(), make()
     assert [story.add_record(vault, entry).number for _turn in range(9)] == list(range(1, 10))
     assert story.add_record(vault, other) == other
-    revisions = records.walk(vault, [entry.key_id, other.key_id, "0" * 64])
+    revisions = records.read_revisions(vault, [entry.key_id, other.key_id, "0" * 64])
     assert [revision.number for revision in revisions[entry.key_id]] == list(range(1, 10))
     assert revisions[entry.key_id][4] == replace(entry, number=5)
     assert revisions[other.key_id] == (other,) and revisions["0" * 64] == ()
@@ -148,7 +148,7 @@ def test_many_keys_in_few_rounds(vault, make):
     assert [added[entry.key_id].number for entry in many] == [2] * 10 + [1] * 20
     assert len(calls) <= 4
     calls.clear()
-    assert all(records.walk(vault, [entry.key_id for entry in many]).values()) and len(calls) <= 3
+    assert all(records.read_revisions(vault, [entry.key_id for entry in many]).values()) and len(calls) <= 3
     with pytest.raises(RecordMismatch):
         records.add_many(vault, [many[0], many[0]])
 
@@ -164,7 +164,7 @@ def test_another_writer_was_first(vault, make):
 
     vault._create = late
     assert story.add_record(vault, entry).number == 2
-    first, second = records.walk(vault, [entry.key_id])[entry.key_id]
+    first, second = records.read_revisions(vault, [entry.key_id])[entry.key_id]
     assert isinstance(first, RecordProblem) and second == replace(entry, number=2)
 
 
@@ -174,7 +174,7 @@ def test_what_was_destroyed_is_not_archived_again(vault, make):
     vault.destroy([paths.record(entry.key_id, 1)])
     with pytest.raises(DestroyedRefused):
         records.add_many(vault, [entry, other])
-    assert records.walk(vault, [entry.key_id, other.key_id]) == {entry.key_id: (), other.key_id: (other,)}
+    assert records.read_revisions(vault, [entry.key_id, other.key_id]) == {entry.key_id: (), other.key_id: (other,)}
 
 
 def _edited(entry, **changed):
@@ -185,7 +185,7 @@ def test_bad_revisions_are_reported_and_hide_nothing(vault, make):
     entry, other = make(), make()
     groups = canonical.loads(record.dump(entry))["groups"]
     stranger = groups[0]["agents"][0] | {"encryption_certificate": groups[0]["agents"][1]["encryption_certificate"]}
-    broken = groups[0]["agents"][0] | {"signing_certificate": canonical.encode(b"no certificate")}
+    broken = groups[0]["agents"][0] | {"signing_certificate": canonical.encode_base64(b"no certificate")}
     bad = [
         b"junk",
         record.dump(replace(other, number=2)),
@@ -194,8 +194,8 @@ def test_bad_revisions_are_reported_and_hide_nothing(vault, make):
         _edited(entry, number=5, format="keyops-record/3"),
         _edited(entry, number=6, key_id=other.key_id),
         _edited(entry, number=7, usage="signature"),
-        _edited(entry, number=8, certificates=[canonical.encode(other.certificates[0])]),
-        _edited(entry, number=9, certificates=[canonical.encode(b"no certificate")]),
+        _edited(entry, number=8, certificates=[canonical.encode_base64(other.certificates[0])]),
+        _edited(entry, number=9, certificates=[canonical.encode_base64(b"no certificate")]),
         _edited(entry, number=10, groups=[groups[0] | {"agents": [stranger, *groups[0]["agents"][1:]]}]),
         _edited(entry, number=11, groups=[groups[0] | {"agents": [broken, *groups[0]["agents"][1:]]}]),
         _edited(entry, number=12, groups=[groups[0] | {"threshold": 9}]),
@@ -203,7 +203,7 @@ def test_bad_revisions_are_reported_and_hide_nothing(vault, make):
     ]
     vault.create({paths.record(entry.key_id, number): content for number, content in enumerate(bad, start=1)})
     assert story.add_record(vault, entry).number == len(bad) + 1
-    *problems, good = records.walk(vault, [entry.key_id])[entry.key_id]
+    *problems, good = records.read_revisions(vault, [entry.key_id])[entry.key_id]
     assert good == replace(entry, number=len(bad) + 1)
     assert [problem.path for problem in problems] == [paths.record(entry.key_id, n) for n in range(1, len(bad) + 1)]
     assert all(isinstance(problem, RecordProblem) and problem.text for problem in problems)
@@ -214,9 +214,9 @@ def test_what_lies_beyond_a_gap_is_reported(vault, make):
     story.add_record(vault, entry)
     odd = [f"records/{entry.key_id}/{name}" for name in ("3", "01", "0", "x", "1/1")]
     vault.create(dict.fromkeys(odd, b""))
-    assert {
-        problem.path for problem in records.find_problems_of_names(vault.list(f"records/{entry.key_id}/"), 1)
-    } == set(odd)
+    assert {problem.path for problem in records.find_path_problems(vault.list(f"records/{entry.key_id}/"), 1)} == set(
+        odd
+    )
 
 
 def test_long_series_are_read_whole(vault):
@@ -229,7 +229,7 @@ def test_long_series_are_read_whole(vault):
 
 
 def test_signing_register(vault):
-    first, second, third = (story.signing_entry(ed25519.Ed25519PrivateKey.generate()) for dummy in range(3))
+    first, second, third = (story.build_signing_entry(ed25519.Ed25519PrivateKey.generate()) for dummy in range(3))
     assert signing_register.register(vault, [first, second]) == {first.key_id, second.key_id}
     assert signing_register.register(vault, [replace(second, host="x"), third]) == {third.key_id}
     assert signing_register.find_registered(vault, [second.key_id, "d" * 64]) == {second.key_id}
@@ -243,14 +243,14 @@ def test_signing_register(vault):
 
 @pytest.mark.parametrize("wrong", [{"usage": "key_transport"}, {"created": "now"}, {"key_id": "A" * 64}])
 def test_signing_register_takes_only_entries_of_its_format(vault, wrong):
-    entry = story.signing_entry(ed25519.Ed25519PrivateKey.generate())
+    entry = story.build_signing_entry(ed25519.Ed25519PrivateKey.generate())
     with pytest.raises(FormatError):
         signing_register.register(vault, [entry, replace(entry, **wrong)])
     assert vault.list("signing/") == []
 
 
 def test_signing_register_takes_only_what_the_key_has_proven(vault):
-    entry, other = (story.signing_entry(ed25519.Ed25519PrivateKey.generate()) for dummy in range(2))
+    entry, other = (story.build_signing_entry(ed25519.Ed25519PrivateKey.generate()) for dummy in range(2))
     stranger = canonical.dumps({"format": "keyops-signing-proof/1", "key_id": entry.key_id})
     for proof in (other.proof, b"", entry.proof[:-9], stranger):
         with pytest.raises(PossessionNotProven):

@@ -10,7 +10,7 @@ import lost_quorum
 import old_archive
 import pytest
 from cryptography.hazmat.primitives import serialization
-from lost_quorum import Firm, Officer, join
+from lost_quorum import Firm, Officer, join_lines
 from old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PossessionNotProven
@@ -45,7 +45,7 @@ def officer(firm):
 
 @pytest.fixture
 def key():
-    return old_archive.make_key()
+    return old_archive.generate_key()
 
 
 def archive(firm, key, bits, host="desk", usage="key_transport", **options):
@@ -151,7 +151,7 @@ def test_a_signing_certificate_without_its_key_is_not_remembered(firm, key):
 
 
 def test_the_signing_certificate_of_another_key_registers_neither(firm, key):
-    other = old_archive.make_key()
+    other = old_archive.generate_key()
     host = firm.scene.machine("desk")
     (host.folder / "other.pem").write_bytes(certify(other, SIGNS))
     (host.folder / "alice.key").touch(0o600)
@@ -171,8 +171,8 @@ def test_check_mode_remembers_nothing(firm, key):
 
 
 def test_a_false_proof_registers_nothing(firm, key, monkeypatch):
-    stranger = serialization.load_pem_private_key(old_archive.make_key().pem, None)
-    false_proof = canonical.encode(signing_proof.prove(stranger, key.key_id))
+    stranger = serialization.load_pem_private_key(old_archive.generate_key().pem, None)
+    false_proof = canonical.encode_base64(signing_proof.prove(stranger, key.key_id))
     tamper_with_proofs(firm, monkeypatch, lambda proofs: dict.fromkeys(proofs, false_proof))
     with pytest.raises(PossessionNotProven):
         archive(firm, key, SIGNS)
@@ -183,7 +183,7 @@ def test_a_missing_proof_gives_a_warning(firm, key, monkeypatch):
     tamper_with_proofs(firm, monkeypatch, lambda _proofs: {})
     result = archive(firm, key, SIGNS)
     assert result["failed"]
-    assert "does not remember that this key signs" in join(result["warnings"])
+    assert "does not remember that this key signs" in join_lines(result["warnings"])
     assert not is_registered(firm, key)
 
 
@@ -228,18 +228,18 @@ def request_recovery(firm, key_id, **options):
 
 def test_the_alarm_is_in_the_summary_the_lookup_and_the_file_of_the_status(firm, alarmed):
     summary = firm.read_status()
-    assert "ALARMS evidence of signing for" in join(summary["lines"])
+    assert "ALARMS evidence of signing for" in join_lines(summary["lines"])
     assert "laptop" in summary["keys"][alarmed]["alarm"]
     assert summary["keys"][firm.key_ids["mail1"]]["alarm"] is None
-    assert "ALARM evidence of signing: laptop" in join(firm.read_status(find="alice")["lines"])
+    assert "ALARM evidence of signing: laptop" in join_lines(firm.read_status(find="alice")["lines"])
 
 
 def test_the_alarm_is_in_the_request(firm, alarmed):
-    assert "ALARM" in join(request_recovery(firm, alarmed)["warnings"])
+    assert "ALARM" in join_lines(request_recovery(firm, alarmed)["warnings"])
 
 
 def test_the_alarm_is_in_the_letter(firm, officer, alarmed):
-    officer.codes["the requester"] = spoken_code.write(request_recovery(firm, alarmed)["request_id"])
+    officer.codes["the requester"] = spoken_code.format_code(request_recovery(firm, alarmed)["request_id"])
     shown = officer.reply(officer.find_letter("anna", "approve"))
     assert alarmed[:16] in shown.partition("ALARM")[2].partition("Code from")[0]
 
@@ -249,11 +249,11 @@ def test_the_alarm_is_in_the_request_file(firm, alarmed, tmp_path):
     (file,) = (path for path in made["agent_files"] if path.endswith("-anna.request"))
     vault = {"backend": "request_file", "path": file}
     preview = firm.people["anna"].approve(firm.path, made["request_id"], "alice", vault=vault, check_mode=True)
-    assert "ALARM" in join(preview["warnings"])
+    assert "ALARM" in join_lines(preview["warnings"])
 
 
 def test_destroying_the_archive_ends_the_alarm_as_the_status_advises(firm, alarmed):
-    assert "destroy its archive" in join(firm.read_status()["lines"])
+    assert "destroy its archive" in join_lines(firm.read_status()["lines"])
     decision_id = firm.ask_decision("destroy", alarmed)
     for name in ("anna", "ben"):
         firm.people[name].decide(firm.path, decision_id)

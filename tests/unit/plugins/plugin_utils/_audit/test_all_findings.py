@@ -307,7 +307,7 @@ def test_frozen_keys_tokens_and_hosts_that_were_not_audited(audit, vault):
 
 def test_a_registered_key_that_is_archived_is_frozen(audit, vault):
     key = made.new_key()
-    signing_register.register(vault, [story.signing_entry(key, algorithm="ec-p256")])
+    signing_register.register(vault, [story.build_signing_entry(key, algorithm="ec-p256")])
     host = sound_host()
     host.receipts.append(archive(vault, key))
     result = audit({"web1": host})
@@ -316,7 +316,7 @@ def test_a_registered_key_that_is_archived_is_frozen(audit, vault):
 
 
 def test_registered_keys_alone_are_nothing(audit, vault):
-    signing_register.register(vault, [story.signing_entry(ed25519.Ed25519PrivateKey.generate())])
+    signing_register.register(vault, [story.build_signing_entry(ed25519.Ed25519PrivateKey.generate())])
     assert list_findings(audit({"web1": sound_host()})) == []
 
 

@@ -13,7 +13,7 @@ import pytest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import archive_findings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Moment, VaultSeen
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import AuditTime, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_loading import load_policy
 
 KEY = "1" * 64
@@ -23,8 +23,8 @@ NOW = times.parse("2036-06-01T00:00:00Z")
 def find(created, live=(), incomplete=(), retention="10y"):
     policy = load_policy({"usages": {"key_transport": {"archive_retention": retention}}})
     record = Record(KEY, 1, "alice", "key_transport", "rsa-3072", b"", "mail1", "/k", created)
-    vault = VaultSeen(records={KEY: (record,)}, incomplete=frozenset(incomplete))
-    moment = Moment(NOW, datetime.timedelta(days=30))
+    vault = ObservedVault(records={KEY: (record,)}, incomplete=frozenset(incomplete))
+    moment = AuditTime(NOW, datetime.timedelta(days=30))
     return [finding.kind.id for finding in archive_findings.find_past_retention(vault, policy, live, moment)]
 
 
@@ -45,7 +45,11 @@ def test_what_only_rsa_and_ecdh_protect(unlayered, rule, severity):
     policy = load_policy({"usages": {"key_transport": {"post_quantum_layer": rule}}})
     group = RecordedGroup("office", 2, "0" * 32, ())
     record = Record(KEY, 1, "alice", "key_transport", "rsa-3072", b"", "mail1", "/k", "", groups=(group,))
-    found = list(archive_findings.find_unlayered(VaultSeen(records={KEY: (record,)}, unlayered=unlayered), policy))
+    found = list(
+        archive_findings.find_keys_without_post_quantum_layer(
+            ObservedVault(records={KEY: (record,)}, unlayered=unlayered), policy
+        )
+    )
     assert [(finding.severity or finding.kind.severity, finding.kind.id) for finding in found] == (
         [(severity, "KL036")] if severity else []
     )

@@ -71,7 +71,7 @@ def test_keys_that_live_in_a_combined_file_or_a_keystore(audit, tmp_path):
     """The keystore's certificate is encrypted, so only the declared passphrase shows it."""
     searched = tmp_path / "etc"
     pair = existing_keys.issue(tmp_path / "shop", *TLS)
-    combined = existing_keys.join(searched / "shop.pem", pair.certificate, pair.key)
+    combined = existing_keys.concatenate_files(searched / "shop.pem", pair.certificate, pair.key)
     keystore = existing_keys.add_to_keystore(searched / "app.p12", password="not the default")
     keys = [{"key": str(combined)}, {"key": str(keystore), "passphrase": "not the default"}]
     found = discovering.look(searched, keys=keys)

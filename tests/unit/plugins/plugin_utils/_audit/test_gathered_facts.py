@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.filter.audit_report import aud
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import all_findings, audit_outcome, gathered_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Moment
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import AuditTime
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._audit.conftest import (
     archive,
     list_findings,
@@ -123,8 +123,8 @@ def test_every_text_of_a_host_is_escaped(audit, vault):
     failed = {"failed": True, "msg": _HOSTILE, "results": []}
     result = audit({"bad": result, "worse": failed}, tokens=tokens)
     texts = _strings(result)
-    assert [text for text in texts if names.show(text) != text] == []
-    shown = names.show(_HOSTILE)
+    assert [text for text in texts if names.escape_controls(text) != text] == []
+    shown = names.escape_controls(_HOSTILE)
     assert {f"/srv/{shown}", f"pkcs11:token={shown}", shown[:1].upper() + shown[1:]} <= set(texts)
     assert {"KL003", "KL011", "KL024", "KL025", "KL026", "KL027", "KL030"} <= {row[0] for row in list_findings(result)}
     assert [
@@ -193,13 +193,13 @@ _RESULT = st.fixed_dictionaries(
 def test_whatever_a_host_sends_no_other_host_loses_a_finding(sent, of_tokens):
     weak = made.Host()
     weak.key("/weak", algorithm="rsa-1024", public_key=None, mode="0644")
-    wanted = all_findings.Wanted(
-        None, Moment(made.NOW, made.NOW - made.NOW), weak_keys="off", tokens={"bad": of_tokens, "web1": {}}
+    wanted = all_findings.AuditSettings(
+        None, AuditTime(made.NOW, made.NOW - made.NOW), weak_keys="off", tokens={"bad": of_tokens, "web1": {}}
     )
 
     def audited(results):
         hosts = gathered_facts.read_hosts(results, {})
-        return audit_outcome.build_outcome(hosts, None, wanted, all_findings.judge_fleet(hosts, None, wanted), [])
+        return audit_outcome.build_outcome(hosts, None, wanted, all_findings.evaluate_fleet(hosts, None, wanted), [])
 
     def findings(results):
         return [row for row in audited(results)["findings"] if row["host"] == "web1"]

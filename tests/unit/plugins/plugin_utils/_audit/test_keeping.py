@@ -61,7 +61,7 @@ def keep(audit: Callable[..., dict], folder: Path, monkeypatch: pytest.MonkeyPat
 def go_back(vault, objects: dict) -> None:
     """Put an older copy in the vault's place, between two tasks."""
     vault._objects = objects
-    event_log._seen.clear()
+    event_log._last_events.clear()
 
 
 def test_a_lost_head_is_told_until_it_is_acknowledged(keep, vault, folder) -> None:

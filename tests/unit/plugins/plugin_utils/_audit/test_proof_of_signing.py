@@ -13,7 +13,7 @@ import subprocess
 
 import gathered_facts as made
 import pytest
-from counted_calls import calls_of
+from counted_calls import count_calls
 from cryptography import x509
 from cryptography.exceptions import InternalError
 from cryptography.hazmat.primitives import hashes, serialization
@@ -113,7 +113,7 @@ def test_lifted_evidence_does_not_freeze_again_and_more_of_it_does(audit, vault,
     host.receipts.append(archive(vault, key))
     assert audit({"web1": host}, trust_anchors=[_PEM])["audit"]["responses"][0]["frozen"]
     monkeypatch.setattr(
-        freezes, "_find_lifted_revisions", lambda _vault, ids, _revisions: dict.fromkeys(ids, frozenset([1]))
+        freezes, "_read_unfrozen_revisions", lambda _vault, ids, _revisions: dict.fromkeys(ids, frozenset([1]))
     )
     # The quorum's word: the key is told of, and not frozen; wherever the certificate lies then.
     again = audit({"web2": host}, check_mode=True, trust_anchors=[_PEM])
@@ -270,7 +270,7 @@ def test_authorities_that_certify_each_other_end_nothing(audit, vault):
             host.certificate(f"/{subject}{number}.pem", own, ("keyCertSign",), made=certificate, ca=True)
     host.receipts.append(archive(vault, key))
     results = []
-    calls = calls_of(lambda: results.append(audit({"web1": host}, trust_anchors=[_PEM])))
+    calls = count_calls(lambda: results.append(audit({"web1": host}, trust_anchors=[_PEM])))
     assert calls < 500 * len(host.certificates), "the work is linear in the number of certificates"
     (result,) = results
     assert "KL011" in [row[0] for row in list_findings(result)] and not freezes.find_frozen(
@@ -290,7 +290,7 @@ def test_no_number_of_certificates_hides_a_true_authority(audit, vault, monkeypa
         decoy = made.certificate(other, "sub0", ("keyCertSign",), ("root", signer), ca=True)
         false.certificate(f"/{number}.pem", other, ("keyCertSign",), made=decoy, ca=True)
     if decoys == "of one host":
-        monkeypatch.setattr(proving, "_AUTHORITIES", 10)
+        monkeypatch.setattr(proving, "_MAX_CA_CERTIFICATES", 10)
     audit({"a1": false, "web1": host}, trust_anchors=[_PEM])
     assert made.key_id_of(key) in freezes.find_frozen(vault, [made.key_id_of(key)])
 

@@ -16,10 +16,10 @@ from pathlib import Path
 import authorities
 import pytest
 import story
-from authorities import Made, authority, signed_by_openssl
-from outside import look_at_vault
+from authorities import CaFiles, authority, signed_by_openssl
+from outside import inspect_vault
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.requests_by_tokens import TokenKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.token_csrs import TokenKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
     FileError,
@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import request_profiles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
 
 KEYS = {
     "mail": ("key_transport", "rsa-2048", ["emailProtection"]),
@@ -42,7 +42,7 @@ class Certified:
     """A host with an archived key and one that signs, their requests, and an authority that openssl is."""
 
     host: story.Machine
-    made: Made
+    made: CaFiles
 
     def item(self, name: str, **more: object) -> dict:
         """Of the option ``keys``."""
@@ -77,7 +77,7 @@ class Certified:
 
 @pytest.fixture(name="make", scope="module")
 def _make(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Certified]:
-    scene = story.make_scene(tmp_path_factory.mktemp("certifying"), agents=2)
+    scene = story.create_scene(tmp_path_factory.mktemp("certifying"), agents=2)
     made = authority(scene.folder / "authority")
 
     def make(name: str) -> Certified:
@@ -184,7 +184,7 @@ def test_more_than_the_usage_is_refused(case: Certified, name: str) -> None:
         with pytest.raises(CertificateRefused, match=f"{name}.pem"):
             case.run(case.item(name, issued=bad), case.item(other, issued=good))
         assert case.read_pem(name) is None and body(case.read_pem(other) or "") == body(good), extensions
-        event = look_at_vault(case.host.vault_path).events()[-1]
+        event = inspect_vault(case.host.vault_path).events()[-1]
         assert (event["action"], event["outcome"], event["host"]) == ("certify", "refused", case.host.name)
         assert len(event["keys"]) == 1
         (case.host.folder / f"{other}.pem").unlink()
@@ -318,11 +318,11 @@ def test_a_refused_certificate_is_kept_and_not_ordered_again(case: Certified) ->
         case.run(case.item("tls", issued=refused, issuer_id="one"))
     (kept,) = case.host.folder.glob(f"**/refused/*{serial}-*.pem")
     assert kept.read_text() == refused
-    events = len(look_at_vault(case.host.vault_path).events())
+    events = len(inspect_vault(case.host.vault_path).events())
     for check_mode in (True, False):
         with pytest.raises(CertificateRefused, match=serial):
             case.run(case.item("tls", issuer_id="one"), check_mode=check_mode)
-    assert len(look_at_vault(case.host.vault_path).events()) == events
+    assert len(inspect_vault(case.host.vault_path).events()) == events
     assert case.run(case.item("tls", issuer_id="two"), check_mode=True)["changed"]
     case.request("tls", subject="CN=other")
     assert case.run(case.item("tls", issuer_id="one", subject="CN=other"), check_mode=True)["changed"]
@@ -354,7 +354,7 @@ def test_only_a_csr_that_was_wrong_replaces_its_certificate(case: Certified) -> 
     """timeStamping was not critical in earlier releases."""
     stamps = {"subject": None, "subject_alt_name": []}
     usages = ("keyUsage=critical,digitalSignature,nonRepudiation", "extendedKeyUsage=timeStamping")
-    (case.host.folder / "tsa.csr").write_text(authorities.request(case.host.folder, "tsa", *usages))
+    (case.host.folder / "tsa.csr").write_text(authorities.create_csr(case.host.folder, "tsa", *usages))
     item = case.item("tls", path=str(case.host.folder / "tsa.csr"), **stamps)
     case.run({**item, "issued": case.issue("tsa")})
     key = {"key": str(case.host.folder / "tsa.key"), "usage": "signature", "subject": "CN=tsa"}
@@ -365,10 +365,12 @@ def test_only_a_csr_that_was_wrong_replaces_its_certificate(case: Certified) -> 
 def test_a_token_s_csr_of_an_earlier_release_lacks_the_derived_address(case: Certified) -> None:
     """The token cannot sign another one."""
     usage, subject = "keyUsage=critical,keyAgreement", "/emailAddress=a@example.com"
-    text = authorities.request(case.host.folder, "mail", usage, subject=subject)
+    text = authorities.create_csr(case.host.folder, "mail", usage, subject=subject)
     (case.host.folder / "mail.csr").write_text(text)
     item = case.item("mail", subject=subject, subject_alt_name=[], extended_key_usage=[], certificate_authority=False)
     assert case.run(item, check_mode=True)["changed"]
-    kept = request_profiles.content_of(request_profiles.load(text.encode()))
-    key = TokenKey(key_file.facts_of((case.host.folder / "mail.key").read_bytes(), None), None, kept=(b"", kept))
-    assert key.content(item, "key_agreement") == kept
+    kept = csr_profiles.extract_content(csr_profiles.load(text.encode()))
+    key = TokenKey(
+        key_file.read_facts((case.host.folder / "mail.key").read_bytes(), None), None, stored_csr=(b"", kept)
+    )
+    assert key.build_csr_content(item, "key_agreement") == kept

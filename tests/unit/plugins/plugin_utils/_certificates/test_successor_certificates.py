@@ -29,7 +29,7 @@ def host(scene: story.Scene) -> story.Machine:
 
 
 def issue(host: story.Machine, *options: object) -> Path:
-    authority, path = rotating.make_authority(host.folder.parent), host.folder / "web.pem.next"
+    authority, path = rotating.create_ca(host.folder.parent), host.folder / "web.pem.next"
     request = ("-in", host.folder / "web.csr.next", "-copy_extensions", "copy")
     story.openssl("x509", "-req", *request, "-CA", authority, "-CAkey", authority, "-out", path, *options)
     return path

@@ -109,9 +109,11 @@ def filled(vault, archives=12):
     for number in range(archives):
         archive(vault, number)
     key_id = canonical.hash_bytes(b"public key 0")
-    vault.create({paths.request("d" * 64): b"request", paths.approval("d" * 64, key_id, AGENTS[0], 1): b"approval"})
+    vault.create(
+        {paths.recovery_request("d" * 64): b"request", paths.approval("d" * 64, key_id, AGENTS[0], 1): b"approval"}
+    )
     vault.create({paths.signing_key("e" * 64): b"signing", paths.freeze(key_id, 1): b"freeze"})
-    vault.create({paths.lift(key_id, "f" * 64, AGENTS[0], 1): b"lift"})
+    vault.create({paths.unfreeze_approval(key_id, "f" * 64, AGENTS[0], 1): b"lift"})
     vault.create({"records/garbage/1": b"no record", paths.record("f" * 64, 1): b"condemned", "sealed/condemned": b"x"})
     vault.destroy([paths.record("f" * 64, 1), "sealed/condemned"])
     return vault
@@ -119,7 +121,7 @@ def filled(vault, archives=12):
 
 def content(vault):
     """Every name, with the content or None for a destroyed one."""
-    names = [path for folder in paths.FOLDERS for path in vault.list(f"{folder}/")]
+    names = [path for folder in paths.PREFIXES for path in vault.list(f"{folder}/")]
     contents = vault.read(names)
     return {path: contents.get(path) for path in names}
 
@@ -135,9 +137,9 @@ def migrate(source, destination, check_mode=False, say=lambda text: None):
 
 @pytest.fixture(autouse=True)
 def _small_pages(monkeypatch):
-    monkeypatch.setattr(paging, "_NAMES", 7)
-    monkeypatch.setattr(vault_copy, "_PAGE", 5)
-    monkeypatch.setattr(vault_copy, "_RECORDS", 2)
+    monkeypatch.setattr(paging, "_PAGE_SIZE", 7)
+    monkeypatch.setattr(vault_copy, "_PAGE_SIZE", 5)
+    monkeypatch.setattr(vault_copy, "_RECORDS_PER_BATCH", 2)
 
 
 @pytest.fixture
@@ -164,7 +166,7 @@ def test_everything_moves_and_the_log_goes_on(old, new, tmp_path):
         assert added == paths.event(13) and b'"action":"migrate"' in after[added] and b"memory two" in after[added]
         assert destination.exists(after) == {path for path, data in before.items() if data is not None} | {added}
         rows = {row["prefix"]: row for row in result["results"]}
-        assert list(rows) == [f"{folder}/" for folder in paths.FOLDERS]
+        assert list(rows) == [f"{folder}/" for folder in paths.PREFIXES]
         assert rows["shares/"] == {"prefix": "shares/", "objects": 24, "copied": 24, "destroyed": 0}
         assert rows["records/"] == {"prefix": "records/", "objects": 14, "copied": 14, "destroyed": 1}
         assert rows["events/"] == {"prefix": "events/", "objects": 13, "copied": 13, "destroyed": 0}
@@ -179,7 +181,7 @@ def test_a_second_run_changes_nothing(source):
     first = migrate(source, destination)
     again = migrate(source, Wrapped(destination, refuse_writes))
     assert not again["changed"] and again["head"] == first["head"]
-    assert [row["copied"] for row in again["results"]] == [0] * len(paths.FOLDERS)
+    assert [row["copied"] for row in again["results"]] == [0] * len(paths.PREFIXES)
     assert [row["objects"] for row in again["results"]] == [row["objects"] for row in first["results"]]
     assert [row["destroyed"] for row in again["results"]] == [row["destroyed"] for row in first["results"]]
 
@@ -214,7 +216,7 @@ def test_check_mode_counts_and_writes_nothing(source):
     destination = MemoryVault()
     migrate(source, destination)
     done = migrate(source, destination, check_mode=True)
-    assert not done["changed"] and [row["copied"] for row in done["results"]] == [0] * len(paths.FOLDERS)
+    assert not done["changed"] and [row["copied"] for row in done["results"]] == [0] * len(paths.PREFIXES)
 
 
 def test_it_moves_back_and_on(source):
@@ -263,7 +265,7 @@ def no_record_without_its_parts(vault):
     for path in vault.list("records/"):
         data = vault.read([path]).get(path, b"")
         if data.startswith(b"{"):
-            parts = records.parts_of(record.parse(data))
+            parts = records.list_object_paths(record.parse(data))
             assert vault.exists(parts) == parts
 
 
@@ -287,7 +289,7 @@ def test_events_and_records_that_come_meanwhile_are_copied(source):
         if operation == "create":
             for data in argument.values():
                 if data.startswith(b'{"algorithm"'):
-                    parts = records.parts_of(record.parse(data))
+                    parts = records.list_object_paths(record.parse(data))
                     assert destination.exists(parts) == parts
 
     destination = MemoryVault()
@@ -388,7 +390,7 @@ def test_a_vault_is_not_moved_onto_itself(source):
 
 def test_long_work_says_how_far_it_is(source, monkeypatch):
     lines = []
-    monkeypatch.setattr(vault_migration, "_PAUSE", 0.0)
+    monkeypatch.setattr(vault_migration, "_PROGRESS_INTERVAL", 0.0)
     migrate(source, MemoryVault(), say=lines.append)
     assert "vault_migration: copying, 24 objects of shares/ so far" in lines
 

@@ -32,7 +32,7 @@ class Escrow:
     """An owner with the groups "office" and "notary", and the notary's machine."""
 
     def __init__(self, folder):
-        self.scene = story.make_scene(folder / "owner")
+        self.scene = story.create_scene(folder / "owner")
         self.agents = [
             story.make_agent(folder / "notary" / "agents", f"notary-{number}", "EC:P-256") for number in (1, 2)
         ]
@@ -40,7 +40,9 @@ class Escrow:
         self.folder = folder / "notary"
         self.deposit = self.folder / "deposit.db"
         for name, place in (("owner", self.scene.folder), ("notary", self.folder)):
-            story.make_certificate(place / f"{name}.key", place / f"{name}.pem", name, "EC:P-256", "digitalSignature")
+            story.create_key_and_certificate(
+                place / f"{name}.key", place / f"{name}.pem", name, "EC:P-256", "digitalSignature"
+            )
         self.key_ids = [self.archive("first.key"), self.archive("second.key")]
         self.machine = story.Machine("controller", self.scene.folder, self.scene.vault_path)
         self.notary = story.Machine("notary", self.folder, self.deposit)
@@ -106,7 +108,7 @@ def test_deposit_receipt_and_what_came_since(escrow, monkeypatch):
     assert [row["key_id"] for row in escrow.keep_receipt()["results"]] == [third]
     with open_vault({"backend": "sqlite", "path": str(escrow.scene.vault_path)}, True) as vault:
         seen = vault_facts.read_vault(vault, ())
-    (finding,) = archive_findings.find_undeposited(seen)
+    (finding,) = archive_findings.find_outdated_deposits(seen)
     assert finding.kind.id == "KL035" and "1 key archived since, such as mail1:" in finding.detail
     assert escrow.write()["key_count"] == 3
 
@@ -117,8 +119,8 @@ def test_keys_that_are_not_in_the_deposit(escrow):
         destroyed_archives.mark(vault, escrow.key_ids[:1], "0" * 64)
         written = escrow.write()
         assert written["key_count"] == 2 and not written["warnings"], "marked, and not destroyed"
-        (revision,) = records.walk(vault, escrow.key_ids[:1])[escrow.key_ids[0]]
-        vault.destroy(records.parts_of(revision))
+        (revision,) = records.read_revisions(vault, escrow.key_ids[:1])[escrow.key_ids[0]]
+        vault.destroy(records.list_object_paths(revision))
     other = escrow.scene.machine("www1")
     escrow.scene.generate(other)
     escrow.scene.archive(other)

@@ -104,7 +104,9 @@ def test_every_export_that_was_not_told_is_told(host: story.Machine) -> None:
 
 
 def test_a_password_gets_into_the_vault_whenever_the_run_ends(host: story.Machine, scene: story.Scene) -> None:
-    story.make_certificate(scene.folder / "o.key", scene.folder / "o.pem", "owner", "EC:P-256", "keyAgreement")
+    story.create_key_and_certificate(
+        scene.folder / "o.key", scene.folder / "o.pem", "owner", "EC:P-256", "keyAgreement"
+    )
     to = {"certificate": (scene.folder / "o.pem").read_text(), "vault": True}
     wanted = item(host, password=None, password_to=to)
     with pytest.raises(_errors.OptionError, match="key_owner"):
@@ -180,7 +182,7 @@ def test_the_signing_register_knows_the_usage_better(host: story.Machine, scene:
     vault = {"path": str(host.vault_path)}
     if entry == "spoiled":
         vault = {"backend": "sqlite", "path": str(scene.folder / "other.db")}
-        with open_vault(vault, False, make=True) as opened:
+        with open_vault(vault, False, may_create=True) as opened:
             opened.create({f"signing/{key_id}": b"spoiled"})
         host.run("vault_merge", accept_new_vault="a test", vault=vault)
     with pytest.raises(_errors.UsageConflictRefused, match="register"):

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 import story
-from outside import key_id, look_at_vault
-from rotating import Rotated, make_authority
+from outside import inspect_vault, key_id
+from rotating import RotationHost, create_ca
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -30,11 +30,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 
 @pytest.fixture
-def rotated(scene: story.Scene) -> Rotated:
-    return Rotated(scene, scene.machine("mail1"), make_authority(scene.folder))
+def rotated(scene: story.Scene) -> RotationHost:
+    return RotationHost(scene, scene.machine("mail1"), create_ca(scene.folder))
 
 
-def states(rotated: Rotated, **order: object) -> dict[str, str]:
+def states(rotated: RotationHost, **order: object) -> dict[str, str]:
     return {name: row["state"] for name, row in rotated.plan(**order).items()}
 
 
@@ -48,7 +48,7 @@ def files(folder: Path) -> dict[str, bytes]:
     return {str(path): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
-def test_a_rotation_changes_the_keys_once(rotated: Rotated) -> None:
+def test_a_rotation_changes_the_keys_once(rotated: RotationHost) -> None:
     assert set(states(rotated).values()) == {"current"}
     before = files(rotated.scene.folder)
     assert set(states(rotated, **rotated.asked()).values()) == {"due"}
@@ -58,7 +58,7 @@ def test_a_rotation_changes_the_keys_once(rotated: Rotated) -> None:
     assert not rotated.rotate()
     assert rotated.check_finished() == now
     assert sorted(rotated.announced) == sorted(now.values())
-    events = look_at_vault(rotated.scene.vault_path).events()
+    events = inspect_vault(rotated.scene.vault_path).events()
     logged = {
         (key["key_id"], key["detail"].split()[0])
         for event in events
@@ -68,10 +68,10 @@ def test_a_rotation_changes_the_keys_once(rotated: Rotated) -> None:
     assert logged == {*((key_id, "replaces") for key_id in now.values()), (rotated.made["tls"][1], "destroyed:")}
 
 
-def test_records_name_the_place_that_the_key_has_in_the_end(rotated: Rotated) -> None:
+def test_records_name_the_place_that_the_key_has_in_the_end(rotated: RotationHost) -> None:
     rotated.rotate()
     now = rotated.check_finished()
-    vault = look_at_vault(rotated.scene.vault_path)
+    vault = inspect_vault(rotated.scene.vault_path)
     for name in ("mail", "plain"):
         places = [
             json.loads(text)["place"]
@@ -87,12 +87,14 @@ def test_records_name_the_place_that_the_key_has_in_the_end(rotated: Rotated) ->
     assert max(map(len, certified)) == 1, "the record does not have the new certificate"
 
 
-def test_what_is_due(rotated: Rotated, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_is_due(rotated: RotationHost, monkeypatch: pytest.MonkeyPatch) -> None:
     begin = times.now()
     assert states(rotated, key_ids=[rotated.made["mail"][1]]) == {"mail": "due", "plain": "current", "tls": "current"}
-    assert set(states(rotated, before=times.write_time(begin - datetime.timedelta(minutes=10))).values()) == {"current"}
+    assert set(states(rotated, before=times.format_time(begin - datetime.timedelta(minutes=10))).values()) == {
+        "current"
+    }
     later(monkeypatch, 0.01)
-    assert set(states(rotated, before=times.write_time(begin + datetime.timedelta(minutes=10))).values()) == {"due"}
+    assert set(states(rotated, before=times.format_time(begin + datetime.timedelta(minutes=10))).values()) == {"due"}
     policy = {"usages": {"key_agreement": {"originator_usage_period": "90d"}}, "source": "a test"}
     assert set(states(rotated, policy=policy).values()) == {"current"}
     later(monkeypatch, 61)
@@ -104,25 +106,28 @@ def test_what_is_due(rotated: Rotated, monkeypatch: pytest.MonkeyPatch) -> None:
     assert "certificate" in row["reasons"][0]
 
 
-def test_what_others_write_makes_no_key_old(rotated: Rotated) -> None:
+def test_what_others_write_makes_no_key_old(rotated: RotationHost) -> None:
     """A record of somebody else's, one that takes up this host's, and a spoiled register: none is from 1970."""
     begin, past = times.now(), "1970-01-01T00:00:00Z"
     wanted = {name: rotated.plan()[name]["made"] for name in ("mail", "plain", "tls")}
     with open_vault({"path": str(rotated.scene.vault_path)}, False) as vault:
         mail, plain = (
-            records.walk(vault, [known])[known][0] for known in (rotated.made[n][1] for n in ("mail", "plain"))
+            records.read_revisions(vault, [known])[known][0]
+            for known in (rotated.made[n][1] for n in ("mail", "plain"))
         )
         story.add_record(vault, dataclasses.replace(mail, host="stranger", created=past))
         story.add_record(vault, dataclasses.replace(mail, sealed_key="0" * 64, created=past))
         story.add_record(vault, dataclasses.replace(plain, created=past))
-    before = times.write_time(begin - datetime.timedelta(hours=1))
+    before = times.format_time(begin - datetime.timedelta(hours=1))
     assert set(states(rotated, before=before).values()) == {"current"}
     assert rotated.plan()["mail"]["made"] == wanted["mail"]
     # The file's own time is the earliest that anything can say.
-    assert rotated.plan()["plain"]["made"] >= times.write_time(begin - datetime.timedelta(minutes=10))
+    assert rotated.plan()["plain"]["made"] >= times.format_time(begin - datetime.timedelta(minutes=10))
 
 
-def test_a_short_certificate_is_not_replaced_on_every_run(rotated: Rotated, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_short_certificate_is_not_replaced_on_every_run(
+    rotated: RotationHost, monkeypatch: pytest.MonkeyPatch
+) -> None:
     signer = ("-CA", rotated.authority, "-CAkey", rotated.authority, "-copy_extensions", "copy", "-days", 9)
     folder = rotated.host.folder
     story.openssl("x509", "-req", "-in", folder / "tls.csr", *signer, "-out", folder / "tls.pem")
@@ -133,7 +138,7 @@ def test_a_short_certificate_is_not_replaced_on_every_run(rotated: Rotated, monk
     assert states(rotated)["tls"] == "due"
 
 
-def test_another_algorithm_is_due(rotated: Rotated) -> None:
+def test_another_algorithm_is_due(rotated: RotationHost) -> None:
     keys = [
         {"key": str(rotated.host.folder / "tls.key"), "algorithm": algorithm} for algorithm in ("ec-p384", "ec-p256")
     ]
@@ -141,7 +146,7 @@ def test_another_algorithm_is_due(rotated: Rotated) -> None:
     assert planned == ["due", "current"]
 
 
-def staged(rotated: Rotated, archive: bool = True) -> dict:
+def staged(rotated: RotationHost, archive: bool = True) -> dict:
     """The successor of the mail key, as an item of key_rotation."""
     path = rotated.host.folder / "mail"
     rotated.host.run(
@@ -152,12 +157,12 @@ def staged(rotated: Rotated, archive: bool = True) -> dict:
     return {"key": f"{path}.key", "certificate": f"{path}.pem", "request": f"{path}.csr"}
 
 
-def request(rotated: Rotated) -> None:
+def request(rotated: RotationHost) -> None:
     path = rotated.host.folder / "mail"
     rotated.host.run("csr", keys=[{"key": f"{path}.key.next", "path": f"{path}.csr.next", "subject": "CN=mail"}])
 
 
-def test_a_successor_waits_for_its_certificate(rotated: Rotated) -> None:
+def test_a_successor_waits_for_its_certificate(rotated: RotationHost) -> None:
     item, folder = staged(rotated), rotated.host.folder
     request(rotated)
     beside = folder / "mail.pem.next"
@@ -195,7 +200,7 @@ def test_a_successor_waits_for_its_certificate(rotated: Rotated) -> None:
     assert not rotated.host.run("key_rotation", keys=[item])["changed"]
 
 
-def test_an_expired_certificate_is_none(rotated: Rotated, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_expired_certificate_is_none(rotated: RotationHost, monkeypatch: pytest.MonkeyPatch) -> None:
     item, folder = staged(rotated), rotated.host.folder
     request(rotated)
     rotated.certify(str(folder / "mail.csr.next"), str(folder / "mail.pem.next"))
@@ -203,7 +208,7 @@ def test_an_expired_certificate_is_none(rotated: Rotated, monkeypatch: pytest.Mo
     assert rotated.host.run("key_rotation", keys=[item])["results"][0]["state"] == "waiting"
 
 
-def test_no_successor_takes_over_before_it_is_archived(rotated: Rotated) -> None:
+def test_no_successor_takes_over_before_it_is_archived(rotated: RotationHost) -> None:
     item = {"key": staged(rotated, archive=False)["key"]}
     with pytest.raises(NotArchivedRefused):
         rotated.host.run("key_rotation", keys=[item])
@@ -217,7 +222,7 @@ def test_no_successor_takes_over_before_it_is_archived(rotated: Rotated) -> None
     assert rotated.host.run("key_rotation", keys=[{**item, "archive": False}])["changed"]
 
 
-def test_a_receipt_alone_is_no_archive(rotated: Rotated, tmp_path: Path) -> None:
+def test_a_receipt_alone_is_no_archive(rotated: RotationHost, tmp_path: Path) -> None:
     item = {"key": staged(rotated)["key"]}
     other = story.Scene(tmp_path / "other", rotated.scene.agents)
     other.folder.mkdir()
@@ -234,7 +239,9 @@ def test_a_receipt_alone_is_no_archive(rotated: Rotated, tmp_path: Path) -> None
         rotated.host.run("key_rotation", keys=[item])
 
 
-def test_old_keys_stay_for_reading_until_their_time_is_over(rotated: Rotated, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_old_keys_stay_for_reading_until_their_time_is_over(
+    rotated: RotationHost, monkeypatch: pytest.MonkeyPatch
+) -> None:
     rotated.rotate()
 
     def retired(**options: object) -> list[str]:
@@ -253,7 +260,7 @@ def test_old_keys_stay_for_reading_until_their_time_is_over(rotated: Rotated, mo
     assert retired(policy=policy) == []
 
 
-def test_an_old_key_without_an_archive_is_not_removed(rotated: Rotated) -> None:
+def test_an_old_key_without_an_archive_is_not_removed(rotated: RotationHost) -> None:
     rotated.rotate()
     (rotated.host.folder / "state" / "receipts" / f"{rotated.made['plain'][1]}.json").unlink()
     old = f"{rotated.host.folder / 'plain'}.key.{rotated.made['plain'][1][:16]}"
@@ -261,7 +268,7 @@ def test_an_old_key_without_an_archive_is_not_removed(rotated: Rotated) -> None:
         rotated.host.run("private_key", keys=[{"key": old, "state": "absent"}])
 
 
-def announced(rotated: Rotated, folder: Path, item: dict) -> tuple[dict, list[str]]:
+def announced(rotated: RotationHost, folder: Path, item: dict) -> tuple[dict, list[str]]:
     """The result of a rotation of a pair of openssl's, and the names of what is left of the old one."""
     old = key_id(folder / "own.key")[:16]
     rotated.host.run("key_rotation", keys=[item])
@@ -281,7 +288,9 @@ def announced(rotated: Rotated, folder: Path, item: dict) -> tuple[dict, list[st
     ],
 )
 @pytest.mark.parametrize("named", [True, False])
-def test_a_declared_usage_destroys_nothing(rotated: Rotated, bound: bool, usage: str, stays: bool, named: bool) -> None:
+def test_a_declared_usage_destroys_nothing(
+    rotated: RotationHost, bound: bool, usage: str, stays: bool, named: bool
+) -> None:
     folder = rotated.host.folder / "pair"
     folder.mkdir()
     key, certificate = folder / "own.key", folder / "own.pem"
@@ -312,7 +321,7 @@ def test_a_declared_usage_destroys_nothing(rotated: Rotated, bound: bool, usage:
         assert left == ([f"own.pem.{old}"] if named else [])
 
 
-def test_what_has_a_record_is_not_destroyed(rotated: Rotated) -> None:
+def test_what_has_a_record_is_not_destroyed(rotated: RotationHost) -> None:
     """Neither by the host's receipt nor by the vault's record."""
     with open_vault({"path": str(rotated.scene.vault_path)}, False) as vault:
         vault.create({f"records/{rotated.made['tls'][1]}/1": b"spoiled"})
@@ -325,7 +334,7 @@ def test_what_has_a_record_is_not_destroyed(rotated: Rotated) -> None:
     assert (rotated.host.folder / f"tls.key.{rotated.made['tls'][1][:16]}").read_bytes() == rotated.made["tls"][0]
 
 
-def test_the_history_has_both_generations_with_their_certificates(rotated: Rotated) -> None:
+def test_the_history_has_both_generations_with_their_certificates(rotated: RotationHost) -> None:
     rotated.rotate()
     now, host = rotated.check_finished(), rotated.host
     asked = {"key_owner": host.name, "reason": "a test", **rotated.scene.requester(host)}
@@ -338,7 +347,7 @@ def test_the_history_has_both_generations_with_their_certificates(rotated: Rotat
     assert certified == {mail: 1, now["mail"]: 1, plain: 0, now["plain"]: 0}
 
 
-def test_nothing_is_overwritten(rotated: Rotated) -> None:
+def test_nothing_is_overwritten(rotated: RotationHost) -> None:
     """Somebody else's file under the name of the old key, and a successor without a key."""
     item = {"key": staged(rotated)["key"]}
     foreign = rotated.host.folder / f"mail.key.{rotated.made['mail'][1][:16]}"
@@ -356,7 +365,7 @@ def test_nothing_is_overwritten(rotated: Rotated) -> None:
     assert rotated.host.run("key_rotation", keys=[item])["changed"]
 
 
-def test_what_is_asked_wrongly(rotated: Rotated) -> None:
+def test_what_is_asked_wrongly(rotated: RotationHost) -> None:
     key = str(rotated.host.folder / "mail.key")
     for option, value in (("before", "yesterday"), ("ahead", "soon"), ("keep", "3m"), ("key_ids", ["mail"])):
         with pytest.raises(OptionError):

@@ -22,7 +22,7 @@ KEYS = {"mail": "key_agreement", "sign": "signature"}
 
 @pytest.fixture(name="scene", scope="module")
 def _scene(tmp_path_factory):
-    return story.make_scene(tmp_path_factory.mktemp("scene"))
+    return story.create_scene(tmp_path_factory.mktemp("scene"))
 
 
 @pytest.fixture(name="host")

@@ -14,8 +14,8 @@ from pathlib import Path
 import file_acl
 import pytest
 import story
-from outside import key_id, look_at_vault
-from rotating import Rotated, make_authority
+from outside import inspect_vault, key_id
+from rotating import RotationHost, create_ca
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -27,8 +27,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 
 
 @pytest.fixture
-def rotated(scene: story.Scene) -> Rotated:
-    return Rotated(scene, scene.machine("mail1"), make_authority(scene.folder))
+def rotated(scene: story.Scene) -> RotationHost:
+    return RotationHost(scene, scene.machine("mail1"), create_ca(scene.folder))
 
 
 def clock(monkeypatch: pytest.MonkeyPatch, days: float) -> None:
@@ -37,19 +37,19 @@ def clock(monkeypatch: pytest.MonkeyPatch, days: float) -> None:
     monkeypatch.setattr(times, "now", lambda: moment)
 
 
-def retired(rotated: Rotated, **options: object) -> list[str]:
+def retired(rotated: RotationHost, **options: object) -> list[str]:
     return [old["key"] for row in rotated.plan(**options).values() for old in row["old"] if old["retire"]]
 
 
-def warnings(rotated: Rotated, **options: object) -> str:
+def warnings(rotated: RotationHost, **options: object) -> str:
     return "\n".join(rotated.host.run("key_rotation_info", keys=rotated._rotation_keys(), **options)["warnings"])
 
 
-def old_of(rotated: Rotated, name: str) -> Path:
+def old_of(rotated: RotationHost, name: str) -> Path:
     return rotated.host.folder / f"{name}.key.{rotated.made[name][1][:16]}"
 
 
-def switched(rotated: Rotated, name: str = "tls") -> dict:
+def switched(rotated: RotationHost, name: str = "tls") -> dict:
     """A rotation whose services have not been told, as a notification that fails leaves it."""
     path = rotated.host.folder / name
     item = {"key": f"{path}.key", "certificate": f"{path}.pem", "request": f"{path}.csr"}
@@ -61,7 +61,7 @@ def switched(rotated: Rotated, name: str = "tls") -> dict:
 
 
 @pytest.mark.parametrize("ending", ["2026112212000000", "0123456789abcdef"])
-def test_a_key_that_is_only_named_like_an_old_one_stays(rotated: Rotated, ending: str) -> None:
+def test_a_key_that_is_only_named_like_an_old_one_stays(rotated: RotationHost, ending: str) -> None:
     """A CA's key with a date behind its name, and a note."""
     ca, note = rotated.host.folder / f"tls.key.{ending}", rotated.host.folder / f"mail.key.{ending}"
     rotated.host.run("private_key", keys=[{"key": str(ca), "usage": "certificate_signing", "algorithm": "ec-p256"}])
@@ -74,7 +74,7 @@ def test_a_key_that_is_only_named_like_an_old_one_stays(rotated: Rotated, ending
     assert (ca.read_bytes(), note.read_text()) == (before, "a note")
 
 
-def test_a_key_that_no_rotation_here_has_noted_stays(rotated: Rotated) -> None:
+def test_a_key_that_no_rotation_here_has_noted_stays(rotated: RotationHost) -> None:
     rotated.rotate()
     notes = (rotated.host.folder / "state" / "replaced").iterdir()
     (path,) = (path for path in notes if b"plain.key" in path.read_bytes())
@@ -87,7 +87,7 @@ def test_a_key_that_no_rotation_here_has_noted_stays(rotated: Rotated) -> None:
         rotated.plan()
 
 
-def test_without_its_note_an_old_key_is_not_destroyed(rotated: Rotated) -> None:
+def test_without_its_note_an_old_key_is_not_destroyed(rotated: RotationHost) -> None:
     """And the log does not say that it was."""
     item = switched(rotated)
     for note in (rotated.host.folder / "state" / "replaced").iterdir():
@@ -98,7 +98,7 @@ def test_without_its_note_an_old_key_is_not_destroyed(rotated: Rotated) -> None:
     assert not [key for event in events(rotated) for key in event["keys"] if "destroyed" in key["detail"]]
 
 
-def test_the_way_back_by_hand_loses_nothing(rotated: Rotated) -> None:
+def test_the_way_back_by_hand_loses_nothing(rotated: RotationHost) -> None:
     item, folder = switched(rotated), rotated.host.folder
     old, current = old_of(rotated, "tls"), folder / "tls.key"
     current.unlink()
@@ -113,7 +113,7 @@ def test_the_way_back_by_hand_loses_nothing(rotated: Rotated) -> None:
     assert old.exists()
 
 
-def test_an_old_key_stays_while_a_rotation_is_under_way(rotated: Rotated) -> None:
+def test_an_old_key_stays_while_a_rotation_is_under_way(rotated: RotationHost) -> None:
     rotated.rotate()
     gone = [str(old_of(rotated, name)) for name in ("mail", "plain")]
     assert retired(rotated, keep="0d") == gone
@@ -130,7 +130,7 @@ def test_an_old_key_stays_while_a_rotation_is_under_way(rotated: Rotated) -> Non
 
 
 def test_what_is_done_to_a_file_does_not_make_its_time_longer(
-    rotated: Rotated, monkeypatch: pytest.MonkeyPatch
+    rotated: RotationHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = str(rotated.host.folder / "plain.key")
     rotated.host.run("private_key", keys=[{"key": f"{path}.next", "usage": "key_agreement", "algorithm": "x25519"}])
@@ -145,7 +145,7 @@ def test_what_is_done_to_a_file_does_not_make_its_time_longer(
     assert (retired(rotated, keep="50d"), retired(rotated, keep="30d")) == ([], [str(old)])
 
 
-def test_the_certificate_of_a_destroyed_key_still_verifies(rotated: Rotated, tmp_path: Path) -> None:
+def test_the_certificate_of_a_destroyed_key_still_verifies(rotated: RotationHost, tmp_path: Path) -> None:
     folder = rotated.host.folder
     (tmp_path / "text").write_text("signed before")
     signed = ("-sha256", "-sign", folder / "tls.key", "-out", tmp_path / "signature", tmp_path / "text")
@@ -158,16 +158,16 @@ def test_the_certificate_of_a_destroyed_key_still_verifies(rotated: Rotated, tmp
     assert b"Verified OK" in story.openssl("dgst", "-sha256", *checked)
 
 
-def test_no_moment_that_has_not_come(rotated: Rotated) -> None:
+def test_no_moment_that_has_not_come(rotated: RotationHost) -> None:
     with pytest.raises(OptionError, match="is in the future"):
-        rotated.plan(before=times.write_time(times.now() + datetime.timedelta(minutes=5)))
+        rotated.plan(before=times.format_time(times.now() + datetime.timedelta(minutes=5)))
     # Clocks differ a little: that is waited for, so that what is made now is not due again.
-    soon = times.write_time(times.now() + datetime.timedelta(seconds=2))
+    soon = times.format_time(times.now() + datetime.timedelta(seconds=2))
     assert rotated.rotate(before=soon)
     assert {row["state"] for row in rotated.plan(before=soon).values()} == {"current"}
 
 
-def test_the_new_key_belongs_to_whom_the_old_one_did(rotated: Rotated) -> None:
+def test_the_new_key_belongs_to_whom_the_old_one_did(rotated: RotationHost) -> None:
     path = rotated.host.folder / "mail.key"
     mine = [group for group in os.getgroups() if group != path.stat().st_gid]
     group = 65534 if os.geteuid() == 0 else [*mine, path.stat().st_gid][0]
@@ -178,18 +178,18 @@ def test_the_new_key_belongs_to_whom_the_old_one_did(rotated: Rotated) -> None:
     assert path.read_bytes() != rotated.made["mail"][0]
 
 
-def test_a_service_still_reads_the_new_key_and_its_certificate(rotated: Rotated) -> None:
+def test_a_service_still_reads_the_new_key_and_its_certificate(rotated: RotationHost) -> None:
     """Through an access control list, which no mode tells."""
     for name in ("mail.key", "mail.pem"):
         file_acl.let_group_read(rotated.host.folder / name, 8)
     rotated.rotate()
     assert (rotated.host.folder / "mail.key").read_bytes() != rotated.made["mail"][0]
     for name in ("mail.key", "mail.pem"):
-        assert file_acl.group_reads(rotated.host.folder / name, 8), name
+        assert file_acl.group_can_read(rotated.host.folder / name, 8), name
         assert stat.S_IMODE((rotated.host.folder / name).stat().st_mode) == 0o640
 
 
-def test_an_item_says_whose_the_new_key_is(rotated: Rotated) -> None:
+def test_an_item_says_whose_the_new_key_is(rotated: RotationHost) -> None:
     path = rotated.host.folder / "plain.key"
     made = {"key": f"{path}.next", "usage": "key_agreement", "algorithm": "x25519"}
     rotated.host.run("private_key", keys=[made])
@@ -202,7 +202,7 @@ def test_an_item_says_whose_the_new_key_is(rotated: Rotated) -> None:
     assert (path.stat().st_gid, stat.S_IMODE(path.stat().st_mode)) == (os.getegid(), 0o660)
 
 
-def answers(rotated: Rotated, step: str, change: dict) -> None:
+def answers(rotated: RotationHost, step: str, change: dict) -> None:
     """The host says something else of the third key in this step."""
 
     def lies(called: str, results: list, relay: object) -> tuple:
@@ -211,8 +211,8 @@ def answers(rotated: Rotated, step: str, change: dict) -> None:
     rotated.host.on_reply = lies
 
 
-def events(rotated: Rotated) -> list[dict]:
-    return [event for event in look_at_vault(rotated.scene.vault_path).events() if event["action"] == "rotate"]
+def events(rotated: RotationHost) -> list[dict]:
+    return [event for event in inspect_vault(rotated.scene.vault_path).events() if event["action"] == "rotate"]
 
 
 MALFORMED: list[dict] = [
@@ -225,13 +225,13 @@ MALFORMED: list[dict] = [
 ]
 
 
-def test_a_malformed_answer_is_an_error_of_its_own(rotated: Rotated) -> None:
+def test_a_malformed_answer_is_an_error_of_its_own(rotated: RotationHost) -> None:
     switched(rotated)
     before = events(rotated)
     for change in MALFORMED:
         answers(rotated, "look", change)
         for module, options in (
-            ("key_rotation_info", {"before": times.write_time(times.now())}),
+            ("key_rotation_info", {"before": times.format_time(times.now())}),
             ("key_rotation", {}),
             ("key_rotation", {"state": "announced"}),
         ):
@@ -241,7 +241,7 @@ def test_a_malformed_answer_is_an_error_of_its_own(rotated: Rotated) -> None:
     assert old_of(rotated, "tls").exists()
 
 
-def test_a_lying_host_logs_the_end_of_its_own_keys_only(rotated: Rotated, scene: story.Scene) -> None:
+def test_a_lying_host_logs_the_end_of_its_own_keys_only(rotated: RotationHost, scene: story.Scene) -> None:
     """A host says that it has replaced, and destroyed, a key of another host: the log says who says so."""
     other = scene.machine("other")
     path = other.folder / "ca.key"
@@ -253,10 +253,10 @@ def test_a_lying_host_logs_the_end_of_its_own_keys_only(rotated: Rotated, scene:
     old = {
         "key": str(old_of(rotated, "tls")),
         "key_id": foreign,
-        "modified": times.write_time(times.now()),
+        "modified": times.format_time(times.now()),
         "signs": True,
         "archived": None,
-        "replaced": times.write_time(times.now()),
+        "replaced": times.format_time(times.now()),
     }
     answers(rotated, "look", {"old": [old], "old_key_id": foreign})
     rotated.host.run("key_rotation", keys=rotated._rotation_keys(), state="announced")

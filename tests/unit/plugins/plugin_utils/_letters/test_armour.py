@@ -51,7 +51,7 @@ def path(tmp_path):
 
 
 def read(path):
-    return armour.join(armour.read_parts(armour.LETTER, str(path)))
+    return armour.join_parts(armour.read_parts(armour.LETTER, str(path)))
 
 
 @pytest.mark.parametrize("form", FORMS)
@@ -93,11 +93,11 @@ def test_each_wrong_file_is_named_and_stops_no_other(firm, post):
 
 
 def test_a_code_shows_every_wrong_digit_and_swap():
-    code = spoken_code.write("0000ffff" + "0123456789abcdef" * 2)
-    assert code.startswith("000000 720885 003201") and spoken_code.read(code.replace(" ", "-")) == code
+    code = spoken_code.format_code("0000ffff" + "0123456789abcdef" * 2)
+    assert code.startswith("000000 720885 003201") and spoken_code.normalize_code(code.replace(" ", "-")) == code
     for index in (index for index, digit in enumerate(code) if digit != " "):
         swapped = code[:index] + code[index : index + 2][::-1] + code[index + 2 :]
         for typed in (swapped, *(code[:index] + digit + code[index + 1 :] for digit in "0123456789")):
             if typed.replace(" ", "") != code.replace(" ", ""):
                 with pytest.raises(FormatError, match=f"group {index // 7 + 1}"):
-                    spoken_code.read(typed)
+                    spoken_code.normalize_code(typed)

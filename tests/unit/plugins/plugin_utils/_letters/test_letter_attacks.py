@@ -30,7 +30,7 @@ from keyops_agent import directory
 
 
 def unpack(kind, files):
-    return armour.join([part for path in files for part in armour.read_parts(kind, str(path))])
+    return armour.join_parts([part for path in files for part in armour.read_parts(kind, str(path))])
 
 
 def forge(post, files, change_objects=dict, **step):
@@ -77,13 +77,13 @@ def test_other_keys_under_the_name_of_the_recipient(firm, post):
     def swap(content):
         revision = record.parse(content)
         anna, *others = revision.groups[0].agents
-        false = replace(anna, agent_id=otto.ids[0], encryption_certificate=otto.read_certificate("encryption"))
+        false = replace(anna, agent_id=otto.key_ids[0], encryption_certificate=otto.read_certificate("encryption"))
         return record.dump(replace(revision, groups=(replace(revision.groups[0], agents=(false, *others)),)))
 
     def change(objects):
         return {path: swap(content) if path.startswith("records/") else content for path, content in objects.items()}
 
-    assert_refused(post.answer(forge(post, post.letter_for("ben"), change, recipient_id=otto.ids[0])), "anna")
+    assert_refused(post.answer(forge(post, post.letter_for("ben"), change, recipient_id=otto.key_ids[0])), "anna")
 
 
 def test_other_keys_in_a_new_group(firm, resharing):
@@ -145,8 +145,8 @@ def test_a_forged_reply(firm, post, what):
     firm.replace("office", "anna", "emil")
     message = unpack(armour.REPLY, post.answer(post.letter_for("anna")).replies)
     anna, ben = (directory.read(firm.people[name].folder) for name in ("anna", "ben"))
-    path = {"record": paths.record(anna.ids[0], 1), "colleague": paths.proof(ben.ids[0], 2)}
-    objects = {**message.objects, path.get(what, paths.proof(anna.ids[0], 2)): b"more"}
+    path = {"record": paths.record(anna.key_ids[0], 1), "colleague": paths.proof(ben.key_ids[0], 2)}
+    objects = {**message.objects, path.get(what, paths.proof(anna.key_ids[0], 2)): b"more"}
     signer = ben if what == "signer" else anna
     answer = replace(
         LetterAnswer.read_unverified(message.header), signing_certificate=signer.read_certificate("signing")
@@ -172,7 +172,7 @@ def test_a_decision_to_retire_destroys_nothing_else(firm, post):
         key_id = firm.key_ids["mail1"]
         every = {agent.share for agent in records.list_agents(records.read_valid(vault, [key_id])[key_id])}
         targets = [Target(key_id, "owner", tuple(sorted(every)), 0)]
-        decision_id, envelope = retirement.sign("retire", targets, "anna has left")
+        decision_id, envelope = retirement.sign_decision("retire", targets, "anna has left")
         decisions.create(vault, decision_id, envelope, targets)
     before = list_paths(firm, "shares/")
     for name, gone in (("ben", 0), ("carl", 0), ("emil", 1)):  # a quorum without the successor is not enough
@@ -189,7 +189,7 @@ def test_a_letter_has_no_sealed_key_and_no_share_of_another_agent(firm, resharin
     post.codes["the requester"] = firm.scene.ask(firm.scene.machine("new"), [firm.key_ids["mail1"]], owner="owner")
     while not (result := post.run())["converged"]:
         for row in result["results"]:
-            own = directory.read(firm.people[row["agent"]].folder).ids[0]
+            own = directory.read(firm.people[row["agent"]].folder).key_ids[0]
             ciphertext = ("shares/", "layered/", "approvals/handover/", "approvals/replacement/")
             allowed = ("records/", "requests/", "decisions/", "events/", "approvals/succession/")
             allowed += tuple(prefix + own for prefix in ciphertext)

@@ -138,7 +138,7 @@ def test_a_recovery(firm, post):
     host, key_id = firm.scene.machine("new"), firm.key_ids["mail1"]
     request_id = firm.scene.ask(host, [key_id], owner="owner")
     assert post.run()["codes"] is None, "the code comes from the requester"
-    post.codes["the requester"] = spoken_code.write(request_id)
+    post.codes["the requester"] = spoken_code.format_code(request_id)
     assert post.converge() == ["anna:approve ben:approve carl:approve"]
     assert not firm.scene.recover(host, request_id, key_id)["warnings"]
     assert (host.folder / "mail.key").read_bytes() == (firm.directory / "mail1" / "mail.key").read_bytes()

@@ -10,7 +10,7 @@ import shutil
 
 import lost_quorum
 import pytest
-from lost_quorum import Firm, Officer, join, list_commands
+from lost_quorum import Firm, Officer, join_lines, list_commands
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     NotArchivedRefused,
@@ -131,7 +131,7 @@ def test_repeating_it_changes_nothing(firm, officer, written_off):
 def test_check_mode_writes_nothing(firm, officer, lost):
     before = firm.read_all()
     result = officer.run(write_off=["mail1"], reason=REASON, check_mode=True)
-    assert "(check mode) Wrote off" in join(result["lines"])
+    assert "(check mode) Wrote off" in join_lines(result["lines"])
     assert firm.read_all() == before
 
 
@@ -156,12 +156,12 @@ def test_the_status_lists_it_and_passes(firm, officer, written_off):
     result = firm.read_status()
     assert result["not_recoverable"] == 0
     assert result["status"]["counts"]["written_off"] == 1
-    assert f"Written off 1 key: {REASON}" in join(result["lines"])
+    assert f"Written off 1 key: {REASON}" in join_lines(result["lines"])
     assert result["keys"][firm.key_ids["mail1"]]["written_off"] == REASON
     assert list_commands(result["status"]) == []
     lookup = firm.read_status(find="mail1")
     assert lookup["not_recoverable"] == 0
-    assert REASON in join(lookup["lines"])
+    assert REASON in join_lines(lookup["lines"])
 
 
 @pytest.mark.parametrize("cause", ["lost quorum", "lost quorum and frozen", "damaged", "no valid record"])
@@ -178,7 +178,7 @@ def test_the_write_off_that_the_status_advises_makes_it_pass(firm, officer, caus
             key_id = "f" * 64
     if cause.startswith("lost quorum"):
         firm.lose(anna="dora", ben="emil")
-    assert "keyops_write_off and keyops_reason" in join(firm.read_status()["lines"])
+    assert "keyops_write_off and keyops_reason" in join_lines(firm.read_status()["lines"])
     officer.run(write_off=[key_id], reason=REASON)
     officer.finish()
     assert firm.read_status()["not_recoverable"] == 0
@@ -187,7 +187,7 @@ def test_the_write_off_that_the_status_advises_makes_it_pass(firm, officer, caus
 def test_the_write_off_that_agents_advises_makes_it_pass(officer, lost):
     result = officer.settle()
     assert not result["converged"]
-    assert "keyops_write_off and keyops_reason" in join(result["problems"])
+    assert "keyops_write_off and keyops_reason" in join_lines(result["problems"])
     officer.run(write_off=["mail1"], reason=REASON)
     officer.finish()
 
@@ -220,7 +220,7 @@ def test_a_later_resharing_finishes(firm, officer, written_off):
 def test_a_request_by_owner_recovers_the_other_keys(firm, written_off):
     key_ids, result = request_by_owner(firm)
     assert key_ids == {firm.key_ids["mail2"]}
-    assert "is written off" in join(result["warnings"])
+    assert "is written off" in join_lines(result["warnings"])
     for name in ("dora", "emil"):
         firm.people[name].approve(firm.path, result["request_id"], "owner")
     assert firm.scene.recover(firm.scene.machine("new"), result["request_id"], firm.key_ids["mail2"])["changed"]
@@ -228,7 +228,7 @@ def test_a_request_by_owner_recovers_the_other_keys(firm, written_off):
 
 def test_a_decision_by_owner_destroys_the_other_keys(firm, written_off):
     asked = decide_by_owner(firm)
-    assert "written off" in join(asked["warnings"])
+    assert "written off" in join_lines(asked["warnings"])
     for name in ("dora", "emil"):
         firm.people[name].decide(firm.path, asked["decision_id"])
     (row,) = firm.controller.run("key_destruction", decision_id=asked["decision_id"])["results"]

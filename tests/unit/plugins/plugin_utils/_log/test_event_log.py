@@ -31,7 +31,7 @@ EMPTY = Head(0, "0" * 64)
 
 def say(vault, detail="", **changed):
     """An event of a task of its own, which has not seen the log before."""
-    event_log._seen.pop(vault, None)
+    event_log._last_events.pop(vault, None)
     return append(
         vault,
         **{"action": "archive", "outcome": "success", "actor": "ops", "host": "web1", "detail": detail, **changed},
@@ -240,7 +240,7 @@ def test_an_answer_from_the_past_breaks_no_chain(filled, monkeypatch):
     stale = [{}, {}]
     inner = filled._read
     monkeypatch.setattr(filled, "_read", lambda wanted: stale.pop() if stale else inner(wanted))
-    event_log._seen.clear()
+    event_log._last_events.clear()
     assert say(filled).number == 12
     assert not stale
     assert not verify(filled).problems

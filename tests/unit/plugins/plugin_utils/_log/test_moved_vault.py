@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Va
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, moved_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import vault_migration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, place_of
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, describe_address
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
@@ -28,7 +28,7 @@ def migrate(source: Path, destination: Path) -> None:
         name: {"backend": "sqlite", "path": str(path)}
         for name, path in (("source", source), ("destination", destination))
     }
-    vaults = {name: NamedVault(open_vault(vault), name, place_of(vault)) for name, vault in options.items()}
+    vaults = {name: NamedVault(open_vault(vault), name, describe_address(vault)) for name, vault in options.items()}
     vault_migration.run(ControllerTask({}, None, False, "localhost", "ops", None, None, vaults))  # type: ignore[arg-type]
     for vault in vaults.values():
         vault.close()
@@ -83,7 +83,7 @@ def test_a_vault_that_came_back_takes_keys_again(scene: story.Scene, tmp_path: P
 class Counting(MemoryVault):
     """Counts requests, and does something before the first event is created."""
 
-    place = FILE
+    address = FILE
 
     def __init__(self) -> None:
         super().__init__()
@@ -110,19 +110,19 @@ def write(vault: Counting, new_keys: bool = True, action: str = "archive", detai
 
 
 def move_away(vault: Counting) -> None:
-    write(vault, False, "migrate", moved_vault.write_detail(SERVER, FILE, 7))
+    write(vault, False, "migrate", moved_vault.format_migration_detail(SERVER, FILE, 7))
 
 
 def test_it_costs_no_further_request() -> None:
     vault = Counting()
     for _number in range(20):
         write(vault)
-    event_log._seen.clear()  # as the next task finds it
+    event_log._last_events.clear()  # as the next task finds it
     vault.requests = 0
     write(vault)
     alone, vault.requests = vault.requests, 0
-    event_log._seen.clear()
-    event_log.require_open(vault)
+    event_log._last_events.clear()
+    event_log.require_not_migrated(vault)
     write(vault)
     assert vault.requests == alone
 
@@ -131,7 +131,7 @@ def test_it_costs_no_further_request() -> None:
 def test_a_migration_in_the_meantime_is_seen(events: int) -> None:
     vault = Counting()
     write(vault)
-    event_log.require_open(vault)
+    event_log.require_not_migrated(vault)
 
     def meanwhile() -> None:
         move_away(vault)
@@ -154,10 +154,10 @@ def test_a_migration_in_the_meantime_is_seen(events: int) -> None:
 def test_which_vault_is_the_old_one(place: str, is_left: bool) -> None:
     vault = Counting()
     move_away(vault)
-    vault.place = place
+    vault.address = place
     if is_left:
         with pytest.raises(VaultMoved):
-            event_log.require_open(vault)
+            event_log.require_not_migrated(vault)
     else:
-        event_log.require_open(vault)
+        event_log.require_not_migrated(vault)
         write(vault)

@@ -20,7 +20,7 @@ _PLAIN = "/etc/\\u001b[2J\\u000d\\u000amail\\u202e.key"
 
 
 def test_no_control_characters_of_hosts_in_events(tmp_path: Path) -> None:
-    with open_vault({"backend": "sqlite", "path": str(tmp_path / "vault.db")}, make=True) as vault:
+    with open_vault({"backend": "sqlite", "path": str(tmp_path / "vault.db")}, may_create=True) as vault:
         task = ControllerTask({}, vault, False, "mail1", "ops", print)
         task.log.write("export", "success", [("ab" * 32, f"pkcs12 {_EVIL}")], f"key owner {_EVIL}")
         with pytest.raises(FileError), task.log.refusals_recorded("export", []):

@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import No
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import list_roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import build_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 
 LOST = ("anna", "ben")
@@ -33,7 +33,7 @@ def site(tmp_path: Path) -> Site:
 
 
 def _find_agent_id(site: Site, name: str) -> str:
-    (agent,) = (agent for agent in list_roster(site.firm.groups()).agents if agent.name == name)
+    (agent,) = (agent for agent in build_roster(site.firm.groups()).agents if agent.name == name)
     return agent.agent_id
 
 
@@ -50,7 +50,7 @@ def _write_note(site: Site, name: str, content: bytes) -> None:
 
 
 def _write_dated_note(site: Site, name: str, days: int) -> None:
-    created = times.write_time(times.now() + datetime.timedelta(days=days))
+    created = times.format_time(times.now() + datetime.timedelta(days=days))
     note = {"format": "keyops-agent-state/1", "agent_id": _find_agent_id(site, name), "state": "lost", "proof": ""}
     _write_note(site, name, canonical.dumps({**note, "created": created}))
 
@@ -65,7 +65,7 @@ def _write_odd_note(site: Site, name: str, kind: str) -> None:
 def _copy_proof(site: Site, signer: str, seconds: int, failed: int) -> None:
     """Add a note with a proof about anna, as the playbook agents does."""
     agent_id = _find_agent_id(site, "anna")
-    created = times.write_time(times.now() + datetime.timedelta(seconds=seconds))
+    created = times.format_time(times.now() + datetime.timedelta(seconds=seconds))
     key = load_pem_private_key((site.firm.people[signer].folder / "signing.key").read_bytes(), None)
     envelope = Proof(agent_id, created, shares=1, opened=1 - failed, failed=failed).sign(key)
     with site.open_vault() as vault:

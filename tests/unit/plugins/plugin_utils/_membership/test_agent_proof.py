@@ -15,13 +15,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ag
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import agent_findings, vault_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Moment
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import AuditTime
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
 @pytest.fixture(name="scene", scope="module")
 def _scene(tmp_path_factory):
-    scene = story.make_scene(tmp_path_factory.mktemp("scene"))
+    scene = story.create_scene(tmp_path_factory.mktemp("scene"))
     host = scene.machine("mail1")
     for name in ("a.key", "b.key", "c.key"):
         scene.generate(host, name)
@@ -70,7 +70,7 @@ def test_the_audit_counts_present_proofs(scene):
     """One agent of three has proven it, and two are needed; then a second one does."""
 
     def find():
-        moment = Moment(times.now(), datetime.timedelta(days=30))
+        moment = AuditTime(times.now(), datetime.timedelta(days=30))
         with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, True) as vault:
             seen = vault_facts.read_vault(vault, ())
         return [finding.kind.id for finding in agent_findings.find_agent_problems(seen, (), moment)]

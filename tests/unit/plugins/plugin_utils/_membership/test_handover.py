@@ -22,10 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import read_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import share_repair
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import make_agent
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import build_recorded_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
@@ -33,7 +33,7 @@ class Office:
     """Two hosts that archived keys to agents 1, 2 and 3, of whom 2 must agree; others come and go."""
 
     def __init__(self, folder):
-        self.scene = story.make_scene(folder)
+        self.scene = story.create_scene(folder)
         self.old = self.scene.machine("old")
         self.live = self.scene.machine("live")
         self.key_id = self.scene.generate(self.old)
@@ -63,7 +63,7 @@ class Office:
     def revisions(self, key_id=None):
         vault = open_vault({"backend": "sqlite", "path": str(self.scene.vault_path)}, True)
         try:
-            return records.walk(vault, [key_id or self.key_id])[key_id or self.key_id]
+            return records.read_revisions(vault, [key_id or self.key_id])[key_id or self.key_id]
         finally:
             vault.close()
 
@@ -233,7 +233,7 @@ def test_a_lying_recipient_is_found_out(office, monkeypatch):
         return replace(own, agent_id=successor.agent_id)
 
     with monkeypatch.context() as patched:
-        patched.setattr(share_repair, "_repair", lie)
+        patched.setattr(share_repair, "_reconstruct_share", lie)
         assert second.repair(office.scene.vault_path, first, second, successor)["changed"]
     taken = successor.take_over(office.scene.vault_path, first)
     assert not taken["changed"] and taken["failed"]
@@ -300,7 +300,7 @@ def test_two_agents_are_followed_in_one_round(office, order):
     assert not office.scene.archive(office.live)["changed"]
     assert office.recover([fourth, fifth])["changed"]
     with open_vault({"path": str(office.scene.vault_path)}, True) as vault:
-        ((_sound, present),) = current_revisions.walk_present(vault)
+        ((_sound, present),) = current_revisions.iterate_valid_and_current(vault)
     assert [revision.number for revision in present[office.key_id]] == [len(office.revisions())]
 
 
@@ -347,11 +347,11 @@ def test_a_forged_revision_completes_no_handover(office):
     successor = story.make_agent(office.scene.folder / "agents", "agent-4", "EC:P-256")
     leaving.hand_over(office.scene.vault_path, successor)
     successor.take_over(office.scene.vault_path, leaving)
-    own = read_agent("successor", successor.option(), times.now())
+    own = parse_agent("successor", successor.option(), times.now())
     with open_vault({"path": str(office.scene.vault_path)}, False) as vault:
-        genuine = records.walk(vault, [office.key_id])[office.key_id][0]
+        genuine = records.read_revisions(vault, [office.key_id])[office.key_id][0]
         group = genuine.groups[0]
-        false = make_agent(own, b"", group.agents[0].share_digest, "0" * 64)
+        false = build_recorded_agent(own, b"", group.agents[0].share_digest, "0" * 64)
         story.add_record(vault, replace(genuine, groups=(replace(group, agents=(false, *group.agents[1:])),)))
     office.scene.agents = [successor, *others]
     completed = office.complete(leaving)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import lost_quorum
 import pytest
 import story
-from lost_quorum import Firm, Officer, join
+from lost_quorum import Firm, Officer, join_lines
 
 
 @pytest.fixture(scope="module")
@@ -69,7 +69,7 @@ def list_agents(firm, host="mail1"):
 def assert_archived_quietly(firm):
     result = archive(firm)
     assert not result["changed"]
-    assert "handover" not in join(result["warnings"])
+    assert "handover" not in join_lines(result["warnings"])
 
 
 @pytest.mark.parametrize("run", [archive, provision])
@@ -78,13 +78,13 @@ def test_after_a_decline_the_new_agent_gets_no_share(firm, declined, run, check_
     result = run(firm, check_mode=check_mode)
     assert not result["changed"]
     assert not result.get("failed")
-    assert "'dora' was declined (anna: wrong code)" in join(result["warnings"])
+    assert "'dora' was declined (anna: wrong code)" in join_lines(result["warnings"])
     assert "dora" not in list_agents(firm)
 
 
 @pytest.mark.parametrize("run", [archive, provision])
 def test_a_pending_handover_gives_a_warning_whose_remedy_works(firm, officer, pending, run):
-    warnings = join(run(firm)["warnings"])
+    warnings = join_lines(run(firm)["warnings"])
     assert "'dora' is pending" in warnings
     assert "Complete the handover with the playbook agents" in warnings
     officer.finish()
@@ -97,7 +97,7 @@ def test_a_decline_is_reported_also_if_the_key_was_archived_while_the_handover_w
     archive(firm)
     officer.reply(pending, "--decline", "wrong code")
     officer.run()
-    assert "'dora' was declined" in join(archive(firm)["warnings"])
+    assert "'dora' was declined" in join_lines(archive(firm)["warnings"])
 
 
 @pytest.mark.parametrize("change", ["repair", "resharing"])
@@ -108,7 +108,7 @@ def test_other_declined_changes_give_the_new_agent_no_share(firm, officer, chang
         firm.members["office"].append("dora")
     officer.reply(officer.run()["results"][0], "--decline", "wrong code")
     officer.run()
-    assert "'dora' was declined" in join(archive(firm)["warnings"])
+    assert "'dora' was declined" in join_lines(archive(firm)["warnings"])
     assert "dora" not in list_agents(firm)
 
 
@@ -148,7 +148,7 @@ def test_a_key_that_must_be_sealed_again_is_refused(firm, declined):
 
 
 def test_replacing_the_wrong_agent_leads_to_success(firm, officer, declined):
-    assert "If the inventory has the wrong agent.yml, replace it" in join(archive(firm)["warnings"])
+    assert "If the inventory has the wrong agent.yml, replace it" in join_lines(archive(firm)["warnings"])
     firm.replace("office", "dora", "emil")
     officer.finish()
     assert_archived_quietly(firm)
@@ -156,7 +156,7 @@ def test_replacing_the_wrong_agent_leads_to_success(firm, officer, declined):
 
 
 def test_answering_the_letter_again_leads_to_success(firm, officer, pending, declined):
-    assert "have the letter answered again" in join(archive(firm)["warnings"])
+    assert "have the letter answered again" in join_lines(archive(firm)["warnings"])
     officer.reply(pending)
     officer.finish()
     assert_archived_quietly(firm)
@@ -164,7 +164,7 @@ def test_answering_the_letter_again_leads_to_success(firm, officer, pending, dec
 
 
 def test_enrolling_with_new_keys_leads_to_success(firm, officer, clock, declined, tmp_path):
-    assert "have the agent enrol with new keys, and run the playbook agents" in join(archive(firm)["warnings"])
+    assert "have the agent enrol with new keys, and run the playbook agents" in join_lines(archive(firm)["warnings"])
     firm.people = {**firm.people, "dora": story.make_agent(tmp_path / "again", "dora", "EC:P-256")}
     clock.advance(days=1)
     officer.finish()
@@ -173,4 +173,4 @@ def test_enrolling_with_new_keys_leads_to_success(firm, officer, clock, declined
 
 
 def test_the_status_shows_the_decline(firm, declined):
-    assert "DECLINED: wrong code" in join(firm.read_status()["lines"])
+    assert "DECLINED: wrong code" in join_lines(firm.read_status()["lines"])

@@ -151,8 +151,8 @@ def test_shares_of_agents_with_post_quantum_keys_have_the_layer_on_their_whole_w
     office.reshare(old[:3], new, 3)
     with open_vault({"path": str(office.path)}) as vault:
         assert len(vault.list("layered/")) == 5 + 9 and len(vault.list("shares/")) == 10
-        revisions = records.walk(vault, [key_id, office.key_id])
-        assert set(Coverage(vault).find_open(revisions)) == {office.key_id}
+        revisions = records.read_revisions(vault, [key_id, office.key_id])
+        assert set(Coverage(vault).find_unprotected_keys(revisions)) == {office.key_id}
     assert office.recover(new, "replacement")["changed"]
 
 

@@ -17,15 +17,15 @@ from resharing_office import Office
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import new_shares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.outgoing_shares import OutgoingShares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import make_new_group
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, read_agent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import build_new_group
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_agent, parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
     HandedShare,
     sign_handover,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import make_agent
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import build_recorded_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
@@ -59,7 +59,7 @@ def exchange_values(old, own, new, keys):
     return [replace(shares[0], values=shares[1].values), *shares[1:]]
 
 
-HONEST = new_shares.make
+HONEST = new_shares.reshare
 LIES = [make_for_another_secret, make_one_that_does_not_fit, tell_one_something_else, exchange_values]
 
 
@@ -69,7 +69,7 @@ def test_a_lying_recipient_is_found_out(office, monkeypatch, lie):
     old, new = office.scene.agents, office.enrol("berta", "carl", "dora")
     group = office.group(new, 2)
     with monkeypatch.context() as patched:
-        patched.setattr(new_shares, "make", lie)
+        patched.setattr(new_shares, "reshare", lie)
         for agent in old[:3]:
             assert agent.reshare(office.path, group, old[2], new[2])["changed"]
     taken = [agent.take_new_share(office.path) for agent in new]
@@ -98,14 +98,14 @@ def test_no_single_agent_makes_another_release_its_share(office):
     """Agent 5 invents a group with agent 1 and itself as the prover, and hands agent 1 its own share of today."""
     victim, *others, mallory = office.scene.agents
     own = [agent.option() for agent in office.scene.agents]
-    new = make_new_group(parse_groups([{"name": "office", "threshold": 2, "agents": own}], 2, times.now())[0])
-    new = replace(new, prover_id=read_agent("", mallory.option(), times.now()).agent_id)
-    victim_id = read_agent("", victim.option(), times.now()).agent_id
+    new = build_new_group(parse_groups([{"name": "office", "threshold": 2, "agents": own}], 2, times.now())[0])
+    new = replace(new, prover_id=parse_agent("", mallory.option(), times.now()).agent_id)
+    victim_id = parse_agent("", victim.option(), times.now()).agent_id
     signing_key = load_pem_private_key((mallory.folder / "signing.key").read_bytes(), None)
     with open_vault({"path": str(office.path)}, False) as vault:
         (path,) = [
             paths.share(agent.agent_id, agent.share)
-            for agent in records.walk(vault, [office.key_id])[office.key_id][0].groups[0].agents
+            for agent in records.read_revisions(vault, [office.key_id])[office.key_id][0].groups[0].agents
             if agent.agent_id == victim_id
         ]
         handed = HandedShare(office.key_id, 1, "office", vault.read([path])[path])
@@ -123,10 +123,10 @@ def test_a_forged_revision_hides_none(office):
     """Whoever may create records names the new group, with shares that there are not, before it is proven."""
     old, new = office.scene.agents[:3], office.enrol("berta", "carl")
     group = office.group(new, 2)
-    recorded = [read_agent("", agent.option(), times.now()) for agent in new]
+    recorded = [parse_agent("", agent.option(), times.now()) for agent in new]
     with open_vault({"path": str(office.path)}, False) as vault:
-        genuine = records.walk(vault, [office.key_id])[office.key_id][0]
-        agents = tuple(make_agent(agent, b"", "1" * 64, "0" * 64) for agent in recorded)
+        genuine = records.read_revisions(vault, [office.key_id])[office.key_id][0]
+        agents = tuple(build_recorded_agent(agent, b"", "1" * 64, "0" * 64) for agent in recorded)
         false = replace(genuine.groups[0], threshold=2, agents=agents)
         story.add_record(vault, replace(genuine, groups=(false,)))
     office.reshare(old, new, 2)

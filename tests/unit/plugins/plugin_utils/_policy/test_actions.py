@@ -16,7 +16,7 @@ from ansible.plugins.action import ActionBase
 
 from ansible_collections.keyops.lifecycle.plugins.action import csr, private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import digest_of
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import csr as certificate_request
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key as provision
 
@@ -45,7 +45,7 @@ def run(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
             params = ArgumentSpecValidator(self.argument_spec).validate(module_args).validated_parameters
             done = flow(HostTask(params, self._task.check_mode, None, json.loads(module_args.get("relay", "null"))))
             results, relay = json.loads(json.dumps([done.results, done.relay]))
-            digest = digest_of(results, relay)
+            digest = compute_result_digest(results, relay)
             reply = {"changed": done.changed, "results": results, "warnings": done.warnings, "digest": digest}
             return {**reply, **({"relay": relay} if relay is not None else {})}
 

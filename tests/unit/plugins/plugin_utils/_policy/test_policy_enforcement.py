@@ -29,7 +29,7 @@ STRICT = {
 
 @pytest.fixture(scope="module")
 def enrolled(tmp_path_factory: pytest.TempPathFactory) -> story.Scene:
-    return story.make_scene(tmp_path_factory.mktemp("agents"))
+    return story.create_scene(tmp_path_factory.mktemp("agents"))
 
 
 @pytest.fixture
@@ -42,7 +42,7 @@ def key(host: story.Machine, **options: object) -> dict:
 
 
 def last_event(scene: story.Scene) -> tuple[str, str, str]:
-    vault = open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, True, make=False)
+    vault = open_vault({"backend": "sqlite", "path": str(scene.vault_path)}, True, may_create=False)
     try:
         path = paths.event(event_log.read_head(vault).number)
         event = event_statement.parse(vault.read([path])[path])

@@ -34,7 +34,7 @@ def test_the_schema_is_one() -> None:
 def test_vector(name: str) -> None:
     """Every mistake at its place, one for each place, in one error; and the library refuses the same documents."""
     vector = VECTORS[name]
-    mistakes = policy_schema.find_mistakes(vector["document"])
+    mistakes = policy_schema.find_errors(vector["document"])
     assert sorted(place for place, text in mistakes) == sorted(vector.get("places", []))
     assert LIBRARY.is_valid(vector["document"]) is (vector["expected"] == "ok") is (not mistakes)
     if mistakes:
@@ -89,14 +89,14 @@ def test_changed_documents_are_judged_as_by_the_library(data: st.DataObject) -> 
         )
         value = _changed(value, data.draw(st.sampled_from(_places(value))), data.draw(_VALUES), data.draw(names))
     accepted = LIBRARY.is_valid(value)
-    assert (not policy_schema.find_mistakes(value)) is accepted, value
+    assert (not policy_schema.find_errors(value)) is accepted, value
     if accepted:
         policy = policy_loading.load_policy(value)
-        assert {policy.rule_for(usage)["archive"].value for usage in SIGNING} == {"never"}, "rule 1"
+        assert {policy.get_rules(usage)["archive"].value for usage in SIGNING} == {"never"}, "rule 1"
 
 
 def test_what_is_no_json_is_refused_with_its_place() -> None:
-    mistakes = policy_schema.find_mistakes(
+    mistakes = policy_schema.find_errors(
         {"extends": "default", "usages": {"signature": {"owners": [b"root"], "archive": object}}}
     )
     assert [place for place, dummy in mistakes] == ["usages.signature.owners[0]", "usages.signature.archive"]
@@ -106,7 +106,7 @@ def test_what_is_no_json_is_refused_with_its_place() -> None:
 def test_long_texts_are_not_quoted(text: str) -> None:
     """A key that is pasted into the wrong place is not told again."""
     for value in ({"extends": text}, {"usages": {"signature": {"algorithms": [text], "archive": text}}}):
-        assert all(text not in message for dummy, message in policy_schema.find_mistakes(value))
+        assert all(text not in message for dummy, message in policy_schema.find_errors(value))
 
 
 def test_a_schema_that_uses_more_is_noticed() -> None:

@@ -113,7 +113,7 @@ def own_share(case: Case, number: int) -> share_text.Share:
     agent = case.record().groups[0].agents[number]
     message = case.read(paths.share(agent.agent_id, agent.share))
     return share_text.parse(
-        cms_open.open_with_key(message, agent_key(case.scene, number), agent_certificate(case.scene, number))
+        cms_open.decrypt_with_key(message, agent_key(case.scene, number), agent_certificate(case.scene, number))
     )
 
 
@@ -131,10 +131,10 @@ def forged_revision(case: Case, number: int) -> tuple[record.Record, dict[str, b
     fake = replace(key, facts=replace(key.facts, key_id=case.key_id))
     sealed = seal_key.seal(fake, "key_agreement", "mail1", parsed)
     genuine = case.record()
-    forged = new_archives.record_of(
+    forged = new_archives.build_record(
         sealed, replace(key.facts, key_id=case.key_id, public_key=genuine.public_key), host="mail1", place="/x"
     )
-    return replace(forged, number=number), new_archives.objects_of(sealed)
+    return replace(forged, number=number), new_archives.build_vault_objects(sealed)
 
 
 def test_a_shadow_revision_does_not_stand_in_the_way(case: Case) -> None:
@@ -217,8 +217,10 @@ def _replace_share(case: Case, number: int, message: bytes) -> None:
 
 def _with_record(case: Case) -> Callable:
     def change(relay: dict) -> None:
-        relay["keys"][case.key_id]["records"] = [canonical.encode(record.dump(case.forged))]
-        relay["keys"][case.key_id]["shares"] = {canonical.hash_bytes(case.message): canonical.encode(case.message)}
+        relay["keys"][case.key_id]["records"] = [canonical.encode_base64(record.dump(case.forged))]
+        relay["keys"][case.key_id]["shares"] = {
+            canonical.hash_bytes(case.message): canonical.encode_base64(case.message)
+        }
 
     return changing(change)
 
@@ -244,10 +246,10 @@ def test_a_share_of_another_group_does_not_count(scene: story.Scene, tmp_path_fa
 
     def swap(relay: dict) -> None:
         about = relay["keys"][key_id]
-        genuine = record.parse(canonical.decode(about["records"][0]))
+        genuine = record.parse(canonical.decode_base64(about["records"][0]))
         first, other = genuine.groups
         forged = replace(genuine, groups=(replace(first, agents=other.agents),))
-        about["records"] = [canonical.encode(record.dump(forged))]
+        about["records"] = [canonical.encode_base64(record.dump(forged))]
 
     with pytest.raises(ShareMismatch):
         scene.agents[0].approve(scene.vault_path, request_id, "mail1", on_relay=changing(swap))
@@ -263,9 +265,9 @@ def test_a_swapped_one_time_key_changes_the_id(case: Case) -> None:
     )
 
     def swap(relay: dict) -> None:
-        request = RecoveryRequest.read_unverified(canonical.decode(relay["envelope"]))
+        request = RecoveryRequest.read_unverified(canonical.decode_base64(relay["envelope"]))
         envelope = replace(request, one_time_key=spki).sign(mallory)
-        relay["envelope"] = canonical.encode(envelope)
+        relay["envelope"] = canonical.encode_base64(envelope)
 
     with pytest.raises(RequestMismatch):
         case.approve(0, on_relay=changing(swap))
@@ -273,9 +275,9 @@ def test_a_swapped_one_time_key_changes_the_id(case: Case) -> None:
 
 def test_a_request_that_the_requester_did_not_sign(case: Case) -> None:
     def sign_otherwise(relay: dict) -> None:
-        request = RecoveryRequest.read_unverified(canonical.decode(relay["envelope"]))
+        request = RecoveryRequest.read_unverified(canonical.decode_base64(relay["envelope"]))
         envelope = request.sign(ec.generate_private_key(ec.SECP256R1()))
-        relay["envelope"] = canonical.encode(envelope)
+        relay["envelope"] = canonical.encode_base64(envelope)
 
     with pytest.raises(SignatureInvalid):
         case.approve(0, on_relay=changing(sign_otherwise))
@@ -284,8 +286,8 @@ def test_a_request_that_the_requester_did_not_sign(case: Case) -> None:
 def test_an_edited_record_does_not_agree_with_the_share(case: Case) -> None:
     def edit(relay: dict) -> None:
         about = relay["keys"][case.key_id]
-        genuine = record.parse(canonical.decode(about["records"][0]))
-        about["records"] = [canonical.encode(record.dump(replace(genuine, usage="key_transport")))]
+        genuine = record.parse(canonical.decode_base64(about["records"][0]))
+        about["records"] = [canonical.encode_base64(record.dump(replace(genuine, usage="key_transport")))]
 
     with pytest.raises(ShareMismatch):
         case.approve(0, on_relay=changing(edit))
@@ -294,8 +296,8 @@ def test_an_edited_record_does_not_agree_with_the_share(case: Case) -> None:
 def test_a_record_with_another_owner_is_refused(case: Case) -> None:
     def edit(relay: dict) -> None:
         about = relay["keys"][case.key_id]
-        genuine = record.parse(canonical.decode(about["records"][0]))
-        about["records"] = [canonical.encode(record.dump(replace(genuine, key_owner="mallory")))]
+        genuine = record.parse(canonical.decode_base64(about["records"][0]))
+        about["records"] = [canonical.encode_base64(record.dump(replace(genuine, key_owner="mallory")))]
 
     with pytest.raises(RecordMismatch):
         case.approve(0, on_relay=changing(edit))
@@ -319,7 +321,7 @@ def test_an_approval_that_another_agent_signed_does_not_count(case: Case) -> Non
     case.approve(0)
     agents = case.record().groups[0].agents
     genuine = case.read(paths.approval(case.request_id, case.key_id, agents[0].agent_id, 1))
-    payload = Approval.parse(canonical.decode(canonical.loads(genuine)["payload"]))
+    payload = Approval.parse(canonical.decode_base64(canonical.loads(genuine)["payload"]))
     forged = replace(payload, agent_id=agents[1].agent_id).sign(agent_key(case.scene, 0, "signing"))
     case.create({paths.approval(case.request_id, case.key_id, agents[1].agent_id, 1): forged})
     with pytest.raises(SignatureInvalid, match="agent-2"):
@@ -330,7 +332,7 @@ def test_a_bad_share_is_named_and_another_agent_makes_up_for_it(case: Case) -> N
     """An agent releases a share that is not the one that was made."""
     case.approve(0)
     share = own_share(case, 1)
-    request = RecoveryRequest.read_unverified(case.read(paths.request(case.request_id)))
+    request = RecoveryRequest.read_unverified(case.read(paths.recovery_request(case.request_id)))
     bad = replace(share, values=(share.values[0][:-1] + ("0" if share.values[0][-1] != "0" else "1"), share.values[1]))
     message = cms_seal.seal_to_public_key(share_text.dump(bad), request.one_time_key)
     agent = case.record().groups[0].agents[1]
@@ -368,7 +370,7 @@ def test_a_sealed_key_that_was_exchanged_does_not_open(case: Case) -> None:
 
     def exchange(relay: dict) -> None:
         about = relay["keys"][case.key_id]
-        about["sealed"] = {name: canonical.encode(os.urandom(600)) for name in about["sealed"]}
+        about["sealed"] = {name: canonical.encode_base64(os.urandom(600)) for name in about["sealed"]}
 
     case.host.on_relay = changing(exchange)
     with pytest.raises(DigestMismatch):
@@ -423,8 +425,8 @@ def scene_key_id(host: story.Machine) -> str:
 def signing_entry(host: story.Machine) -> dict[str, bytes]:
     """What another controller's register would hold after the host's key was made to sign: the key itself proves it."""
     key = serialization.load_pem_private_key((host.folder / "mail.key").read_bytes(), None)
-    entry = story.signing_entry(key)
-    return {paths.signing_key(entry.key_id): signing_register._dump(entry)}
+    entry = story.build_signing_entry(key)
+    return {paths.signing_key(entry.key_id): signing_register._encode_entry(entry)}
 
 
 def test_a_registered_signing_key_is_refused(scene: story.Scene) -> None:
@@ -472,7 +474,11 @@ def test_a_host_cannot_register_another_hosts_key_as_signing(case: Case) -> None
 
     def claim(step: str | None, results: list, relay: dict) -> tuple:
         if step is None:
-            pem = "-----BEGIN PUBLIC KEY-----\n" + canonical.encode(victim.public_key) + "\n-----END PUBLIC KEY-----\n"
+            pem = (
+                "-----BEGIN PUBLIC KEY-----\n"
+                + canonical.encode_base64(victim.public_key)
+                + "\n-----END PUBLIC KEY-----\n"
+            )
             results[0].update(key_id=case.key_id, public_key=pem)
         else:
             relay = {"proofs": {case.key_id: next(iter(relay["proofs"].values()))}}

@@ -23,7 +23,7 @@ import story
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from departed import Case
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_files, sealed_folder
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_directory, sealed_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import single_outputs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -53,7 +53,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 @pytest.fixture(name="past", scope="module")
 def _past(enrolled: story.Scene, tmp_path_factory: pytest.TempPathFactory) -> Case:
     """The years in which the owner worked, once; every test goes on from a copy."""
-    made = departed.work(tmp_path_factory.mktemp("past"), list(enrolled.agents))
+    made = departed.create_case(tmp_path_factory.mktemp("past"), list(enrolled.agents))
     for name in departed.GENERATIONS:
         made.contents[name] = f"sealed under {name}\n".encode() + os.urandom(100)
         options = ["-encrypt", "-binary", "-aes-256-cbc", "-outform", "DER"]
@@ -92,7 +92,7 @@ def test_all_generations_open_from_memory_into_a_sealed_folder(case: Case) -> No
     assert case.requests() == [], "the one-time key is still there"
     assert not list(case.worker.folder.glob("state/data/*")), "the host still knows what was in the mail"
     assert case.events()[-1] == ("recover_data", "success")
-    verified = sealed_folder.verify(str(case.folder), None)
+    verified = sealed_directory.verify(str(case.folder), None)
     assert (verified.problems, verified.digest) == ((), done["summary"])
     summary = verified.summary
     assert {key["key_id"] for key in summary["keys"]} == set(case.key_ids.values())
@@ -139,7 +139,9 @@ def test_a_forged_copy_of_a_record_keeps_no_data_shut(case: Case, tmp_path: Path
     case.approve(request_id)
     forged = []
     with open_vault({"backend": "sqlite", "path": str(case.scene.vault_path)}, False) as vault:
-        for key_id, certificate in zip(case.key_ids.values(), broken_objects.certificates(tmp_path).values()):
+        for key_id, certificate in zip(
+            case.key_ids.values(), broken_objects.build_invalid_certificates(tmp_path).values()
+        ):
             genuine = record.parse(vault.read([paths.record(key_id, 1)])[paths.record(key_id, 1)])
             first, *others = genuine.groups[0].agents
             agents = (replace(first, signing_certificate=certificate), *others)
@@ -178,7 +180,7 @@ def test_a_missing_generation_fails_or_is_reported(case: Case) -> None:
     assert {row["src"]: row["failed"] for row in done["results"]}[str(case.worker.folder / "mid.p7m")] == 1
     assert outputs(case) == {**case.contents, "mid": (case.worker.folder / "mid.p7m").read_bytes()}  # as it was
     assert any(case.key_ids["mid"][:16] in warning for warning in done["warnings"])
-    summary = sealed_folder.verify(str(case.folder), None).summary
+    summary = sealed_directory.verify(str(case.folder), None).summary
     assert (summary["failed"], summary["failures"][0]["reason"]) == (1, "NoKeyForData")
     assert case.key_ids["mid"] not in {key["key_id"] for key in summary["keys"]}
     ((key_id, reason),) = [(row["key_id"], row["reason"]) for row in summary["missing"]]
@@ -205,7 +207,7 @@ def test_a_controller_that_dies_is_made_up_for(case: Case, at: str) -> None:
     with pytest.raises(_Killed):
         case.recover(request_id)
     case.worker.on_reply = None
-    assert sealed_folder.is_sealed(str(case.folder))
+    assert sealed_directory.is_sealed(str(case.folder))
     again = case.recover(request_id)
     assert not again["changed"]
     assert case.requests() == []
@@ -281,14 +283,14 @@ def test_another_summary_than_the_logs_is_told(case: Case) -> None:
     (case.folder / "files/new").write_bytes(b"forged evidence")
     (case.folder / "summary.json").unlink()
     summary = canonical.loads(
-        dsse.payload_of(kept[case.folder / "summary.json"], RecoveredData.PAYLOAD_TYPE),
+        dsse.read_unverified_payload(kept[case.folder / "summary.json"], RecoveredData.PAYLOAD_TYPE),
     )
-    facts = {name: summary[name] for name in sealed_folder.Case.__dataclass_fields__}
-    facts["requester_certificate"] = canonical.decode(facts["requester_certificate"])
+    facts = {name: summary[name] for name in sealed_directory.SummaryFacts.__dataclass_fields__}
+    facts["requester_certificate"] = canonical.decode_base64(facts["requester_certificate"])
     key = load_pem_private_key((case.worker.folder / "requester.key").read_bytes(), None)
     inputs = [sealed_files.Input(row["src"]) for row in summary["sources"]]
-    forged = sealed_folder.seal(str(case.folder), inputs, sealed_folder.Case(**facts), key)
-    assert not sealed_folder.verify(str(case.folder), None).problems
+    forged = sealed_directory.seal(str(case.folder), inputs, sealed_directory.SummaryFacts(**facts), key)
+    assert not sealed_directory.verify(str(case.folder), None).problems
     for check_mode in (True, False):
         with pytest.raises(StateError, match=forged):
             case.recover(request_id, check_mode=check_mode)
@@ -333,7 +335,7 @@ def test_a_folder_outlives_the_key_that_sealed_it(case: Case, monkeypatch: pytes
 def test_a_source_that_changes_before_it_is_sealed_is_told(
     case: Case, monkeypatch: pytest.MonkeyPatch, how: str
 ) -> None:
-    source, true = case.worker.folder / "new.p7m", sealed_folder._make_read_only
+    source, true = case.worker.folder / "new.p7m", sealed_directory._set_read_only
     mails = case.worker.folder / "maildir"
     for part in ("cur", "new", "tmp"):
         (mails / part).mkdir(parents=True)
@@ -356,14 +358,14 @@ def test_a_source_that_changes_before_it_is_sealed_is_told(
 
     request_id = case.ask()
     case.approve(request_id)
-    monkeypatch.setattr(sealed_folder, "_make_read_only", change)
+    monkeypatch.setattr(sealed_directory, "_set_read_only", change)
     with pytest.raises(FileError, match="it has changed since it was read"):
         case.recover(request_id, **options)
-    assert not sealed_folder.is_sealed(str(case.folder)) and case.requests()
+    assert not sealed_directory.is_sealed(str(case.folder)) and case.requests()
     source.write_bytes(kept)
-    monkeypatch.setattr(sealed_folder, "_make_read_only", true)
+    monkeypatch.setattr(sealed_directory, "_set_read_only", true)
     assert case.recover(request_id, **options)["changed"]
-    assert not sealed_folder.verify(str(case.folder), None).problems
+    assert not sealed_directory.verify(str(case.folder), None).problems
 
 
 @pytest.mark.parametrize("agents", [(0, 2), (0,), (1, 1)])
@@ -384,10 +386,10 @@ def test_the_log_names_nobody_who_has_not_approved(case: Case, agents: tuple[int
 
 def test_names_are_claims_and_agent_ids_are_not(case: Case) -> None:
     def renamed(text: str) -> str:
-        revision = record.parse(canonical.decode(text))
+        revision = record.parse(canonical.decode_base64(text))
         group = revision.groups[0]
         agents = tuple(replace(agent, name=f"Director {agent.name}") for agent in group.agents)
-        return canonical.encode(record.dump(replace(revision, groups=(replace(group, agents=agents),))))
+        return canonical.encode_base64(record.dump(replace(revision, groups=(replace(group, agents=agents),))))
 
     def lie(step: str, relay: dict) -> dict:
         for entry in (relay or {"keys": {}})["keys"].values():
@@ -398,7 +400,7 @@ def test_names_are_claims_and_agent_ids_are_not(case: Case) -> None:
     case.approve(request_id)
     case.worker.on_relay = lie
     case.recover(request_id)
-    (key, *dummy) = sealed_folder.verify(str(case.folder), None).summary["keys"]
+    (key, *dummy) = sealed_directory.verify(str(case.folder), None).summary["keys"]
     assert key["agents"] == ["Director agent-1", "Director agent-2"]
     assert key["agent_ids"] == [_agent_id(agent) for agent in case.scene.agents[:2]]
     assert "Director" not in str(last_event(case).keys)
@@ -430,7 +432,7 @@ def test_a_false_certificate_in_the_records_stands_in_no_way(case: Case) -> None
     """Whoever may create records adds a revision with a certificate of this key that no parser likes."""
     key_id = case.key_ids["new"]
     with open_vault({"backend": "sqlite", "path": str(case.scene.vault_path)}, False) as vault:
-        (true,) = records.walk(vault, [key_id])[key_id]
+        (true,) = records.read_revisions(vault, [key_id])[key_id]
         certificate = bytearray(true.certificates[0])
         place = certificate.index(bytes.fromhex("0603551d0f"))  # the extension's OID
         certificate[place] = 0x05
@@ -464,7 +466,7 @@ def test_the_folder_can_be_verified_at_any_time(case: Case, tmp_path: Path) -> N
     )
     assert (status["request_id"], status["inputs"], status["failed"], status["problems"]) == (request_id, 3, 0, [])
     assert status["signed_by"] == key_id_of_certificate(story.openssl("x509", "-in", requester, "-outform", "DER"))
-    story.make_certificate(tmp_path / "k", tmp_path / "c", "other", "EC:P-256", "digitalSignature")
+    story.create_key_and_certificate(tmp_path / "k", tmp_path / "c", "other", "EC:P-256", "digitalSignature")
     assert (_look(case, str(tmp_path / "c"))["sealed"], _look(case, str(tmp_path / "c"))["sound"]) == (True, False)
     (case.folder / "files/new").unlink()
     assert _look(case, requester)["problems"] == ["files/new: it is missing"]
@@ -526,7 +528,7 @@ def test_wrong_options_are_told_before_anything_is_opened(case: Case, change: di
     for name, value in change.items():
         if isinstance(value, dict):
             if "signing_certificate" in value:
-                story.make_certificate(
+                story.create_key_and_certificate(
                     case.worker.folder / "other.key",
                     case.worker.folder / "other.pem",
                     "o",
@@ -548,12 +550,12 @@ def test_wrong_options_are_told_before_anything_is_opened(case: Case, change: di
 def test_keys_at_hand_are_sealed_as_well(case: Case) -> None:
     """Without a request: the summary has no agents, and no vault is asked."""
     key = case.worker.folder / "own.key"
-    story.make_certificate(key, case.worker.folder / "own.pem", "own", "RSA:2048", "keyEncipherment")
+    story.create_key_and_certificate(key, case.worker.folder / "own.pem", "own", "RSA:2048", "keyEncipherment")
     recipient = ["-recip", case.worker.folder / "own.pem"]
     (case.worker.folder / "own.p7m").write_bytes(
         story.openssl("cms", "-encrypt", "-binary", "-outform", "DER", *recipient, stdin=b"mine")
     )
-    mail = outlook_file.encrypted("x", (case.worker.folder / "own.p7m").read_bytes())
+    mail = outlook_file.build_encrypted_mail("x", (case.worker.folder / "own.p7m").read_bytes())
     outlook_file.write(case.worker.folder / "own.pst", {"Inbox": [mail]})
     for name in ("cur/1", "old/plan.txt.p7m"):
         (case.worker.folder / "Maildir" / name).parent.mkdir(parents=True)
@@ -567,12 +569,15 @@ def test_keys_at_hand_are_sealed_as_well(case: Case) -> None:
     assert (case.folder / "own").read_bytes() == b"mine"
     assert b"mine" in (case.folder / "outlook/own.pst.mails/Inbox/1.eml").read_bytes()
     assert (case.folder / "Maildir/old/plan.txt").read_bytes() == b"mine"
-    summary = sealed_folder.verify(str(case.folder), None).summary
+    summary = sealed_directory.verify(str(case.folder), None).summary
     assert (summary["request_id"], summary["keys"][0]["agents"]) == ("", [])
     assert summary["inputs"]["files"] == 4
     assert not case.worker.run("data_recovery", keys=[{"key": str(key)}], **options)["changed"]
     envelope = (case.folder / "summary.json").read_bytes()
-    assert canonical.loads(dsse.payload_of(envelope, RecoveredData.PAYLOAD_TYPE))["sources"][0]["decrypted"] == 1
+    assert (
+        canonical.loads(dsse.read_unverified_payload(envelope, RecoveredData.PAYLOAD_TYPE))["sources"][0]["decrypted"]
+        == 1
+    )
 
 
 def test_the_report_is_none_of_the_other_files(case: Case) -> None:
@@ -597,7 +602,7 @@ def test_an_obstacle_of_the_host_seals_nothing(case: Case, monkeypatch: pytest.M
     """A full disk, a file that another process wrote: the same work gives all later."""
     options = case.options()
     image, dest = case.worker.folder / "image", case.folder / "disk"
-    efs_image.make_image(image, [])
+    efs_image.create_image(image, [])
     options["sources"].append({"src": str(image), "dest": str(dest), "kind": "ntfs"})
 
     def full(*arguments: object) -> None:
@@ -615,7 +620,7 @@ def test_an_obstacle_of_the_host_seals_nothing(case: Case, monkeypatch: pytest.M
         for dummy in range(2):
             with pytest.raises(HostError, match=r"nothing was sealed.*a recovery request stays open"):
                 case.recover(request_id, **options)
-            assert not sealed_folder.is_sealed(str(case.folder))
+            assert not sealed_directory.is_sealed(str(case.folder))
             assert case.requests() == [request_id + ".json"]
             assert case.events()[-1] == ("recover_data", "failed")
     if how == "taken":
@@ -643,7 +648,7 @@ def _held_up(case: Case, tmp_path: Path) -> Iterator[Path]:
         def die(*arguments: object) -> None:
             raise _Killed
 
-        create, single_outputs.create, case.worker.on_reply = single_outputs.create, wait, die
+        create, single_outputs.write_outputs, case.worker.on_reply = single_outputs.write_outputs, wait, die
         with contextlib.suppress(_Killed):
             case.recover(request_id)
 
@@ -668,12 +673,12 @@ def test_no_run_works_beside_one_that_lost_its_controller(
     sources = [
         {**source, "dest": source["dest"].replace("/case/", "/elsewhere/")} for source in case.options()["sources"]
     ]
-    monkeypatch.setattr(host_flow, "PATIENCE", 0.1)
+    monkeypatch.setattr(host_flow, "LOCK_TIMEOUT", 0.1)
     for options in ({}, {"seal": elsewhere, "sources": sources}):
         with pytest.raises(StateError, match=r"another run is working on the same data \(process \d+"):
             case.recover(request_id, **options)
-    assert case.requests() and not sealed_folder.is_sealed(str(case.folder))
-    monkeypatch.setattr(host_flow, "PATIENCE", 60.0)
+    assert case.requests() and not sealed_directory.is_sealed(str(case.folder))
+    monkeypatch.setattr(host_flow, "LOCK_TIMEOUT", 60.0)
     held_up.touch()
     done = case.recover(request_id)  # it waits, and finds all done
     assert not done["changed"] and [row["failed"] for row in done["results"]] == [0, 0, 0]
@@ -719,7 +724,7 @@ def test_what_this_work_did_not_make_is_not_signed(case: Case, monkeypatch: pyte
     pem = (case.certificates / "old.pem").read_text()
     files = [efs_image.EfsFile(f"{name}.txt", name.encode() * 900, [pem]) for name in ("one", "two")]
     evidence.mkdir()
-    efs_image.make_image(evidence / "image", files)
+    efs_image.create_image(evidence / "image", files)
     mails = evidence / "maildir"
     for part in ("cur", "new", "tmp", ".Sent/cur"):
         (mails / part).mkdir(parents=True)
@@ -737,7 +742,7 @@ def test_what_this_work_did_not_make_is_not_signed(case: Case, monkeypatch: pyte
         raise FileError("the disk is full")
 
     with monkeypatch.context() as patch:
-        patch.setattr(sealed_folder, "_make_read_only", full)
+        patch.setattr(sealed_directory, "_set_read_only", full)
         with pytest.raises(FileError, match="full"):
             case.recover(request_id, **options)
     gone = mails / "cur/1.host:2,S"
@@ -779,4 +784,4 @@ def test_a_directory_sealed_without_nameless_files_verifies(case: Case, monkeypa
     request_id = case.ask()
     case.approve(request_id)
     case.recover(request_id)
-    assert sealed_folder.verify(str(case.folder), None).problems == ()
+    assert sealed_directory.verify(str(case.folder), None).problems == ()

@@ -151,7 +151,7 @@ def test_a_group_of_which_every_agent_can_open(scene: story.Scene) -> None:
 
 
 def test_either_of_two_groups_opens(scene: story.Scene, tmp_path_factory: pytest.TempPathFactory) -> None:
-    escrow = story.make_scene(tmp_path_factory.mktemp("escrow"), agents=2)
+    escrow = story.create_scene(tmp_path_factory.mktemp("escrow"), agents=2)
     host = scene.machine("mail1")
     key_id = scene.generate(host)
     groups = [*scene.groups(), {**escrow.groups()[0], "name": "escrow"}]
@@ -370,7 +370,7 @@ def test_a_reason_cannot_forge_what_the_agents_are_shown(
     with pytest.raises(OptionError, match=r"^reason must have"):
         scene.ask(host, [key_id], reason=reason)
     with monkeypatch.context() as patched:  # a requester that does not care
-        patched.setattr(requests, "check_shown", lambda reason, host: None)
+        patched.setattr(requests, "check_displayable", lambda reason, host: None)
         request_id = scene.ask(host, [key_id], reason=reason)
     with pytest.raises(FormatError, match="reason must have"):
         scene.agents[0].approve(scene.vault_path, request_id, "mail1")

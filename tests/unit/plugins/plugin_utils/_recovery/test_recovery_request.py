@@ -23,10 +23,10 @@ def test_a_check_run_asks_before_the_requester_has_a_key(scene: story.Scene, mon
     with pytest.raises(KeyNotFound):
         recovery.run("recovery_request", **options)
 
-    _predictions.begin()
+    _predictions.enter_check_mode()
     predicted = recovery.run("recovery_request", check_mode=True, **options)
     assert (predicted["changed"], predicted["request_id"]) == (True, None)
-    (warning,) = _predictions.make_warnings()
+    (warning,) = _predictions.list_warnings()
     assert to_be_made["signing_key"] in warning
     with pytest.raises(OptionError):
         recovery.run("recovery_request", check_mode=True, **{**options, "reason": " "})

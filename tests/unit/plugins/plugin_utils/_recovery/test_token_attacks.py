@@ -73,9 +73,9 @@ class TokenOwner:
         blob = aes_key_wrap_with_padding(self.session_key, content)
         sealed = seal_token_key(TokenKey(facts, "aes-kwp", blob, keys), "key_agreement", self.machine.name, groups)
         place = "pkcs11:token=ops;object=mail?module-path=/usr/lib/libtoken.so"
-        with open_vault({"path": str(self.scene.vault_path)}, False, make=True) as vault:
-            vault.create(new_archives.objects_of(sealed))
-            story.add_record(vault, new_archives.record_of(sealed, facts, host=self.machine.name, place=place))
+        with open_vault({"path": str(self.scene.vault_path)}, False, may_create=True) as vault:
+            vault.create(new_archives.build_vault_objects(sealed))
+            story.add_record(vault, new_archives.build_record(sealed, facts, host=self.machine.name, place=place))
 
     def ask(self) -> str:
         return self.scene.ask(self.machine, [self.key_id])
@@ -102,7 +102,7 @@ def mac(key: bytes, statement: bytes) -> str:
 
 
 def statement_for(owner: TokenOwner, group: RecoveryGroup, agent: RecoveryAgent) -> bytes:
-    return wrapped_key.write_statement(owner.key_id, owner.machine.name, group.name, agent.agent_id)
+    return wrapped_key.build_mac_input(owner.key_id, owner.machine.name, group.name, agent.agent_id)
 
 
 def honest(owner: TokenOwner, group: RecoveryGroup, agent: RecoveryAgent) -> WrappedKey:
@@ -217,10 +217,10 @@ def test_a_forged_share_with_somebody_elses_value_opens_nothing(how, owner):
         lambda owner, group, agent, good: replace(good, oaep_hash="sha1"),
         lambda owner, group, agent, good: replace(
             good,
-            mac=mac(owner.session_key, wrapped_key.write_statement(owner.key_id, "mail1", "another", agent.agent_id)),
+            mac=mac(owner.session_key, wrapped_key.build_mac_input(owner.key_id, "mail1", "another", agent.agent_id)),
         ),
         lambda owner, group, agent, good: replace(
-            good, mac=mac(owner.session_key, wrapped_key.write_statement(owner.key_id, "mail1", group.name, "0" * 64))
+            good, mac=mac(owner.session_key, wrapped_key.build_mac_input(owner.key_id, "mail1", group.name, "0" * 64))
         ),
     ],
     ids=["no OAEP value", "a short key", "another hash", "another group's MAC", "another agent's MAC"],
@@ -272,10 +272,10 @@ def _changing_approvals(owner: TokenOwner, change: Callable) -> Callable:
             key = serialization.load_pem_private_key((agent.folder / "signing.key").read_bytes(), None)
             certificate = x509.load_pem_x509_certificate((agent.folder / "encryption.pem").read_bytes())
             agent_id = identity.key_id_of_public_key(certificate.public_key())
-            envelope = canonical.decode(envelopes[agent_id][-1])
+            envelope = canonical.decode_base64(envelopes[agent_id][-1])
             payload = canonical.loads(envelope)["payload"]
-            approval = Approval.parse(canonical.decode(payload))
-            envelopes[agent_id] = [canonical.encode(change(approval).sign(key))]
+            approval = Approval.parse(canonical.decode_base64(payload))
+            envelopes[agent_id] = [canonical.encode_base64(change(approval).sign(key))]
         return relay
 
     return on_relay
@@ -306,7 +306,7 @@ def test_a_record_that_says_file_does_not_fit_a_share_from_a_token(owner):
         replace(group, agents=tuple(replace(agent, wrapping_certificate=b"") for agent in group.agents))
         for group in genuine.groups
     )
-    edited = canonical.encode(record.dump(replace(genuine, wrapping="", groups=groups)))
+    edited = canonical.encode_base64(record.dump(replace(genuine, wrapping="", groups=groups)))
     request_id = owner.ask()
 
     def on_relay(step: str | None, relay: dict) -> dict:
@@ -324,9 +324,9 @@ def test_the_content_type_is_part_of_what_is_sealed(owner):
     kek_id, kek = "00" * 16, os.urandom(32)
     for sealed_as, opened_as in ((cms_parts.DATA, cms_parts.TOKEN_KEY), (cms_parts.TOKEN_KEY, cms_parts.DATA)):
         message = cms_seal.seal_with_keks(b"content", [(kek_id, kek)], sealed_as)
-        assert cms_open.open_with_kek(message, kek_id, kek, sealed_as) == b"content"
+        assert cms_open.decrypt_with_kek(message, kek_id, kek, sealed_as) == b"content"
         with pytest.raises(OpenError):
-            cms_open.open_with_kek(message, kek_id, kek, opened_as)
+            cms_open.decrypt_with_kek(message, kek_id, kek, opened_as)
 
 
 def test_an_agents_wrapping_key_is_not_archived_to_its_group(owner):

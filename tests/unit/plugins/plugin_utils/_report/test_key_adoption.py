@@ -15,7 +15,7 @@ import discovering
 import existing_keys
 import pytest
 import yaml
-from existing_keys import CA, RSA, TLS, add_to_keystore, issue, join
+from existing_keys import CA, RSA, TLS, add_to_keystore, concatenate_files, issue
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certificate_choice, key_managers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -73,10 +73,10 @@ def test_a_tls_key_with_all_its_names_and_copies(etc, ca):
     pair = issue(etc / "www", *TLS, names, issuer=ca, subject=subject, algorithm=RSA)
     pair.key.chmod(0o640)
     for name in ("fullchain.pem", "www.pem", "www.pem.bak"):
-        join(etc / name, pair.certificate, ca.certificate)
+        concatenate_files(etc / name, pair.certificate, ca.certificate)
     for name in ("ca.pem", "chain.pem"):
-        join(etc / name, ca.certificate)
-    join(etc / "elsewhere" / "pinned.crt", pair.certificate)
+        concatenate_files(etc / name, ca.certificate)
+    concatenate_files(etc / "elsewhere" / "pinned.crt", pair.certificate)
     result = adopt(etc)
     assert read_items(result) == [
         {
@@ -108,17 +108,17 @@ def test_a_tls_key_with_all_its_names_and_copies(etc, ca):
 
 def test_a_chain_that_two_keys_share_follows_neither(etc, ca):
     for name in ("a", "b"):
-        join(etc / f"{name}.pem", issue(etc / name, *TLS, issuer=ca).certificate, ca.certificate)
-    join(etc / "chain.pem", ca.certificate)
+        concatenate_files(etc / f"{name}.pem", issue(etc / name, *TLS, issuer=ca).certificate, ca.certificate)
+    concatenate_files(etc / "chain.pem", ca.certificate)
     assert ["chain" in item for item in read_items(adopt(etc))] == [False, False]
 
 
 def test_a_separate_chain_is_adopted_and_a_file_with_other_blocks_is_no_copy(etc, ca, tmp_path):
     pair = issue(etc / "www", *TLS, issuer=ca)
     existing_keys.run("openssl", "ecparam", "-name", "prime256v1", "-out", tmp_path / "parameters")
-    join(etc / "with-parameters.pem", pair.certificate, tmp_path / "parameters")
-    join(etc / "another-chain.pem", issue(tmp_path / "other", *CA).certificate)
-    join(etc / "chain.pem", ca.certificate)
+    concatenate_files(etc / "with-parameters.pem", pair.certificate, tmp_path / "parameters")
+    concatenate_files(etc / "another-chain.pem", issue(tmp_path / "other", *CA).certificate)
+    concatenate_files(etc / "chain.pem", ca.certificate)
     (item,) = read_items(adopt(etc))
     assert (item["certificate"], item["chain"]) == (str(pair.certificate), f"{etc}/chain.pem") and "leaf" not in item
 
@@ -138,8 +138,8 @@ def test_keystores_that_provision_would_refuse(etc, tmp_path):
 
 def test_a_combined_file_keeps_other_files_out_of_its_directory(etc, ca, tmp_path):
     pair = issue(tmp_path / "shop", *TLS, issuer=ca)
-    combined = join(etc / "shop.pem", pair.key, pair.certificate, ca.certificate)
-    join(etc / "reversed.pem", ca.certificate, *vars(issue(tmp_path / "other", *TLS, issuer=ca)).values())
+    combined = concatenate_files(etc / "shop.pem", pair.key, pair.certificate, ca.certificate)
+    concatenate_files(etc / "reversed.pem", ca.certificate, *vars(issue(tmp_path / "other", *TLS, issuer=ca)).values())
     result = adopt(etc)
     (item,) = read_items(result)
     assert item["key"] == item["certificate"] == str(combined) and list_left_out(result) == ["reversed.pem"]
@@ -183,7 +183,7 @@ def test_keys_of_other_tools_are_commented_out(etc, tmp_path, monkeypatch):
 def test_ambiguous_keys_are_commented_out(etc, tmp_path):
     issue(etc / "anything")
     issue(etc / "bare", *TLS).certificate.unlink()
-    join(etc / "copy.pem", issue(etc / "copied", *TLS).key)
+    concatenate_files(etc / "copy.pem", issue(etc / "copied", *TLS).key)
     issue(etc / "dual", TLS[0], "extendedKeyUsage=emailProtection", algorithm=RSA)
     os.link(issue(etc / "linked", *TLS).key, tmp_path / "link")
     issue(etc / "mixed", "keyUsage=digitalSignature,nonRepudiation", TLS[1])

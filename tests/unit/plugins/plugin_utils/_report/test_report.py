@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_ch
 
 @pytest.fixture(scope="module")
 def outcome() -> tuple[dict, list[dict]]:
-    return report_data.rendered(hosts=4, keys=60)
+    return report_data.build_outcome_and_history(hosts=4, keys=60)
 
 
 def test_json_in_pieces_is_the_same(outcome):
@@ -37,9 +37,9 @@ def test_json_in_pieces_is_the_same(outcome):
         {"more than are written at once": list(range(1001))},
         [],
     ):
-        assert audit_files.make_json_file("/a", value).content == json.dumps(value).encode() + b"\n"
+        assert audit_files.build_json_file("/a", value).content == json.dumps(value).encode() + b"\n"
     for rows in ([], [1], list(range(501))):
-        assert json.loads(audit_files.make_json_file("/a", {"made while it is written": iter(rows)}).content) == {
+        assert json.loads(audit_files.build_json_file("/a", {"made while it is written": iter(rows)}).content) == {
             "made while it is written": rows
         }
 

@@ -10,7 +10,7 @@ import shutil
 
 import pytest
 import story
-from changing_office import Office, prove, recover, states
+from changing_office import Office, list_states, prove, recover
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
@@ -39,7 +39,7 @@ def test_old_shares_of_those_who_left_go_and_the_keys_come_back(office):
     assert len(office.list_plain(office.former[1])) == 2, "emil has not shown that its keys work"
     prove(office, emil)
     result = office.destroy(decision_id)
-    assert states(result) == ["protected"] * 2 and not result["warnings"]
+    assert list_states(result) == ["protected"] * 2 and not result["warnings"]
     assert not office.list_plain(*office.former) and office.audit() == ([], set())
     with pytest.raises(ObjectNotFound, match="already protected"):
         office.ask()
@@ -70,7 +70,7 @@ def test_a_place_that_changed_hands_twice_and_a_frozen_key(office):
     prove(office, fred, emil)
     kills = kill_destroyers(office, decision_id)
     assert kills == len(office.former) * len(office.key_ids) + 1
-    assert states(office.destroy(decision_id)) == ["protected"] * 2
+    assert list_states(office.destroy(decision_id)) == ["protected"] * 2
     assert office.audit() == ([], set())
     with office.open(True) as vault:
         frozen = freezes.find_frozen(vault, office.key_ids)
@@ -115,10 +115,10 @@ def test_what_was_handed_over_without_the_layer_goes_too(tmp_path):
     dora, emil, _third = office.scene.agents
     office.approve(decision_id, *office.scene.agents)
     prove(office, dora)
-    assert states(office.destroy(decision_id)) == ["protected"] * 2
+    assert list_states(office.destroy(decision_id)) == ["protected"] * 2
     assert office.count_handed() == 1, "emil has not shown that its keys work"
     prove(office, emil)
-    assert states(office.destroy(decision_id, check_mode=True)) == ["protected"] * 2 and office.count_handed() == 1
+    assert list_states(office.destroy(decision_id, check_mode=True)) == ["protected"] * 2 and office.count_handed() == 1
     assert kill_destroyers(office, decision_id) > 2 and not office.destroy(decision_id)["changed"]
     assert office.count_handed() == 0 and office.audit() == ([], set())
     merged = office.controller.run("vault_merge", copy=str(copy))
@@ -146,7 +146,7 @@ def test_agents_who_were_lost_and_the_messages_that_replaced_them(tmp_path):
         decision_id = office.ask(keys=office.key_ids)
         office.approve(decision_id, successor, helper, recipient)
         prove(office, successor)
-        assert states(office.destroy(decision_id)) == ["protected"] * 2
+        assert list_states(office.destroy(decision_id)) == ["protected"] * 2
         assert office.count_handed() == 0 and not office.list_plain(lost, helper, recipient)
         assert office.audit() == ([], set())
     recover(office, successor, helper)
@@ -168,9 +168,9 @@ def test_a_whole_group_that_was_replaced(tmp_path):
     decision_id = office.ask()
     office.approve(decision_id, *new[1:])
     prove(office, new[1])
-    assert states(office.destroy(decision_id)) == ["not protected"] * 2 and len(office.list_plain(*old)) == 6
+    assert list_states(office.destroy(decision_id)) == ["not protected"] * 2 and len(office.list_plain(*old)) == 6
     prove(office, new[2])
-    assert states(office.destroy(decision_id)) == ["protected"] * 2 and not office.list_plain(*old)
+    assert list_states(office.destroy(decision_id)) == ["protected"] * 2 and not office.list_plain(*old)
     assert office.count_handed() == 1, "dora has not seen that the layer around her share opens"
     office.approve(decision_id, new[0])
     assert office.destroy(decision_id)["changed"] and office.count_handed() == 0
@@ -186,7 +186,7 @@ def test_new_shares_without_the_layer_count_before_their_group_is_there(tmp_path
     office.controller.run("share_protection", recovery_groups=office.scene.groups())
     decision_id = office.ask()
     office.approve(decision_id, *old)
-    assert states(office.destroy(decision_id)) == ["protected"] * 2 and office.audit() == ([], set())
+    assert list_states(office.destroy(decision_id)) == ["protected"] * 2 and office.audit() == ([], set())
     new = [office.enrol(name, layered=False) for name in ("dora", "emil")]
     group = {"name": "office", "threshold": 2, "agents": [agent.option() for agent in new]}
     for agent in old[:2]:

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, records, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import make_agent
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import build_recorded_agent
 
 
 def test_a_forged_revision_makes_nobody_s_share_go(tmp_path):
@@ -43,16 +43,16 @@ def test_a_forged_revision_makes_nobody_s_share_go(tmp_path):
     with office.open() as vault:
         recipient = stored_shares.read_recipient(successor.option()["post_quantum_certificate"], "x", times.now())
         for key_id in office.key_ids:
-            (genuine,) = records.walk(vault, [key_id])[key_id]
+            (genuine,) = records.read_revisions(vault, [key_id])[key_id]
             old = genuine.groups[0].agents[0]
             share = canonical.hash_bytes(forged)
-            new = make_agent(option[0].agents[0], b"", old.share_digest, share)
+            new = build_recorded_agent(option[0].agents[0], b"", old.share_digest, share)
             vault.create(
                 stored_shares.add_layers({paths.share(new.agent_id, share): forged}, {new.agent_id: recipient})
             )
             group = replace(genuine.groups[0], agents=(new, *genuine.groups[0].agents[1:]))
             story.add_record(vault, replace(genuine, groups=(group,)))
-        sound, present = current_revisions.read_revisions(vault, office.key_ids)
+        sound, present = current_revisions.read_valid_and_current(vault, office.key_ids)
         assert [len(present[key_id]) for key_id in office.key_ids] == [1, 1], "the forged ones alone count as present"
         names = {key_id: {agent.share for item in sound[key_id] for agent in item.groups[0].agents} for key_id in sound}
         targets = [Target(key_id, "mail1", tuple(sorted(names[key_id])), 0) for key_id in office.key_ids]
@@ -64,11 +64,11 @@ def test_a_forged_revision_makes_nobody_s_share_go(tmp_path):
 
 def make_decision(office, targets):
     """A decision of a requester who names what it likes."""
-    expires = times.write_time(times.now() + times.parse_duration("1h", "x"))
+    expires = times.format_time(times.now() + times.parse_duration("1h", "x"))
     certificate = story.openssl("x509", "-in", office.scene.folder / "office.pem", "-outform", "DER")
-    made = decision_statement.make("protect", targets, "a test", expires, certificate)
+    made = decision_statement.build("protect", targets, "a test", expires, certificate)
     key = read_private_key(str(office.scene.folder / "office.key"), None, "x")
-    decision_id, envelope = made.make_id(), made.sign(key)
+    decision_id, envelope = made.compute_id(), made.sign(key)
     with office.open() as vault:
         decisions.create(vault, decision_id, envelope, targets)
     return decision_id
@@ -78,7 +78,7 @@ def test_a_decision_names_shares_of_its_keys_and_nothing_else(tmp_path):
     office = Office(tmp_path)
     office.replace(0, "dora")
     with office.open(True) as vault:
-        sound, _present = current_revisions.read_revisions(vault, office.key_ids)
+        sound, _present = current_revisions.read_valid_and_current(vault, office.key_ids)
     first, second = (sound[key_id][0].groups[0].agents[0].share for key_id in office.key_ids)
     swapped = [Target(key_id, "mail1", (share,), 0) for key_id, share in zip(office.key_ids, (second, first))]
     with pytest.raises(RecordMismatch):

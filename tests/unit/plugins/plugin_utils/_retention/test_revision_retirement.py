@@ -14,7 +14,7 @@ from dataclasses import replace
 import lost_quorum
 import pytest
 import story
-from lost_quorum import Firm, Officer, join, list_commands
+from lost_quorum import Firm, Officer, join_lines, list_commands
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryGroupError,
@@ -172,21 +172,21 @@ def test_approvals_of_lost_agents_do_not_end_the_wait(firm, officer, waiting):
 
 
 def test_meanwhile_agents_passes_and_names_the_former_quorum(firm, officer, clock, waiting):
-    end = times.write_time(clock.now + datetime.timedelta(days=14))
+    end = times.format_time(clock.now + datetime.timedelta(days=14))
     clock.advance(days=1)
     before = firm.read_all()
     again = officer.run()
     assert again["converged"]
     assert not again["changed"]
     assert firm.read_all() == before
-    assert "former agents anna, ben, carl" in join(again["lines"])
-    assert end in join(again["lines"])
+    assert "former agents anna, ben, carl" in join_lines(again["lines"])
+    assert end in join_lines(again["lines"])
 
 
 def test_meanwhile_the_status_passes_and_recommends_no_playbook(firm, waiting):
     result = firm.read_status()
     assert result["not_recoverable"] == 0
-    assert "anna, ben, carl still form a quorum" in join(result["lines"])
+    assert "anna, ben, carl still form a quorum" in join_lines(result["lines"])
     assert list_commands(result["status"]) == []
 
 
@@ -202,17 +202,17 @@ def test_the_letter_of_a_lost_agent_has_no_share(firm, officer):
     names = {}
     for name in ("anna", "carl"):
         files = officer.find_letter(name)["files"]
-        message = armour.join([part for path in files for part in armour.read_parts(armour.LETTER, path)])
+        message = armour.join_parts([part for path in files for part in armour.read_parts(armour.LETTER, path)])
         names[name] = [path for path in message.objects if path.startswith("shares/")]
     old, new = firm.read_revisions()
     assert names["anna"] == []
     assert len(names["carl"]) == 1
-    assert names["carl"][0] in retired_revisions.list_shares([new]) - retired_revisions.list_shares([old])
+    assert names["carl"][0] in retired_revisions.list_share_paths([new]) - retired_revisions.list_share_paths([old])
 
 
 def test_the_letter_shows_whose_shares_go_and_how_to_object(firm, officer):
     lose_two(firm)
-    shown = join([officer.reply(officer.find_letter("carl"))])
+    shown = join_lines([officer.reply(officer.find_letter("carl"))])
     assert "Old shares of: anna, ben, carl" in shown
     assert "New agents: carl, dora, emil" in shown
     assert "--decline REASON" in shown
@@ -224,8 +224,8 @@ def test_an_objection_extends_the_wait_to_28_days(firm, officer, clock, name):
     officer.silent = {"carl"}
     officer.settle()
     clock.advance(days=13)
-    assert f"{name} OBJECTS" in join(object_to(officer, name)["lines"])
-    assert f"OBJECTION by {name}: I am not lost" in join(firm.read_status()["lines"])
+    assert f"{name} OBJECTS" in join_lines(object_to(officer, name)["lines"])
+    assert f"OBJECTION by {name}: I am not lost" in join_lines(firm.read_status()["lines"])
     clock.advance(days=15, seconds=-1)
     officer.run()
     assert firm.count_first_shares() == 3
@@ -239,7 +239,7 @@ def test_agents_passes_during_an_extended_wait(officer, waiting):
     again = officer.run()
     assert again["converged"]
     assert not again["changed"]
-    assert "OBJECTION by anna" in join(again["lines"])
+    assert "OBJECTION by anna" in join_lines(again["lines"])
 
 
 def test_the_objection_of_a_lost_agent_outweighs_the_approval_of_the_remaining_one(firm, officer, clock):
@@ -286,7 +286,7 @@ def test_a_new_agent_who_declines_does_not_extend_the_wait(firm, officer):
 
 
 def test_agents_who_are_not_lost_are_put_back_as_the_objection_advises(firm, officer, clock, waiting):
-    assert "put them back into the inventory" in join(object_to(officer, "anna")["lines"])
+    assert "put them back into the inventory" in join_lines(object_to(officer, "anna")["lines"])
     clock.advance(days=1)
     firm.put_back()
     officer.finish()
@@ -424,7 +424,7 @@ def test_a_destruction_that_was_requested_before_the_retirement_is_carried_out(f
     lose(firm)
     options = {"purpose": "destroy", "key_owner": "owner", "reason": "erasure", "expires_in": "20d"}
     decision_id = firm.controller.run("decision_request", **options, **firm.sign_as_officer())["decision_id"]
-    officer.codes["the requester"] = spoken_code.write(decision_id)
+    officer.codes["the requester"] = spoken_code.format_code(decision_id)
     officer.finish()
     clock.advance(days=14)
     officer.finish()
@@ -439,14 +439,14 @@ def test_a_destruction_during_the_wait_is_refused_with_the_remedy(firm, waiting)
     approve(firm, decision_id, "dora", "emil", "finn")
     result = firm.controller.run("key_destruction", decision_id=decision_id)
     assert not result["changed"]
-    assert "playbook agents" in join(result["warnings"])
+    assert "playbook agents" in join_lines(result["warnings"])
 
 
 def test_the_status_does_not_recommend_a_destruction_that_must_wait(firm, officer, waiting):
     decision_id = firm.ask_decision("destroy", firm.key_ids["mail1"])
     approve(firm, decision_id, "dora", "emil", "finn")
     assert list_commands(firm.read_status()["status"]) == []
-    assert "Run the playbook decide" not in join(officer.run()["lines"])
+    assert "Run the playbook decide" not in join_lines(officer.run()["lines"])
 
 
 def test_a_hold_outlasts_the_retirement_and_can_then_be_released(firm, officer):
@@ -470,8 +470,8 @@ def test_a_migrated_vault_has_the_revision_retired(firm, officer, retired, tmp_p
     moved = tmp_path / "moved" / "vault.db"
     with firm.open() as source, open_vault({"path": str(moved)}, False, True) as destination:
         vaults = {
-            "source": NamedVault(source, "source", source.place),
-            "destination": NamedVault(destination, "destination", destination.place),
+            "source": NamedVault(source, "source", source.address),
+            "destination": NamedVault(destination, "destination", destination.address),
         }
         result = vault_migration.run(ControllerTask({}, None, False, "localhost", "tester", None, None, vaults))
     assert result["warnings"] == []
@@ -550,7 +550,7 @@ def test_the_status_recommends_nothing_for_a_group_that_was_removed(people, cloc
     del firm.members["notary"]
     Officer(firm).settle()
     result = firm.read_status()
-    assert "nina, otto still form a quorum" in join(result["lines"])
+    assert "nina, otto still form a quorum" in join_lines(result["lines"])
     assert list_commands(result["status"]) == []
 
 
@@ -587,7 +587,7 @@ def test_check_mode_changes_nothing_at_any_step(firm, officer, clock):
         result = officer.run(check_mode=True)
         assert firm.read_all() == before
         assert result["changed"]
-        return join(result["lines"])
+        return join_lines(result["lines"])
 
     lose_all(firm)
     assert "Requested a decision" in predict()
@@ -692,7 +692,7 @@ def test_an_inventory_edit_is_announced_to_every_old_agent_and_destroys_nothing_
     result = officer.finish()
     assert [row["agent"] for row in result["results"]] == ["anna", "ben", "carl"]
     assert all(row["files"] for row in result["results"])
-    assert "anna, ben, carl" in join(result["lines"])
+    assert "anna, ben, carl" in join_lines(result["lines"])
     assert read_retirement(firm)["former_agents"] == ["anna", "ben", "carl"]
     clock.advance(days=13)
     officer.run()
@@ -708,7 +708,7 @@ def test_an_old_decision_with_old_approvals_does_not_shorten_the_wait(firm, offi
     clock.advance(days=30)
     officer.finish()
     assert firm.count_first_shares() == 3
-    assert read_retirement(firm)["not_before"] == times.write_time(clock.now + datetime.timedelta(days=14))
+    assert read_retirement(firm)["not_before"] == times.format_time(clock.now + datetime.timedelta(days=14))
 
 
 @pytest.mark.parametrize("lose", [lose_two, lose_all])
@@ -746,7 +746,7 @@ def test_a_forged_revision_whose_shares_must_stay_is_not_reported_as_destroyed_a
     officer.ignored_steps = {"prove"}
     officer.settle()
     again = officer.run()
-    assert "Destroyed" not in join(again["lines"])
+    assert "Destroyed" not in join_lines(again["lines"])
     assert not again["changed"]
 
 

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 @pytest.fixture(name="scene")
 def _scene(tmp_path):
     """Three keys, archived before two of three agents had an ML-KEM key."""
-    scene = story.make_scene(tmp_path)
+    scene = story.create_scene(tmp_path)
     host = scene.machine("mail1")
     for name in ("a.key", "b.key", "c.key"):
         scene.generate(host, name)

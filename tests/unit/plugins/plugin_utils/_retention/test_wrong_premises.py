@@ -100,7 +100,7 @@ def test_a_restored_backup_destroys_nothing_until_the_rollback_is_accepted(firm)
         firm.people["anna"].prove(firm.path)
     with pytest.raises(VaultRolledBack):
         destroy(firm, decision_id)
-    assert firm.read_status()["status"]["stale"] and len(list(known_heads.locate_state().glob("heads/*/*"))) < 40
+    assert firm.read_status()["status"]["stale"] and len(list(known_heads.get_state_directory().glob("heads/*/*"))) < 40
     assert not any(step["command"] for step in firm.read_status()["status"]["next"])
     for word in ("no", "False", "yes"):
         with pytest.raises(OptionError):
@@ -212,7 +212,7 @@ def test_the_requester_has_no_vote_where_the_quorum_is_counted(firm):
 
 
 def test_an_idle_reader_stops_a_destruction_before_it_starts(firm, monkeypatch):
-    monkeypatch.setattr(sqlite, "READER_PATIENCE", 0.05)
+    monkeypatch.setattr(sqlite, "READER_TIMEOUT", 0.05)
     decision_id = decide(firm)
     with contextlib.closing(sqlite3.connect(firm.path)) as reader:
         before = dict(reader.execute("SELECT path, content FROM object"))
@@ -230,6 +230,6 @@ def test_the_certificate_lists_the_encrypted_shares_that_remain(firm):
     firm.hand_over("office", "anna", "emil")
     path = firm.directory / "certificate.json"
     destroy(firm, decide(firm), certificate=str(path), signing_key=str(firm.directory / "people/officer.key"))
-    (left,) = json.loads(canonical.decode(json.loads(path.read_text())["payload"]))["remaining"]
+    (left,) = json.loads(canonical.decode_base64(json.loads(path.read_text())["payload"]))["remaining"]
     assert [name.split("/")[1] for name in left["encrypted_shares"]] == [request_id, "handover"]
     assert left["records"] == [f"records/{firm.key_id}/{number}" for number in (1, 2)]

@@ -45,7 +45,7 @@ def writer(path, name, barrier, results):
 
 def test_twenty_writers_lose_nothing(tmp_path, monkeypatch):
     """While each of them tries to write the log back again and again."""
-    monkeypatch.setattr(sqlite, "LOG_LIMIT", 100_000)
+    monkeypatch.setattr(sqlite, "WAL_SIZE_LIMIT", 100_000)
     path = str(tmp_path / "vault.db")
     barrier, results = CONTEXT.Barrier(WRITERS), CONTEXT.Queue()
     children = [CONTEXT.Process(target=writer, args=(path, name, barrier, results)) for name in range(WRITERS)]

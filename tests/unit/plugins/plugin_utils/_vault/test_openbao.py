@@ -192,7 +192,7 @@ def test_a_secret_id_that_ends_soon_is_remarked(days, remarked):
     answers = login, own, (200, {"data": life}) if days else DENIED
     approle = {"auth_method": "approle", "role_id": f"r{days}", "secret_id": "hidden"}
     with ScriptedServer(in_turn(*answers)) as server, opened(server, **approle) as vault:
-        remarks = vault.remarks()
+        remarks = vault.credential_warnings()
         assert server.requests[2].path == "auth/approle/role/keyops-agent-x/secret-id/lookup"
     assert bool(remarks) is remarked and "hidden" not in str(remarks)
     assert not remarked or f"{ends:%Y-%m-%d}" in remarks[0]
@@ -364,9 +364,9 @@ def test_names_that_are_no_objects_are_told_and_not_used():
     with ScriptedServer(answer) as server, opened(server) as vault:
         assert vault.list("events/") == ["events/000000000001", *(f"events/{'deep/' * depth}x" for depth in (3, 2, 1))]
         assert vault.list("events/", limit=2) == ["events/000000000001", "events/deep/deep/deep/x"]
-        strangers = vault.strangers("events/")
+        strangers = vault.list_invalid_names("events/")
         assert strangers == ["events/A", "events/a b/", "events/b\n", "events/deep/deep/deep/deep/", "events/é"]
-        assert vault.strangers("events/", 1) == strangers[:1]
+        assert vault.list_invalid_names("events/", 1) == strangers[:1]
 
 
 def test_an_answer_without_end_is_given_up_in_time(clock):

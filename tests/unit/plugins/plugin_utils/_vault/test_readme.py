@@ -68,5 +68,5 @@ def test_pages_of_an_older_release_are_replaced_and_those_of_a_newer_one_stay(pa
 
 
 def test_the_pages_lead_to_no_page_that_is_not_there() -> None:
-    for text in readme.write_pages().values():
-        assert set(re.findall(r"\]\(([^)#]+)", text)) <= set(readme.write_pages())
+    for text in readme.load_pages().values():
+        assert set(re.findall(r"\]\(([^)#]+)", text)) <= set(readme.load_pages())

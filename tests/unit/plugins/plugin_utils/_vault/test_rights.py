@@ -62,13 +62,15 @@ def filled(agents: list[tuple[str, str]]) -> MemoryVault:
 
 def test_an_archiver_that_may_not_compare_asks_whether_everything_is_there(tmp_path):
     agents = [("carol", OLD)]
-    story.make_certificate(tmp_path / "key", tmp_path / "certificate", "carol", "EC:P-256", "digitalSignature")
+    story.create_key_and_certificate(
+        tmp_path / "key", tmp_path / "certificate", "carol", "EC:P-256", "digitalSignature"
+    )
     revisions = [record_with(agents, story.openssl("x509", "-in", tmp_path / "certificate", "-outform", "DER"))]
     archiver = Restricted(filled(agents), reading=("sealed/", "shares/"))
-    assert confirmed_archives.confirm(archiver, revisions) == {(KEY, revisions[0].sealed_key)}
-    assert confirmed_archives.confirm(Restricted(MemoryVault(), reading=("sealed/",)), revisions) == set()
+    assert confirmed_archives.find_confirmed(archiver, revisions) == {(KEY, revisions[0].sealed_key)}
+    assert confirmed_archives.find_confirmed(Restricted(MemoryVault(), reading=("sealed/",)), revisions) == set()
     # Who may read them compares: these are not what their names say.
-    assert confirmed_archives.confirm(filled(agents), revisions) == set()
+    assert confirmed_archives.find_confirmed(filled(agents), revisions) == set()
 
 
 def test_an_agent_gets_its_own_shares_past_those_that_are_anothers():

@@ -88,7 +88,7 @@ def logged(path):
 
 def test_only_who_is_alone_writes_the_log_back(filled, monkeypatch):
     """SQLite up to 3.51.2 can damage a file whose log is written back and started anew beside other connections."""
-    monkeypatch.setattr(sqlite, "LOG_LIMIT", 6 << 20)
+    monkeypatch.setattr(sqlite, "WAL_SIZE_LIMIT", 6 << 20)
     before, size = filled.read_bytes(), 60 * 60_000
     with opened(filled) as vault:
         with opened(filled) as other:
@@ -96,7 +96,7 @@ def test_only_who_is_alone_writes_the_log_back(filled, monkeypatch):
             for number in range(60):
                 vault.create({f"sealed/{number}": os.urandom(60_000)})
                 other.create({f"shares/{number}": os.urandom(60_000)})
-            assert logged(filled) > 2 * size > sqlite.LOG_LIMIT, "nothing of the log was used a second time"
+            assert logged(filled) > 2 * size > sqlite.WAL_SIZE_LIMIT, "nothing of the log was used a second time"
             assert filled.read_bytes() == before
         vault.create({"events/2": b""})
         assert logged(filled) < size and filled.stat().st_size > 2 * size
@@ -315,7 +315,7 @@ def test_a_full_disk_loses_nothing(filled):
 
 
 def test_waits_for_a_lock_and_then_says_so(filled, monkeypatch):
-    monkeypatch.setattr(sqlite, "PATIENCE", 0.3)
+    monkeypatch.setattr(sqlite, "LOCK_TIMEOUT", 0.3)
     other = sqlite3.connect(filled, isolation_level=None)
     with opened(filled) as vault:
         other.execute("BEGIN IMMEDIATE")
@@ -400,5 +400,5 @@ def test_twenty_processes_make_one_vault(path):
 def test_where_no_vault_may_be_made_a_mistyped_path_is_noticed(tmp_path, check_mode):
     path = tmp_path / "no" / "vault.db"
     with pytest.raises(VaultUnavailable, match=f"no vault at {path}"):
-        open_vault({"path": str(path)}, check_mode, make=False)
+        open_vault({"path": str(path)}, check_mode, may_create=False)
     assert not path.parent.exists()

@@ -15,9 +15,9 @@ import pytest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.token_cache import (
-    keep,
-    recall,
-    take_shared_token,
+    get_shared_token,
+    get_value,
+    set_value,
 )
 
 WORKERS = 8
@@ -96,7 +96,7 @@ def test_forked_workers_share_one_login(name, rendezvous):
 
     def work():
         server = Server()
-        token = take_shared_token(name, lambda: log_in(server))
+        token = get_shared_token(name, lambda: log_in(server))
         return f"{token}|{server.logins}"
 
     answers = [answer.split("|") for answer in in_children(WORKERS, work)]
@@ -106,39 +106,39 @@ def test_forked_workers_share_one_login(name, rendezvous):
 
 def test_who_logs_in_may_ask_what_others_know(name, rendezvous):
     def log_in(server):
-        assert recall(f"{name} more") is None
-        keep(f"{name} more", True)
+        assert get_value(f"{name} more") is None
+        set_value(f"{name} more", True)
         rendezvous.check_others_are_locked_out()
         return server.log_in()
 
     def work():
         server = Server()
-        return f"{take_shared_token(name, lambda: log_in(server))}|{server.logins}"
+        return f"{get_shared_token(name, lambda: log_in(server))}|{server.logins}"
 
     answers = [answer.split("|") for answer in in_children(WORKERS, work)]
     assert sum(int(logins) for _token, logins in answers) == 1
-    assert recall(f"{name} more") is True
+    assert get_value(f"{name} more") is True
 
 
 def test_names_do_not_share(name):
     server = Server()
-    assert take_shared_token(name, server.log_in) != take_shared_token(name + "x", server.log_in)
-    assert take_shared_token(name, server.log_in) != take_shared_token(name + "x", server.log_in)
+    assert get_shared_token(name, server.log_in) != get_shared_token(name + "x", server.log_in)
+    assert get_shared_token(name, server.log_in) != get_shared_token(name + "x", server.log_in)
     assert server.logins == 2
 
 
 def test_a_refused_token_is_replaced_once(name):
     server = Server()
-    spent = take_shared_token(name, server.log_in)
-    new = take_shared_token(name, server.log_in, refused=spent)
+    spent = get_shared_token(name, server.log_in)
+    new = get_shared_token(name, server.log_in, refused=spent)
     assert new != spent
-    assert take_shared_token(name, server.log_in, refused=spent) == new
+    assert get_shared_token(name, server.log_in, refused=spent) == new
     assert server.logins == 2
 
 
 def test_a_token_near_its_end_is_not_used(name):
     server = Server(seconds=20)
-    assert take_shared_token(name, server.log_in) != take_shared_token(name, server.log_in)
+    assert get_shared_token(name, server.log_in) != get_shared_token(name, server.log_in)
 
 
 def test_those_who_waited_for_a_login_that_failed_fail_with_it(name, rendezvous):
@@ -151,11 +151,11 @@ def test_those_who_waited_for_a_login_that_failed_fail_with_it(name, rendezvous)
     def work():
         server = Server()
         with pytest.raises(VaultForbidden, match="no"):
-            take_shared_token(name, lambda: refuse(server))
+            get_shared_token(name, lambda: refuse(server))
         return str(server.logins)
 
     assert sum(int(logins) for logins in in_children(WORKERS, work)) == 1
-    assert take_shared_token(name, Server().log_in), "whoever comes later tries again"
+    assert get_shared_token(name, Server().log_in), "whoever comes later tries again"
 
 
 def test_a_killed_worker_locks_nobody_out(name):
@@ -165,14 +165,14 @@ def test_a_killed_worker_locks_nobody_out(name):
 
     child = os.fork()
     if not child:
-        take_shared_token(name, die)
+        get_shared_token(name, die)
     os.waitpid(child, 0)
-    assert take_shared_token(name, Server().log_in)
+    assert get_shared_token(name, Server().log_in)
 
 
 def test_a_python_built_for_an_older_system_has_the_memory_too(monkeypatch):
     monkeypatch.delattr(os, "memfd_create", raising=False)
-    with memory_file.opened(b"content") as file:
+    with memory_file.open_with_content(b"content") as file:
         assert "memfd:content" in os.readlink(f"/proc/self/fd/{file.fileno()}")
         assert not os.get_inheritable(file.fileno())
         assert file.read() == b"content"

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import pytest
 import story
-from rotating import Rotated, make_authority
+from rotating import RotationHost, create_ca
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._vault.scripted_server import ScriptedServer
@@ -38,7 +38,7 @@ def test_no_key_is_made(scene: story.Scene, answers: dict, refused: type[Excepti
 
 
 def test_no_key_takes_anothers_place(scene: story.Scene) -> None:
-    rotated = Rotated(scene, scene.machine("mail1"), make_authority(scene.folder))
+    rotated = RotationHost(scene, scene.machine("mail1"), create_ca(scene.folder))
     path = rotated.host.folder / "tls"
     successor = {"key": f"{path}.key.next", "usage": "authentication", "algorithm": "ec-p256"}
     rotated.host.run("private_key", keys=[successor])

@@ -54,6 +54,6 @@ def test_from_generation_to_recovery(scene: story.Scene) -> None:
 
 
 def test_a_rotation(scene: story.Scene, tmp_path: Path) -> None:
-    rotated = rotating.Rotated(scene, scene.machine("mail1"), rotating.make_authority(tmp_path))
+    rotated = rotating.RotationHost(scene, scene.machine("mail1"), rotating.create_ca(tmp_path))
     assert rotated.rotate()
     rotated.check_finished()

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import vault_settings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import Answer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.setting_comparison import is_same_value
 
 ENABLED = ("sys/mounts", "sys/auth", "sys/audit")
@@ -38,18 +38,22 @@ class FakeServer:
 
     def request(self, method, path, data=None):
         if method in self.refusals:
-            return Answer(*self.refusals[method])
+            return ServerResponse(*self.refusals[method])
         if method == "get" and path in ENABLED:
             names = {name: data for name, data in self.kept.items() if name.startswith(path + "/")}
-            return Answer(200, {"data": {name[len(path) + 1 :] + "/": data for name, data in names.items()}})
+            return ServerResponse(200, {"data": {name[len(path) + 1 :] + "/": data for name, data in names.items()}})
         if method == "get":
-            return Answer(200, {"data": self.kept[path]}) if path in self.kept else Answer(404, {"errors": []})
+            return (
+                ServerResponse(200, {"data": self.kept[path]})
+                if path in self.kept
+                else ServerResponse(404, {"errors": []})
+            )
         self.written.append((method, path))
         if method == "delete":
             del self.kept[path]
         else:
             self.kept[path] = {**self.kept.get(path, {}), **data}
-        return Answer(204, {})
+        return ServerResponse(204, {})
 
 
 def setting(path, data=None, **more):
@@ -224,7 +228,7 @@ class IssuingServer(FakeServer):
         if method == "post" and path.endswith("/secret-id"):
             self.written.append((method, path))
             made = {"secret_id": "hidden", "secret_id_accessor": "a", "secret_id_ttl": self.seconds}
-            return Answer(200, {"data": made})
+            return ServerResponse(200, {"data": made})
         return super().request(method, path, data)
 
 
@@ -252,10 +256,10 @@ class EngineServer(FakeServer):
         current = self.kept.get(path)
         if method == "post" and path == README:
             if data["options"] != {"cas": current["metadata"]["version"] if current else 0}:
-                return Answer(400, {"errors": ["check-and-set parameter did not match the current version"]})
+                return ServerResponse(400, {"errors": ["check-and-set parameter did not match the current version"]})
             version = data["options"]["cas"] + 1
             self.kept[path] = {"data": data["data"], "metadata": {"version": version}}
-            return Answer(200, {"data": {"version": version}})
+            return ServerResponse(200, {"data": {"version": version}})
         return super().request(method, path, data)
 
 

@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 PLAIN = random.Random(2).randbytes(300_007)
 
 
-class Kept(streamed_output.Nowhere):
+class Kept(streamed_output.HashingOutput):
     """An output in memory."""
 
     content = b""
@@ -42,7 +42,8 @@ class Kept(streamed_output.Nowhere):
 def people(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Person]:
     folder = tmp_path_factory.mktemp("people")
     return {
-        name: encrypted_mail.person(folder, name, kind) for name, kind in (("rsa", "rsa"), ("ec", "p256"), ("x", "rsa"))
+        name: encrypted_mail.create_person(folder, name, kind)
+        for name, kind in (("rsa", "rsa"), ("ec", "p256"), ("x", "rsa"))
     }
 
 
@@ -60,7 +61,7 @@ def decrypt(path: Path, content: bytes, *keys: Decryptor) -> tuple[bytes, str]:
 def test_what_openssl_writes(
     people: dict[str, Person], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cipher: str, stream: tuple, chunk: int
 ) -> None:
-    monkeypatch.setattr(large_messages, "_CHUNK", chunk)
+    monkeypatch.setattr(large_messages, "_CHUNK_SIZE", chunk)
     for name in ("rsa", "ec"):
         person = people[name]
         message = person.encrypt(PLAIN, cipher, *stream)
@@ -90,7 +91,7 @@ def test_what_is_refused(people: dict[str, Person], tmp_path: Path) -> None:
 
 
 def test_noise_from_a_key_that_is_not_named_does_not_mean_damage(people, tmp_path, monkeypatch):
-    monkeypatch.setattr(Decryptor, "try_open", lambda _self, _encrypted, size: (os.urandom(size), True))
+    monkeypatch.setattr(Decryptor, "try_decrypt_content_key", lambda _self, _encrypted, size: (os.urandom(size), True))
     message = people["x"].encrypt(PLAIN, "-aes-256-gcm")
     with pytest.raises(_errors.NoKeyForData):
         decrypt(tmp_path / "x", message, people["rsa"].decryptor())

@@ -60,12 +60,12 @@ HASHES = ["sha1", "sha224", "sha256", "sha384", "sha512"]
 @pytest.fixture(scope="module")
 def people(tmp_path_factory: pytest.TempPathFactory) -> dict[str, encrypted_mail.Person]:
     folder = tmp_path_factory.mktemp("people")
-    return {kind: encrypted_mail.person(folder, kind, kind) for kind in encrypted_mail.TYPES}
+    return {kind: encrypted_mail.create_person(folder, kind, kind) for kind in encrypted_mail.TYPES}
 
 
 @pytest.fixture(scope="module")
 def second(tmp_path_factory: pytest.TempPathFactory) -> encrypted_mail.Person:
-    return encrypted_mail.person(tmp_path_factory.mktemp("second"), "second", "rsa")
+    return encrypted_mail.create_person(tmp_path_factory.mktemp("second"), "second", "rsa")
 
 
 def opened(message: bytes, *keys: Decryptor) -> bytes:
@@ -125,7 +125,7 @@ def test_the_named_recipient_opens_among_many(people: dict[str, encrypted_mail.P
     keys = [person.decryptor() for person in people.values()]
     for key in keys:
         answer = messages.decrypt(memoryview(message), [key])
-        assert (answer.content, answer.by) == (PLAIN, key)
+        assert (answer.content, answer.decrypted_by) == (PLAIN, key)
     assert opened(message, *reversed(keys)) == PLAIN
     password = ("-pwri_password", "x", "-secretkey", "00" * 16, "-secretkeyid", "01")
     mixed = encrypted_mail.openssl(
@@ -155,7 +155,7 @@ def test_the_keys_at_hand_are_tried_when_no_certificate_fits(
 def test_gcm_in_enveloped_data(people: dict[str, encrypted_mail.Person]) -> None:
     """As BouncyCastle writes it, also with the parameters of the former, which name 12 bytes."""
     person, key, nonce = people["rsa"], os.urandom(32), os.urandom(12)
-    envelope = messages.read(memoryview(person.encrypt(PLAIN)))
+    envelope = messages.parse_envelope(memoryview(person.encrypt(PLAIN)))
     public: Any = x509.load_der_x509_certificate(person.der).public_key()
     who = envelope.keys[0].recipient
     named = der.write(der.SEQUENCE, who.issuer, der.write(der.INTEGER, who.serial))
@@ -176,16 +176,16 @@ def test_gcm_in_enveloped_data(people: dict[str, encrypted_mail.Person]) -> None
 
 
 def test_hundreds_of_recipients_in_one_block(people: dict[str, encrypted_mail.Person]) -> None:
-    (single,) = messages.read(memoryview(people["p256"].encrypt(PLAIN))).keys
-    agreed = single.agreed
+    (single,) = messages.parse_envelope(memoryview(people["p256"].encrypt(PLAIN))).keys
+    agreed = single.agreement
     assert agreed is not None
     named = der.write(der.SEQUENCE, single.recipient.issuer, der.write(der.INTEGER, single.recipient.serial))
-    info = der.write(der.SEQUENCE, named, der.write(der.OCTET_STRING, single.encrypted))
+    info = der.write(der.SEQUENCE, named, der.write(der.OCTET_STRING, single.ciphertext))
     point = der.write(0xA1, der.write(der.SEQUENCE, der.oid("1.2.840.10045.2.1")), der.write_bits(agreed.point))
-    scheme = der.write(der.SEQUENCE, agreed.scheme, agreed.wrap)
+    scheme = der.write(der.SEQUENCE, agreed.scheme, agreed.wrap_algorithm)
     block = der.write(0xA1, der.write_integer(3), der.write(0xA0, point), scheme, der.write(der.SEQUENCE, info * 1500))
     assert len(block) > 128 * 1024
-    keys, dummy = recipients.read(block, (der.SET, 0, len(block), len(block)))
+    keys, dummy = recipients.read_recipient_infos(block, (der.SET, 0, len(block), len(block)))
     assert keys == [single] * 1500
 
 
@@ -208,14 +208,14 @@ def test_a_forged_certificate_hides_nothing_from_the_right_key(
     for key in (right.decryptor(), right.decryptor(with_certificate=False)):
         for keys in ([wrong, key], [key, wrong]):
             answer = messages.decrypt(memoryview(message), keys)
-            assert (answer.content, answer.by) == (PLAIN, key)
+            assert (answer.content, answer.decrypted_by) == (PLAIN, key)
     with pytest.raises(_errors.DataNotOpened):
         opened(right.encrypt(PLAIN, "-aes-256-gcm"), wrong)
 
 
 def chance_key(message: bytes) -> bytes:
     """A content key that is not the message's, and with which its content ends like a padding all the same."""
-    envelope = messages.read(memoryview(message))
+    envelope = messages.parse_envelope(memoryview(message))
     while True:
         key = os.urandom(32)
         with contextlib.suppress(_errors.DataNotOpened):
@@ -258,22 +258,22 @@ class FailingToken:
 
 def test_tries_are_bounded(people: dict[str, encrypted_mail.Person], monkeypatch: pytest.MonkeyPatch) -> None:
     person = people["rsa"]
-    envelope = messages.read(memoryview(person.encrypt(PLAIN, "-aes-256-cbc")))
-    wrong = dataclasses.replace(envelope.keys[0], encrypted=bytes(256))
+    envelope = messages.parse_envelope(memoryview(person.encrypt(PLAIN, "-aes-256-cbc")))
+    wrong = dataclasses.replace(envelope.keys[0], ciphertext=bytes(256))
     many = dataclasses.replace(envelope, keys=(wrong,) * 1000)
     tries = []
-    real = Decryptor.try_open
+    real = Decryptor.try_decrypt_content_key
 
     def counted(self: Decryptor, encrypted: decryptor.EncryptedKey, size: int) -> tuple[bytes, bool]:
         tries.append(encrypted)
         return real(self, encrypted, size)[0], True
 
-    monkeypatch.setattr(Decryptor, "try_open", counted)
-    monkeypatch.setattr(envelopes, "_MOST_BYTES_TRIED", 40 * len(PLAIN))
+    monkeypatch.setattr(Decryptor, "try_decrypt_content_key", counted)
+    monkeypatch.setattr(envelopes, "_MAX_BYTES_TRIED", 40 * len(PLAIN))
     for key, most in ((person.decryptor(), 40), (person.decryptor(with_certificate=False), 40)):
         tries.clear()
         with contextlib.suppress(_errors.DataNotOpened):
-            messages.open_envelope(many, [key])
+            messages.decrypt_envelope(many, [key])
         assert len(tries) <= most
 
 
@@ -366,7 +366,7 @@ def test_signed_content_gets_its_content_info(people: dict[str, encrypted_mail.P
     dummy, explicit = der.read_sequence(signed)
     message = person.encrypt(explicit.body).replace(messages.DATA, messages.SIGNED_DATA)
     opened = messages.decrypt(memoryview(message), [person.decryptor()])
-    wrapped = messages.wrap(opened.content, opened.content_type)
+    wrapped = messages.wrap_in_content_info(opened.content, opened.content_type)
     assert wrapped == signed
 
 
@@ -375,10 +375,10 @@ def test_signed_content_gets_its_content_info(people: dict[str, encrypted_mail.P
 
 def test_wrong_key_and_wrong_padding_are_told_alike(people: dict[str, encrypted_mail.Person], tmp_path: Path) -> None:
     """Whoever sends altered messages and reads the reports learns nothing of the padding (RFC 3218)."""
-    person, other = people["rsa"], encrypted_mail.person(tmp_path, "other")
+    person, other = people["rsa"], encrypted_mail.create_person(tmp_path, "other")
     message = person.encrypt(PLAIN, "-aes-256-gcm")
-    envelope = messages.read(memoryview(message))
-    place = message.index(envelope.keys[0].encrypted)
+    envelope = messages.parse_envelope(memoryview(message))
+    place = message.index(envelope.keys[0].ciphertext)
     details = set()
     altered = [
         message[:place] + bytes([value]) + message[place + 1 :] for value in range(0, 100, 7) if value != message[place]
@@ -434,7 +434,7 @@ def test_millions_of_empty_pieces_are_no_work(
         parts = (b"\x02\x01\x00", without_length(0x31, recipients), without_length(0x30, cipher, content))
         return without_length(0x30, messages.ENVELOPED_DATA, without_length(0xA0, without_length(0x30, *parts)))
 
-    monkeypatch.setattr(ber_walk, "_MOST_STEPS", 500_000)
+    monkeypatch.setattr(ber_walk, "_MAX_STEPS", 500_000)
     many = 1_200_000
     bombs = [
         message(b"", without_length(0xA0, b"\x04\x00" * many)),

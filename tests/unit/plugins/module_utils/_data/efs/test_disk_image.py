@@ -42,7 +42,7 @@ def make_disk(path: Path, script: str, volumes: dict[int, bytes], sector: int = 
     return starts
 
 
-def find(path: Path) -> dict[str, disk_image.Found]:
+def find(path: Path) -> dict[str, disk_image.FoundVolume]:
     with path.open("rb") as disk:
         return {found.name: found for found in disk_image.find_volumes(disk.fileno(), str(path))}
 

@@ -24,7 +24,7 @@ import made_keys
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
-from efs_image import AGENT_USAGE, USER_USAGE, EfsFile, content_of
+from efs_image import AGENT_USAGE, USER_USAGE, EfsFile, build_content
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import (
@@ -59,7 +59,7 @@ PEOPLE = {
     "none": "",
 }
 MANY = [f"{number:02} {'name ' * 30}" for number in range(30)]
-STREAMS = {"Zone.Identifier": b"[ZoneTransfer]\r\nZoneId=3\r\n", "large": content_of("stream", 70001)}
+STREAMS = {"Zone.Identifier": b"[ZoneTransfer]\r\nZoneId=3\r\n", "large": build_content("stream", 70001)}
 EMPTY = {"Users/anna/empty.txt"}  # which needs no key
 LINKED = f"shared/{MANY[0]}"
 
@@ -95,7 +95,7 @@ class World:
 def certificate(folder: Path, name: str, usage: str) -> str:
     key, path = folder / f"{name}.key", folder / f"{name}.pem"
     if not key.exists():
-        key.write_bytes(made_keys.rsa_key(2048))
+        key.write_bytes(made_keys.generate_rsa_key(2048))
     extension = ["-addext", f"extendedKeyUsage={usage}"] if usage else []
     command = ["openssl", "req", "-x509", "-new", "-key", key, "-subj", f"/CN={name}", "-days", "30", "-out", path]
     subprocess.run([*map(str, command), *extension], check=True, capture_output=True)
@@ -108,20 +108,20 @@ def world(tmp_path_factory: pytest.TempPathFactory) -> World:
     pem = {name: certificate(folder, name, usage) for name, usage in PEOPLE.items()}
     anna, ben, agent = ([pem[name]] for name in ("anna", "ben", "agent"))
     files = [
-        EfsFile("Users/anna/Aufträge/größe.txt", content_of("one", 700), anna),
-        EfsFile("Users/anna/large.bin", content_of("large", 70001), ben + anna, agent),
-        EfsFile("Users/anna/triple.txt", content_of("triple", 5000), anna, cipher="3DES"),
-        EfsFile("Users/anna/desx.txt", content_of("desx", 1024), anna, cipher="DESX"),
+        EfsFile("Users/anna/Aufträge/größe.txt", build_content("one", 700), anna),
+        EfsFile("Users/anna/large.bin", build_content("large", 70001), ben + anna, agent),
+        EfsFile("Users/anna/triple.txt", build_content("triple", 5000), anna, cipher="3DES"),
+        EfsFile("Users/anna/desx.txt", build_content("desx", 1024), anna, cipher="DESX"),
         EfsFile("Users/anna/empty.txt", b"", anna),
-        EfsFile("Users/ben/own.txt", content_of("own", 513), ben),
-        EfsFile("shared/many users.txt", content_of("many", 4097), ben * 50 + anna),
-        EfsFile("shared/both.txt", content_of("both", 2000), [pem["both"]], agent),
-        EfsFile("shared/no usage.txt", content_of("none", 10), [pem["none"]]),
-        EfsFile("shared/linked.txt", content_of("linked", 12345), anna, links=[f"shared/{name}" for name in MANY]),
+        EfsFile("Users/ben/own.txt", build_content("own", 513), ben),
+        EfsFile("shared/many users.txt", build_content("many", 4097), ben * 50 + anna),
+        EfsFile("shared/both.txt", build_content("both", 2000), [pem["both"]], agent),
+        EfsFile("shared/no usage.txt", build_content("none", 10), [pem["none"]]),
+        EfsFile("shared/linked.txt", build_content("linked", 12345), anna, links=[f"shared/{name}" for name in MANY]),
         EfsFile("shared/plain.txt", b"everybody reads this"),
-        EfsFile("shared/streams.txt", content_of("streams", 1500), anna, streams=STREAMS),
+        EfsFile("shared/streams.txt", build_content("streams", 1500), anna, streams=STREAMS),
     ]
-    efs_image.make_image(folder / "volume.ntfs", files)
+    efs_image.create_image(folder / "volume.ntfs", files)
     known = {min([file.path, *file.links]): file for file in files}
     for name, content in STREAMS.items():
         known[f"shared/streams.txt:{name}"] = EfsFile("", content, anna)
@@ -212,9 +212,9 @@ def damaged_copy(world: World, image: Path, path: str) -> None:
     content = bytearray(world.image.read_bytes())
     with world.image.open("rb") as file:
         volume = open_volume(file)
-        files = [file for streams in efs_files.find(volume) for file in streams]
+        files = [file for streams in efs_files.find_encrypted_files(volume) for file in streams]
         (damaged,) = [file for file in files if isinstance(file, EncryptedFile) and file.name == path]
-        place = next(volume.extents(damaged.data))[0]
+        place = next(volume.walk_extents(damaged.data))[0]
     assert place is not None
     content[place + 8192 : place + 16384] = bytes(8192)
     image.write_bytes(content)
@@ -228,7 +228,7 @@ def test_outputs_of_an_earlier_image_are_made_again(
     image, out, large = tmp_path / "pc.ntfs", tmp_path / "out", "Users/anna/large.bin"
 
     def work(check: bool = False, files: tuple[str, ...] = ()) -> dict:
-        state = {} if device else volume_image.state_of(str(image))
+        state = {} if device else volume_image.read_state(str(image))
         notes = str(tmp_path / "state/notes")
         return run(image, out, world.key("anna"), check=check, files=files, notes=notes, state=state)
 
@@ -259,9 +259,9 @@ def test_outputs_of_an_earlier_image_are_made_again(
 def test_outputs_that_this_image_does_not_give_are_told(world: World, tmp_path: Path) -> None:
     image, out, notes = tmp_path / "pc.ntfs", tmp_path / "out", str(tmp_path / "notes")
     image.write_bytes(world.image.read_bytes())
-    first = run(image, out, world.key("anna"), notes=notes, state=volume_image.state_of(str(image)))
+    first = run(image, out, world.key("anna"), notes=notes, state=volume_image.read_state(str(image)))
     os.utime(image, ns=(1, 1))
-    again = run(image, out, world.key("ben"), files=("Users",), notes=notes, state=volume_image.state_of(str(image)))
+    again = run(image, out, world.key("ben"), files=("Users",), notes=notes, state=volume_image.read_state(str(image)))
     stale = {name for name, outcome in again.items() if "a different state of the image" in outcome.item.detail}
     assert stale == decrypted(first) - {"Users/anna/large.bin", *EMPTY}  # which come out again
     assert set(reasons(again)) == stale
@@ -302,13 +302,15 @@ def test_an_altered_file_key_does_not_open(world: World, tmp_path: Path) -> None
         volume = open_volume(image)
         entry = next(
             record
-            for record in map(volume.entry, volume.find_encrypted(b"$\0E\0"))
-            if volume.paths(record)[0][-1] == "desx.txt"
+            for record in map(volume.read_entry, volume.find_encrypted(b"$\0E\0"))
+            if volume.list_paths(record)[0][-1] == "desx.txt"
         )
-        (holder,) = efs_metadata.read_holders(volume.read(entry.find(LOGGED_STREAM, "$EFS"), efs_metadata.LONGEST))
+        (holder,) = efs_metadata.read_key_holders(
+            volume.read_attribute(entry.find_attribute(LOGGED_STREAM, "$EFS"), efs_metadata.MAX_SIZE)
+        )
     content = world.image.read_bytes()
     # The middle of it: the ends of a block in a record stand elsewhere.
-    piece = holder.key.encrypted[::-1][64:128]
+    piece = holder.key.ciphertext[::-1][64:128]
     assert content.count(piece) == 1
     image = tmp_path / "altered.ntfs"
     image.write_bytes(content.replace(piece, piece[:-1] + bytes([piece[-1] ^ 1])))
@@ -332,10 +334,10 @@ def test_an_altered_file_key_does_not_open(world: World, tmp_path: Path) -> None
 def test_ciphers_of_files(size: int, cipher: int, error: type | None) -> None:
     blob = struct.pack("<4I", size, 0, cipher, 0) + bytes(size)
     if error is None:
-        assert efs_metadata.open_blob(blob).key == bytes(size)
+        assert efs_metadata.parse_file_key(blob).key == bytes(size)
         return
     with pytest.raises(error):
-        efs_metadata.open_blob(blob)
+        efs_metadata.parse_file_key(blob)
 
 
 def test_metadata_that_is_no_metadata() -> None:
@@ -345,7 +347,7 @@ def test_metadata_that_is_no_metadata() -> None:
         if len(content) > 84:
             content[8:12], content[64:68], content[84:88] = b"\2\0\0\0", b"\x54\0\0\0", b"\1\0\0\0"
         with contextlib.suppress(DataDamaged, DataUnsupported):
-            assert len(efs_metadata.read_holders(bytes(content))) <= 1
+            assert len(efs_metadata.read_key_holders(bytes(content))) <= 1
 
 
 def test_a_renewed_certificate_alone_does_not_open(world: World, tmp_path: Path) -> None:
@@ -374,9 +376,9 @@ def test_files_and_folders_that_were_asked_for(world: World, tmp_path: Path) -> 
 def ends_of(volume: ntfs_volume.Volume) -> dict[str, int]:
     """Per file, where in the image the last of what it needs ends."""
     ends = {}
-    for entry in map(volume.entry, volume.find_encrypted(b"$\0E\0")):
-        pieces = [sum(extent) for kind in entry.attributes if kind.runs for extent in volume.extents(kind)]
-        ends["/".join(min(volume.paths(entry)))] = max([0, *pieces])
+    for entry in map(volume.read_entry, volume.find_encrypted(b"$\0E\0")):
+        pieces = [sum(extent) for kind in entry.attributes if kind.runs for extent in volume.walk_extents(kind)]
+        ends["/".join(min(volume.list_paths(entry)))] = max([0, *pieces])
     return ends
 
 
@@ -411,7 +413,9 @@ def test_what_was_never_written_is_zeros(world: World, tmp_path: Path) -> None:
     name = "Users/anna/large.bin"
     with image.open("r+b") as opened:
         volume = open_volume(opened)
-        number = next(n for n in volume.find_encrypted(b"$\0E\0") if "/".join(volume.paths(volume.entry(n))[0]) == name)
+        number = next(
+            n for n in volume.find_encrypted(b"$\0E\0") if "/".join(volume.list_paths(volume.read_entry(n))[0]) == name
+        )
         place = record_of(volume, image, number)
         opened.seek(place)
         record = opened.read(1024)
@@ -428,7 +432,7 @@ def test_a_hole_is_zeros(world: World, tmp_path: Path) -> None:
     image, content, name = tmp_path / "image", bytearray(world.image.read_bytes()), "Users/anna/large.bin"
     with world.image.open("rb") as opened:
         volume = open_volume(opened)
-        files = [file for streams in efs_files.find(volume) for file in streams]
+        files = [file for streams in efs_files.find_encrypted_files(volume) for file in streams]
         (run_of_it,) = next(file.data.runs for file in files if isinstance(file, EncryptedFile) and file.name == name)
     assert run_of_it.count == 18 and run_of_it.start
     written = b"\x21\x12" + run_of_it.start.to_bytes(2, "little") + b"\0"
@@ -446,7 +450,9 @@ def test_an_encrypted_file_without_its_metadata_is_named(world: World, tmp_path:
     image, content, name = tmp_path / "image", bytearray(world.image.read_bytes()), "Users/anna/desx.txt"
     with world.image.open("rb") as opened:
         volume = open_volume(opened)
-        number = next(n for n in volume.find_encrypted(b"$\0E\0") if "/".join(volume.paths(volume.entry(n))[0]) == name)
+        number = next(
+            n for n in volume.find_encrypted(b"$\0E\0") if "/".join(volume.list_paths(volume.read_entry(n))[0]) == name
+        )
     records = [place for place in range(0, len(content), 1024) if content[place : place + 4] == b"FILE"]
     own = [place for place in records if number in struct.unpack_from("<I8xI", content, place + 0x20)]
     for place in own:
@@ -461,11 +467,11 @@ def test_what_is_not_read_is_named(world: World, tmp_path: Path) -> None:
     """Metadata as for elliptic keys, and a cipher that nobody here has seen: counted, with what to do."""
     anna = [(world.folder / "anna.pem").read_text()]
     files = [
-        EfsFile("elliptic.txt", content_of("elliptic", 700), anna, version=4),
-        EfsFile("aes128.txt", content_of("aes128", 700), anna, cipher="AES-128"),
-        EfsFile("usual.txt", content_of("usual", 700), anna),
+        EfsFile("elliptic.txt", build_content("elliptic", 700), anna, version=4),
+        EfsFile("aes128.txt", build_content("aes128", 700), anna, cipher="AES-128"),
+        EfsFile("usual.txt", build_content("usual", 700), anna),
     ]
-    efs_image.make_image(tmp_path / "volume.ntfs", files)
+    efs_image.create_image(tmp_path / "volume.ntfs", files)
     outcomes = run(tmp_path / "volume.ntfs", tmp_path / "out", world.key("anna"))
     assert reasons(outcomes) == dict.fromkeys(("elliptic.txt", "aes128.txt"), "DataUnsupported")
     assert decrypted(outcomes) == {"usual.txt"}
@@ -489,7 +495,7 @@ def test_a_stream_that_is_not_encrypted_is_kept(world: World, tmp_path: Path) ->
 @pytest.mark.parametrize("size", [512, 4096])
 def test_clusters_of_one_sector(world: World, tmp_path: Path, size: int) -> None:
     image = tmp_path / "small.ntfs"
-    efs_image.make_image(image, [file for file in world.files.values() if file.path], cluster=size, sector=size)
+    efs_image.create_image(image, [file for file in world.files.values() if file.path], cluster=size, sector=size)
     outcomes = run(image, tmp_path / "out", world.key("anna"))
     assert decrypted(outcomes) == of(world, "anna")
     require_same(world, tmp_path / "out", decrypted(outcomes))
@@ -560,7 +566,7 @@ def test_it_is_what_ntfsdecrypt_gives(tmp_path: Path) -> None:
     """An independent program, which cuts the last character off each usage that it reads: hence two usages."""
     pem = certificate(tmp_path, "anna", f"{USER_USAGE},{USER_USAGE}0")
     image, identity, content = tmp_path / "image", tmp_path / "identity", random.Random(3).randbytes(70001)
-    efs_image.make_image(image, [EfsFile(cipher, content, [pem], cipher=cipher) for cipher in efs_image.CIPHERS])
+    efs_image.create_image(image, [EfsFile(cipher, content, [pem], cipher=cipher) for cipher in efs_image.CIPHERS])
     export = ["openssl", "pkcs12", "-export", "-inkey", tmp_path / "anna.key", "-in", tmp_path / "anna.pem"]
     subprocess.run([*export, "-passout", "pass:word", "-out", identity], check=True)
     run(image, tmp_path / "out", World(tmp_path, image, {}).key("anna"))

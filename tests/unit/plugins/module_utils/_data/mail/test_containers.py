@@ -25,7 +25,7 @@ _HEAD = b"Subject: x\nContent-Type: application/octet-stream; name=x\nContent-Tr
 
 @pytest.fixture(scope="module")
 def owner(tmp_path_factory: pytest.TempPathFactory) -> Person:
-    return encrypted_mail.person(tmp_path_factory.mktemp("owner"), "owner", "p256")
+    return encrypted_mail.create_person(tmp_path_factory.mktemp("owner"), "owner", "p256")
 
 
 @pytest.fixture(scope="module")
@@ -112,7 +112,9 @@ def test_an_attached_mailbox(owner: Person) -> None:
     """In base64, with messages in base64; saved, it is read as any mailbox."""
     mailbox = b"From a@example.com Mon Jan  1 00:00:00 2024\n" + owner.mail().replace(b"\r\n", b"\n")
     for content, status in ((mailbox, "failed"), (mailbox[:200], "kept")):
-        assert mail_files.recover(encrypted_mail.attach(content), [owner.decryptor()]).status == status
+        assert (
+            mail_files.recover(encrypted_mail.build_mail_with_attachment(content), [owner.decryptor()]).status == status
+        )
 
 
 def test_ordinary_attachments_are_kept() -> None:

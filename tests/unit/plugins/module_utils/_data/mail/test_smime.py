@@ -34,12 +34,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 @pytest.fixture(scope="module")
 def me(tmp_path_factory: pytest.TempPathFactory) -> Person:
-    return encrypted_mail.person(tmp_path_factory.mktemp("me"), "me")
+    return encrypted_mail.create_person(tmp_path_factory.mktemp("me"), "me")
 
 
 @pytest.fixture(scope="module")
 def other(tmp_path_factory: pytest.TempPathFactory) -> Person:
-    return encrypted_mail.person(tmp_path_factory.mktemp("other"), "other", "p256")
+    return encrypted_mail.create_person(tmp_path_factory.mktemp("other"), "other", "p256")
 
 
 def body_of(mail: bytes) -> bytes:
@@ -47,7 +47,7 @@ def body_of(mail: bytes) -> bytes:
 
 
 def header_of(mail: bytes) -> dict[bytes, bytes]:
-    return {field.name: field.value.strip() for field in mime.read(mail).fields}
+    return {field.name: field.value.strip() for field in mime.parse_entity(mail).fields}
 
 
 def part(mail: bytes) -> bytes:
@@ -70,9 +70,9 @@ def test_the_entity_comes_out_byte_for_byte(me: Person, options: tuple[str, ...]
 
 
 def test_noise_of_a_wrong_key_does_not_hide_a_mail(me: Person, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    second = encrypted_mail.person(tmp_path, "second")
+    second = encrypted_mail.create_person(tmp_path, "second")
     mail = me.mail()
-    envelope = messages.read(messages.remove_armor(body_of(mail)))
+    envelope = messages.parse_envelope(messages.remove_armor(body_of(mail)))
     key = b""
     while not key:
         with contextlib.suppress(DataNotOpened):
@@ -245,7 +245,9 @@ def disguised(me: Person) -> dict[str, bytes]:
     octets = der.write(der.OCTET_STRING, zlib.compress(inner))
     info = der.write(der.SEQUENCE, messages.DATA, der.write(0xA0, octets))
     algorithm = der.write(der.SEQUENCE, der.oid("1.2.840.113549.1.9.16.3.8"))
-    compressed = messages.wrap(der.write(der.SEQUENCE, b"\x02\x01\x00", algorithm, info), messages.COMPRESSED_DATA)
+    compressed = messages.wrap_in_content_info(
+        der.write(der.SEQUENCE, b"\x02\x01\x00", algorithm, info), messages.COMPRESSED_DATA
+    )
     signed = ("cms", "-sign", "-nodetach", "-binary", "-outform", "DER", "-signer", me.certificate, "-inkey", me.key)
     for what, content in (("compressed", compressed), ("signed", encrypted_mail.openssl(*signed, stdin=der_form))):
         mails[what] = b"Content-Type: application/pkcs7-mime; name=x.p7z\n" + BASE64 + base64.encodebytes(content)
@@ -270,7 +272,7 @@ def test_what_may_be_encrypted_and_does_not_open_is_told(me: Person, other: Pers
     encrypted = encrypted_mail.openssl("cms", "-EncryptedData_encrypt", "-outform", "DER", *secret, stdin=ENTITY)
     zeros = der.write(der.OCTET_STRING, zlib.compress(bytes((128 << 20) + 1)))
     info = der.write(der.SEQUENCE, messages.DATA, der.write(0xA0, zeros))
-    bomb = messages.wrap(
+    bomb = messages.wrap_in_content_info(
         der.write(der.SEQUENCE, b"\x02\x01\x00", der.write(der.SEQUENCE), info), messages.COMPRESSED_DATA
     )
     named = b"Content-Type: application/pdf; name*=''x.P7%4D\n" + BASE64
@@ -297,7 +299,7 @@ def test_bad_mails_have_a_reason(me: Person, other: Person) -> None:
     cases = {
         "NoKeyForData": other.mail(ENTITY),
         "DataDamaged": mail[: len(mail) // 2],
-        "DataNotOpened": encrypted_mail.altered(me.mail(ENTITY, "-aes-256-gcm")),
+        "DataNotOpened": encrypted_mail.corrupt_mail(me.mail(ENTITY, "-aes-256-gcm")),
         "DataUnsupported": b'Content-Type: multipart/encrypted; protocol="application/pgp-encrypted"; boundary=x\n\n',
     }
     for reason, unreadable in cases.items():
@@ -381,7 +383,7 @@ def test_opaque_signatures_are_unwrapped_on_request(me: Person, other: Person) -
     }
     for mail, names in expected.items():
         assert smime.recover(mail, [me.decryptor()]).signers == ()
-        with opaque_content.unwrapped(True):
+        with opaque_content.set_signature_removal(True):
             result = smime.recover(mail, [me.decryptor()])
         assert (result.status, result.signers) == ("decrypted", names)
         assert result.content is not None

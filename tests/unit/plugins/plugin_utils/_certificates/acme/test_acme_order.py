@@ -16,10 +16,10 @@ from types import SimpleNamespace
 import pytest
 import story
 from ansible.errors import AnsibleFilterError
-from authorities import authority, request, signed_by_openssl
+from authorities import authority, create_csr, signed_by_openssl
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
-from scripted_acme import Script, run_module, start_scripted
+from scripted_acme import Script, run_module, start_scripted_server
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyNotFound, OptionError
@@ -51,7 +51,7 @@ def _slept(monkeypatch: pytest.MonkeyPatch) -> list[float]:
 
 @pytest.fixture(name="server")
 def _server(tmp_path: Path) -> Iterator[Script]:
-    with start_scripted(tmp_path / "server") as server:
+    with start_scripted_server(tmp_path / "server") as server:
         url = server.url
         directory = {name: f"{url}/{name}" for name in ("newNonce", "newAccount", "newOrder", "revokeCert")}
         challenge = {"type": "http-01", "status": "pending", "url": f"{url}/challenge", "token": "t" * 43}
@@ -70,13 +70,13 @@ def _server(tmp_path: Path) -> Iterator[Script]:
 
 @pytest.fixture(name="settings")
 def _settings(server: Script, tmp_path: Path) -> dict:
-    request(tmp_path, "account")
+    create_csr(tmp_path, "account")
     files = {"ca_cert": server.ca_cert, "account_key": str(tmp_path / "account.key")}
     return {"directory": f"{server.url}/dir", "webroot": "/var/www", **files}
 
 
 def order(settings: dict, *extensions: str, count: int = 1, replaces: str | None = None) -> dict:
-    csr = request(Path(settings["account_key"]).parent, "www", *(extensions or [SAN]))
+    csr = create_csr(Path(settings["account_key"]).parent, "www", *(extensions or [SAN]))
     return run_module("acme_order", acme=settings, orders=[{"request": csr, "replaces": replaces}] * count)
 
 
@@ -183,7 +183,7 @@ def test_the_replaced_certificate_is_named_where_that_works(server: Script, sett
 
 @pytest.fixture(name="leaf")
 def _leaf(tmp_path: Path) -> x509.Certificate:
-    issued = signed_by_openssl(authority(tmp_path / "ca"), request(tmp_path, "leaf", SAN))
+    issued = signed_by_openssl(authority(tmp_path / "ca"), create_csr(tmp_path, "leaf", SAN))
     return x509.load_pem_x509_certificate(issued.encode())
 
 
@@ -212,7 +212,7 @@ def test_bad_renewal_information_is_a_warning(server: Script, leaf: x509.Certifi
     row = {"key": "/a.key", "leaf": leaf.public_bytes(Encoding.DER).hex(), "not_after": "2900-01-01T00:00:00Z"}
     item = {"acme": {"directory": f"{server.url}/dir", "ca_cert": server.ca_cert}, "issuer_id": "acme"}
     rows = [{**row, "issuer_id": "acme"}]
-    after, warnings = renewal_information.add_windows(rows, [item], datetime.datetime.now(datetime.timezone.utc))
+    after, warnings = renewal_information.add_renewal_times(rows, [item], datetime.datetime.now(datetime.timezone.utc))
     assert after == rows and len(warnings) == 1 and server.seen[-1][0].startswith("/ari/")
 
 

@@ -1,0 +1,103 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Sign and store the CSRs of nonsigning keys on tokens while the keys are generated.
+
+Such a key signs its own CSR while it is a session object, and never again (tokens.md). The CSR is therefore stored in
+``<state directory>/certificate_requests/<key ID>.pem``, where the module csr finds it. The file is public, and losing
+it does not lose the key.
+"""
+
+from __future__ import annotations
+
+import os
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, can_only_agree
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import read_algorithm_name
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
+    PartialContentOptions,
+    RequestOptions,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import signing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Draft
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr
+
+#: Even a CSR with thousands of names is smaller.
+_MAX_CSR_SIZE = 1024 * 1024
+
+
+def check_csr_options(request: RequestOptions, usage: str, algorithm: str) -> None:
+    """Raise OptionError if the CSR options are invalid, or such a key gets no CSR when it is generated."""
+    if usage not in NONSIGNING:
+        raise OptionError(f"request: a key of the usage {usage} can sign a CSR at any time: use csr")
+    if can_only_agree(algorithm):
+        raise OptionError(
+            f"request: a key of the type {algorithm} cannot sign a CSR; have its certificate issued from its public key"
+        )
+    build_csr_content(request, usage, "0" * 64, algorithm)
+
+
+def build_csr_content(request: RequestOptions, usage: str, key_id: str, algorithm: str) -> csr_profiles.Content:
+    """Return the CSR content that the options specify. Raise OptionError if one is invalid for the usage."""
+    options = PartialContentOptions(
+        subject=request.get("subject"),
+        subject_alt_name=request.get("subject_alt_name") or [],
+        extended_key_usage=request.get("extended_key_usage") or [],
+        extensions=request.get("extensions") or [],
+        certificate_authority=False,
+    )
+    return csr_profiles.build_desired_content(options, usage, key_id, algorithm)
+
+
+class StoredCsrs:
+    """The CSRs in a state directory."""
+
+    def __init__(self, state_dir: str) -> None:
+        self._state_dir = state_dir
+
+    def _build_path(self, key_id: str) -> str:
+        return os.path.join(self._state_dir, "certificate_requests", f"{key_id}.pem")
+
+    def sign(self, request: RequestOptions, draft: Draft) -> bytes:
+        """Return a PEM CSR signed by a new key that can still sign. Raise TokenError if the token refuses."""
+        algorithm = read_algorithm_name(draft.public_key)
+        content = build_csr_content(request, draft.new.usage, draft.key_id, algorithm)
+
+        def sign(message: bytes) -> bytes:
+            return signing.sign(draft.private, algorithm, content.signature_hash, message)
+
+        return external_csr.write(content, draft.public_key, algorithm, sign)
+
+    def store(self, csrs: dict[str, bytes]) -> None:
+        """Write CSRs durably, by key ID. Call this before the keys are persisted, or they may never have a CSR.
+
+        Raises:
+            FileError: The state directory cannot be used.
+        """
+        if not csrs:
+            return
+        safe_files.create_private_directory(self._state_dir)
+        safe_files.create_private_directory(os.path.dirname(self._build_path("")))
+        files = [safe_files.NewFile(self._build_path(key_id), pem) for key_id, pem in csrs.items()]
+        safe_files.replace_all(files)
+
+    def read(self, key_id: str) -> tuple[bytes, csr_profiles.Content | None, str] | None:
+        """Return the PEM, content and path of a key's stored CSR, if any. The content is None unless it verifies.
+
+        Raises:
+            FormatError: The file is not a CSR.
+        """
+        path = self._build_path(key_id)
+        existing = safe_files.read_existing(path, _MAX_CSR_SIZE)
+        if existing is None:
+            return None
+        return existing.content, csr_profiles.read(existing.content), path
+
+    def remove(self, key_id: str) -> None:
+        """Remove the stored CSR of a removed key."""
+        path = self._build_path(key_id)
+        if os.path.lexists(path):
+            safe_files.remove(path)

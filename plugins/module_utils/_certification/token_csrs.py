@@ -1,0 +1,219 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Provide CSRs for keys on tokens. A signing key signs in its token; a nonsigning key has a CSR from its generation.
+
+A card never lets a nonsigning key sign. Its CSR is therefore unsigned, and can be created at any time.
+
+Each token is logged in to once, and nothing on it is changed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.stored_csrs import StoredCsrs
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyNotFound,
+    OptionError,
+    StateError,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
+    OpenTokens,
+    RequestedKey,
+    key_in_errors,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference, token_facts, token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, signing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.possession_statement import Signer
+
+try:
+    from cryptography.hazmat.primitives import serialization
+except ImportError as error:
+    record_missing_library(error)
+
+_CONTENT_OPTIONS: Final = ("subject", "subject_alt_name", "extended_key_usage", "extensions")
+
+
+def _describe_csr(content: csr_profiles.Content) -> str:
+    """Describe a CSR's content by option: ``subject "CN=a", subject_alt_name DNS:a, DNS:b``."""
+    facts = content.describe()
+    descriptions = []
+    for name in _CONTENT_OPTIONS:
+        value = facts[name]
+        if not value:
+            continue
+        if isinstance(value, str):
+            descriptions.append(f'{name} "{value}"')
+        else:
+            descriptions.append(f"{name} {', '.join(value)}")
+    return ", ".join(descriptions)
+
+
+@dataclass(frozen=True)
+class TokenKey:
+    """A key on a token, used instead of a ``PrivateKey``.
+
+    Attributes:
+        facts: The public facts. The bound usage is ``signature`` for every key that may sign.
+        handle: The python-pkcs11 object, valid while the tokens are open.
+        login: The result of ``signing.build_pin_arguments``.
+        stored_csr: The PEM and content of the CSR that was stored when a nonsigning key was generated.
+        on_card: Whether it is a nonsigning key that could never sign (unsigned_csr.py).
+    """
+
+    facts: KeyFacts
+    handle: Any = field(repr=False)
+    login: dict[str, str] = field(default_factory=dict, repr=False)
+    stored_csr: tuple[bytes, csr_profiles.Content] | None = field(default=None, repr=False)
+    on_card: bool = False
+
+    def determine_usage(self, declared: str | None) -> str | None:
+        """Return the key's usage. A token does not distinguish the three signing usages, so the option decides.
+
+        Raises:
+            OptionError: The key signs, and no usage is declared.
+        """
+        bound = self.facts.bound_usage
+        if bound not in usages.SIGNING:
+            return bound
+        if declared is None:
+            raise OptionError("usage: is missing; a token does not show which of the signing usages its key has")
+        return declared if declared in usages.SIGNING else bound
+
+    def build_csr_content(self, item: ContentOptions, usage: str) -> csr_profiles.Content:
+        """Return the desired content of the key's CSR.
+
+        Raises:
+            OptionError: An option is invalid, or a nonsigning key has no stored CSR that matches the options.
+        """
+        facts = self.facts
+        if usage in usages.SIGNING or self.on_card:
+            return csr_profiles.build_desired_content(item, usage, facts.key_id, facts.algorithm)
+        if self.stored_csr is None:
+            raise OptionError(
+                "the key was generated without a CSR, and its token does not let it sign one now. Have its "
+                "certificate issued from its public key (private_key_info returns it), or generate a key with "
+                "request: in private_key"
+            )
+        if item.get("challenge_password"):
+            raise OptionError("challenge_password: the token does not let this key sign another CSR; omit the option")
+
+        _pem, stored = self.stored_csr
+        if not any(item.get(name) for name in _CONTENT_OPTIONS):
+            return stored
+        desired = csr_profiles.build_desired_content(item, usage, facts.key_id, facts.algorithm)
+        if stored not in (desired, csr_profiles.omit_derived_emails(desired, item)):
+            raise OptionError(
+                f"subject: the CSR that was created with this key has {_describe_csr(stored)}, and its token does not "
+                "let it sign another. Give the same values, omit the options, or replace the key"
+            )
+        return stored
+
+    def build_csr(self, content: csr_profiles.Content) -> bytes:
+        """Return the key's stored CSR or a new one, as PEM. Raise TokenError if the token refuses to sign."""
+        if self.stored_csr is not None:
+            return self.stored_csr[0]
+        facts = self.facts
+        if self.on_card:
+            return external_csr.write_unsigned(content, facts.public_key)
+
+        def sign(message: bytes) -> bytes:
+            return signing.sign(self.handle, facts.algorithm, content.signature_hash, message, self.login)
+
+        return external_csr.write(content, facts.public_key, facts.algorithm, sign)
+
+
+class TokenKeys:
+    """A context manager that opens the tokens of a task's keys, so that the keys can sign."""
+
+    def __init__(self, items: Sequence[KeyAccess], state_dir: str, check_mode: bool) -> None:
+        """Check the URIs and PINs. Check mode allows a missing token, which a real run would have created.
+
+        Raises:
+            OptionError: An item has no PIN, or has a passphrase.
+        """
+        requested = []
+        for item in items:
+            with key_in_errors(item["key"]):
+                if item["passphrase"] is not None:
+                    raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
+                uri = reference.parse(item["key"]).uri
+                pin = session.choose_pin(item.get("pin"), uri)
+                requested.append(RequestedKey(item["key"], uri, pin))
+        self._tokens = OpenTokens(requested, choose_lock_directory(state_dir, check_mode), missing_ok=check_mode)
+        self._stored_csrs = StoredCsrs(state_dir)
+
+    def __enter__(self) -> TokenKeys:
+        """Open the tokens and read their objects."""
+        self._tokens.__enter__()
+        try:
+            for token in self._tokens.all:
+                token.read_objects()
+        except BaseException:
+            self._tokens.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *raised: object) -> None:
+        """Close the tokens."""
+        self._tokens.__exit__(*raised)
+
+    def get_possession_signer(self, options: KeyAccess) -> Signer:
+        """Return the token key of the option ``possession``, which signs the CSR of a key that cannot sign.
+
+        Raises:
+            KeyNotFound, OptionError: The key is missing, or may not sign.
+            TokenAmbiguous, KeyExists, KeyUnreadable: The URI does not identify one readable key.
+        """
+        with key_in_errors(options["key"]):
+            key = self.find_key(options)
+            if key is None:
+                raise KeyNotFound("there is no such key on the token; generate it with private_key first")
+            if key.facts.bound_usage not in usages.SIGNING:
+                raise OptionError("possession.key: its token does not let it sign")
+        facts = key.facts
+        handle = key.handle
+
+        def sign(message: bytes, hash_name: str | None) -> bytes:
+            return signing.sign(handle, facts.algorithm, hash_name, message, key.login)
+
+        return Signer(serialization.load_der_public_key(facts.public_key), sign)
+
+    def find_key(self, item: KeyAccess) -> TokenKey | None:
+        """Return the token key that the item's URI identifies, or None if it is missing.
+
+        Raises:
+            TokenAmbiguous, KeyExists, KeyUnreadable: The URI does not identify one readable key.
+            StateError: The key's stored CSR is damaged.
+        """
+        token = self._tokens.get_token(item["key"])
+        if token is None:
+            return None
+        pair = token.find_key(reference.parse(item["key"]).uri)
+        if pair is None:
+            return None
+
+        token_key_match.require_match(pair.private)
+        facts = token_facts.read_facts(pair.private)
+        if facts.bound_usage in usages.SIGNING:
+            return TokenKey(facts, pair.private.handle, signing.build_pin_arguments(pair.private.attributes, token.pin))
+        if not token.can_copy_objects:
+            return TokenKey(facts, pair.private.handle, on_card=True)
+
+        stored = self._stored_csrs.read(facts.key_id)
+        if stored is None:
+            return TokenKey(facts, pair.private.handle)
+        pem, content, path = stored
+        if content is None or content.key_id != facts.key_id:
+            raise StateError(f"the stored CSR of the key {facts.key_id[:16]}... is damaged; remove it from {path}")
+        return TokenKey(facts, pair.private.handle, stored_csr=(pem, content))

@@ -1,0 +1,77 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Ensure that plaintext is never replaced by ciphertext.
+
+An output with failed items still contains ciphertext. It replaces an earlier output only if each key has decrypted at
+least as many items as it did in that output. What counts is what the keys have decrypted, not which keys were given,
+because a certificate or a token may be missing.
+"""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
+    DECRYPTED,
+    FAILED,
+    ItemOutcome,
+    Tally,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceFacts
+
+
+class Origin(TypedDict, total=False):
+    """The record of how one file's output was decrypted; empty if there is no record."""
+
+    #: The number of items that each key decrypted.
+    key_ids: dict[str, int]
+    #: The digest of the source, if all of it was decrypted.
+    source: str
+
+
+def require_no_loss(dest: str, earlier: Origin | SourceFacts, outcome: Tally | ItemOutcome) -> None:
+    """Raise FileError if replacing an earlier output with this run's output could lose plaintext.
+
+    Args:
+        earlier: The record of the earlier output. Without ``key_ids``, any part of that output may be plaintext.
+        outcome: This run's outcome for the file: the counts of its items, or its only item.
+    """
+    if isinstance(outcome, Tally):
+        has_failures = outcome.counts[FAILED] > 0
+        count_by_key = outcome.key_ids
+    else:
+        has_failures = outcome.status == FAILED
+        count_by_key = dict.fromkeys(outcome.key_ids, 1)
+    if not has_failures:
+        return
+
+    lacking_keys = []
+    for key_id, earlier_count in earlier.get("key_ids", {}).items():
+        if count_by_key.get(key_id, 0) < earlier_count:
+            lacking_keys.append(key_id[:16])
+
+    if lacking_keys or "key_ids" not in earlier:
+        key_hint = f" (decrypted with key {', '.join(lacking_keys)})" if lacking_keys else ""
+        raise FileError(
+            f"{dest}: not replaced, because it may contain plaintext that this run cannot decrypt{key_hint}. Give all "
+            "keys in one run, or use another dest"
+        )
+
+
+def build_origin(item: ItemOutcome, source: bytes) -> Origin:
+    """Build the record of a file's output: the keys that were used and, if all was decrypted, the source's digest."""
+    origin = Origin(key_ids=dict.fromkeys(item.key_ids, 1))
+    if item.status == DECRYPTED:
+        origin["source"] = canonical.hash_bytes(source)
+    return origin
+
+
+def find_earlier_success(earlier: Origin, item: ItemOutcome, source: bytes) -> ItemOutcome | None:
+    """Return a successful outcome for a file if an earlier run fully decrypted the same content, or else None."""
+    if earlier.get("source") != canonical.hash_bytes(source):
+        return None
+    return ItemOutcome(item.name, DECRYPTED, key_ids=tuple(earlier["key_ids"]), message_id=item.message_id)

@@ -1,0 +1,390 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decrypt data into a sealed directory, with the keys of a recovery request or with those in the option ``keys``.
+
+To seal a directory is to make it read-only and to add a signed summary of its files (sealed_directory.py).
+
+Step ``decrypt``:
+
+1. The requester's key and certificate are read first, so that the result of the work can be signed. With a recovery
+   request, they must belong to the key that signed the request, although the certificate may have been renewed: the
+   requester whom the agents saw is the one who vouches for the result.
+2. A directory that is already sealed for this request, and has not changed since, needs no key and is left alone.
+3. The recovery request is this host's own copy, and must not have expired. Its keys are recovered with the shares of a
+   quorum, and exist only in the memory of this process: no file, result or message ever contains one.
+4. The sources are decrypted (data_recovery.py). After a problem on this host, such as a full disk, the directory is
+   not sealed and the request stays pending, because another run may decrypt everything. Otherwise the directory is
+   sealed, and the summary is written last. After that, the state directory's records of the sources, which include
+   Message-IDs, are removed.
+
+Step ``close`` runs after the controller has written the event. It removes the request's ephemeral key, and those of
+expired requests.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, cast
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_option import read_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import directory_contents, earlier_outcomes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import MAX_LISTED_FAILURES, Source
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import (
+    sealed_directory,
+    sealed_files,
+    sealed_outputs,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_paths import TaskPaths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_report import Report
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.source_work import DecryptionRun
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    KeyopsError,
+    OptionError,
+    RecoveryError,
+    Refusal,
+    RequestMismatch,
+    StateError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
+    choose_lock_directory,
+    read_private_key,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import in_memory_recovery
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
+    key_id_of_certificate,
+    key_id_of_private_key,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, LAYER_KEY, UsedKeyRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
+    approved_keys,
+    archived_certificates,
+    pending_requests,
+)
+
+
+@dataclass(frozen=True)
+class _SealSettings:
+    """The validated option ``seal``: the directory to seal, and the requester's signing key and DER certificate."""
+
+    directory: str
+    signing_key: Any = field(repr=False)
+    certificate: bytes = field(repr=False)
+
+
+@dataclass
+class _DecryptionKeys:
+    """The decryption keys, and what the summary states about them.
+
+    Attributes:
+        used: The summary's row for each available key.
+        warnings: A warning for each requested key that was not recovered.
+        missing: The summary's row for each requested key that was not recovered.
+        pending_request: The pending recovery request, or None if the keys come from the option ``keys``.
+    """
+
+    decryptors: list[Decryptor]
+    used: list[UsedKeyRow]
+    warnings: list[str] = field(default_factory=list)
+    missing: list[protocol.MissingKeyRow] = field(default_factory=list)
+    pending_request: pending_requests.PendingRecovery | None = None
+
+
+def run(task: HostTask[protocol.Options], task_paths: TaskPaths) -> AnyFlowResult:
+    """Run one step: return the recovery request's ML-KEM key, close the request, or decrypt and seal the data."""
+    state_dir = task_paths.state_dir
+    request_id = ""
+    if task.params["request_id"] is not None:
+        request_id = check_id(task.params["request_id"], "request_id")
+
+    if task.step == LAYER_KEY.name:
+        return in_memory_recovery.export_post_quantum_key(state_dir, request_id, task.read_relay(LAYER_KEY))
+    if task.step == CLOSE.name:
+        pending_requests.remove(state_dir, request_id)
+        pending_requests.remove_expired(state_dir, times.now())
+        return FlowResult(False, [])
+    return _decrypt_and_seal(task, task_paths, request_id)
+
+
+def _decrypt_and_seal(
+    task: HostTask[protocol.Options], task_paths: TaskPaths, request_id: str
+) -> FlowResult[protocol.DecryptReply, protocol.Row]:
+    """Decrypt the sources into the output directory and sign a summary of it, unless an earlier run has done so."""
+    state_dir = task_paths.state_dir
+    sources = task_paths.sources
+    # This file runs only if there is a directory to seal, so the option is set.
+    seal = _read_seal_option(cast(protocol.SealOption, task.params["seal"]), task_paths)  # 1
+    pending = None
+    if request_id:
+        pending = pending_requests.find(state_dir, request_id)
+    if pending is not None:
+        _require_requester_key(pending.request.requester_certificate, seal)
+
+    if sealed_directory.is_sealed(seal.directory):
+        sealed_result = _verify_sealed_directory(seal, request_id, sources, pending is not None)  # 2
+        if not task.check_mode:
+            _remove_state_records(task_paths)
+        return sealed_result
+
+    if sources:
+        output_paths = [source.dest for source in sources]
+        sealed_directory.check_output_directory(seal.directory, output_paths + _list_report_paths(task_paths))
+    elif not task.check_mode:  # without sources, check mode tests only the keys, whatever an earlier run left
+        raise OptionError("sources: give the data to decrypt and seal; it can be omitted only in check mode")
+
+    work = DecryptionRun(task, task_paths)
+    work.inspect_sources()
+    with contextlib.ExitStack() as stack:  # 3
+        keys = _load_keys(task, state_dir, request_id, stack)
+        work.decrypt(keys.decryptors)
+        if keys.pending_request:
+            request = keys.pending_request.request
+            work.request_facts = {
+                "Owner": request.key_owner,
+                "Reason": request.reason,
+                "Request": keys.pending_request.request_id,
+            }
+        result = work.finish()
+        work.require_no_host_failure()
+        case = _collect_summary_facts(task, result, keys, seal)
+
+    digest = ""
+    if not task.check_mode:
+        inputs = [_describe_input(state_dir, source, row["kind"]) for source, row in zip(sources, result.results)]
+        sealed_outputs.require_only_own_outputs(seal.directory, work.list_outputs(), _list_report_paths(task_paths))
+        digest = sealed_directory.seal(seal.directory, inputs, case, seal.signing_key)  # 4
+        _remove_state_records(task_paths)
+
+    relay = protocol.DecryptReply(unclosed=pending is not None, summary=digest, keys=keys.used, failed=case.failed)
+    warnings = [*result.warnings, *keys.warnings]
+    extra = {**result.extra, "summary": digest or None}
+    return FlowResult(True, result.results, result.diff, relay, warnings, extra)
+
+
+def _load_keys(
+    task: HostTask[protocol.Options], state_dir: str, request_id: str, stack: contextlib.ExitStack
+) -> _DecryptionKeys:
+    """Return the keys of the recovery request, or else those in the option ``keys``, valid until ``stack`` closes."""
+    if request_id:
+        return _recover_keys(task, state_dir, request_id)
+
+    # Imported lazily, because keys from a recovery request need no code for key files and tokens.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import decryption_keys
+
+    lock_directory = choose_lock_directory(state_dir, task.check_mode)
+    key_items = task.params["keys"] or []
+    decryptors = stack.enter_context(decryption_keys.load_decryptors(key_items, lock_directory))
+    return _describe_supplied_keys(decryptors)
+
+
+def _remove_state_records(task_paths: TaskPaths) -> None:
+    """Remove the state directory's records of the task's sources and reports."""
+    earlier_outcomes.remove(task_paths.state_dir, task_paths.sources)
+    for path in _list_report_paths(task_paths):
+        Report(task_paths.state_dir, path).remove_record()
+
+
+def _list_report_paths(task_paths: TaskPaths) -> list[str]:
+    """Return the paths of the JSON report and of the overview, as far as the task requests them."""
+    return [path for path in (task_paths.report, task_paths.overview) if path]
+
+
+def _read_seal_option(options: protocol.SealOption, task_paths: TaskPaths) -> _SealSettings:
+    """Validate the option ``seal``, and load the key and certificate that sign the summary.
+
+    Raises:
+        OptionError: An output is outside the directory to seal, or the certificate does not match the key.
+    """
+    directory = str(task_paths.sealed_directory)
+    for source in task_paths.sources:
+        if not source.dest.startswith(directory + "/"):
+            raise OptionError(f"sources: the output {source.dest} must be inside {directory}, which is sealed")
+
+    signing_key = read_private_key(options["signing_key"], options["signing_key_passphrase"], "seal.signing_key")
+    certificate = read_certificate(options["signing_certificate"], "seal.signing_certificate")
+    if certificate is None or key_id_of_certificate(certificate) != key_id_of_private_key(signing_key):
+        raise OptionError("seal.signing_certificate: it belongs to another key than signing_key")
+    return _SealSettings(directory, signing_key, certificate)
+
+
+def _describe_input(state_dir: str, source: Source, kind: str) -> sealed_files.Input:
+    """Describe a source for the signed list of inputs, with the file state that it had when it was decrypted."""
+    outcome = earlier_outcomes.read(state_dir, source)
+    state_when_read: FileState = outcome.source_state if outcome else {}
+
+    take_fingerprint: Callable[[str], FileState] = maildir_contents.compute_fingerprint
+    if kind == "folder":
+        take_fingerprint = directory_contents.take_fingerprint
+    return sealed_files.Input(source.src, state_when_read, kind == "ntfs", take_fingerprint)
+
+
+def _require_requester_key(certificate: bytes, seal: _SealSettings) -> None:
+    """Raise RequestMismatch unless the key that will sign the summary is the key that signed the recovery request."""
+    if key_id_of_certificate(certificate) != key_id_of_certificate(seal.certificate):
+        raise RequestMismatch(
+            "seal.signing_key: another requester created the recovery request; sign the summary with the key that "
+            "signed it"
+        )
+
+
+def _verify_sealed_directory(
+    seal: _SealSettings, request_id: str, sources: Sequence[Source], is_pending: bool
+) -> FlowResult[protocol.DecryptReply, protocol.Row]:
+    """Verify a directory that an earlier run has sealed, and build the task's result from its signed summary.
+
+    Raises:
+        StateError: The summary is invalid or is for another recovery request or other sources, or a file has changed.
+    """
+    # A requester's key is rotated eventually. With a recovery request, any signer is therefore accepted here, because
+    # the controller checks in the event log which summary is the genuine one.
+    required_signer = None if request_id else seal.certificate
+    try:
+        verified = sealed_directory.verify(seal.directory, required_signer)
+    except FormatError as error:
+        raise StateError(
+            f"{seal.directory} is sealed, and its summary was not signed by this requester: {error}"
+        ) from error
+    if verified.problems:
+        raise StateError(f"{seal.directory} has changed since it was sealed: {'; '.join(verified.problems)}")
+
+    row_by_paths = {(row["src"], row["dest"]): row for row in verified.summary["sources"]}
+    requested_paths = [(_escape_undecodable(source.src), _escape_undecodable(source.dest)) for source in sources]
+    if verified.summary["request_id"] != request_id or set(row_by_paths) != set(requested_paths):
+        raise StateError(
+            f"{seal.directory} is sealed for another recovery request, or with other sources: give another directory"
+        )
+
+    signer_key_id = key_id_of_certificate(verified.signer)
+    other_signer = ""
+    if signer_key_id != key_id_of_certificate(seal.certificate):
+        other_signer = signer_key_id
+    relay = protocol.DecryptReply(
+        unclosed=is_pending,
+        summary=verified.digest,
+        other_signer=other_signer,
+        keys=verified.summary["keys"],
+        failed=verified.summary["failed"],
+    )
+    results: list[protocol.Row] = [{**row_by_paths[paths], "changed": False} for paths in requested_paths]
+    return FlowResult(False, results, relay=relay, extra={"summary": verified.digest})
+
+
+def _describe_supplied_keys(decryptors: list[Decryptor]) -> _DecryptionKeys:
+    """Describe keys that the task supplies directly, and that therefore have no archive record or approvals."""
+    used = [UsedKeyRow(key_id=key.key_id, record=0, group="", agents=[], agent_ids=[]) for key in decryptors]
+    return _DecryptionKeys(decryptors, used)
+
+
+def _recover_keys(task: HostTask[protocol.Options], state_dir: str, request_id: str) -> _DecryptionKeys:
+    """Recover the keys of a recovery request in memory, with the agents' approvals that the controller has sent.
+
+    Raises:
+        KeyopsError: The first failure, if no key was recovered or ``on_missing_key`` is ``fail``.
+    """
+    relay = task.read_relay(protocol.DECRYPT)
+    pending = in_memory_recovery.load_pending_request(state_dir, request_id, [])
+    keys = _DecryptionKeys([], [], pending_request=pending)
+    failures: list[KeyopsError] = []
+    for key_id in pending.request.key_ids:
+        try:
+            if key_id not in relay["keys"]:
+                raise RequestMismatch(
+                    "the vault's copy of the recovery request was altered and does not include this key"
+                )
+            recovered = in_memory_recovery.recover_key(key_id, pending, relay)
+        except (RecoveryError, Refusal, FormatError) as error:
+            failures.append(error)
+            keys.missing.append({"key_id": key_id, "reason": type(error).__name__, "detail": str(error)})
+            keys.warnings.append(f"key {key_id[:16]}... was not recovered: {error}")
+            continue
+
+        keys.decryptors.append(_build_decryptor(key_id, recovered, relay["keys"][key_id]["records"]))
+        used = UsedKeyRow(
+            key_id=key_id,
+            record=recovered.record.number,
+            group=recovered.group,
+            agents=list(recovered.agents),
+            agent_ids=list(recovered.agent_ids),
+        )
+        keys.used.append(used)
+
+    if failures and (task.params["on_missing_key"] == "fail" or not keys.decryptors):
+        raise failures[0]
+    return keys
+
+
+def _build_decryptor(key_id: str, recovered: approved_keys.RecoveredKey, encoded_records: list[str]) -> Decryptor:
+    """Build the decryptor for a recovered private key, with the usable certificates from its archive records."""
+    if recovered.key is None:
+        raise AssertionError("a key of a request without a place in a token comes out of it")
+    private_key = key_file.to_cryptography(recovered.key)
+    name = f"key {key_id[:16]}..."
+
+    records = in_memory_recovery.parse_records(encoded_records, key_id)
+    usable_certificates: list[bytes] = []
+    for certificate in archived_certificates.list_for_key(records, key_id):
+        # An attacker who can write archive records can add an invalid certificate, which must not block the recovery.
+        try:
+            usable_certificates += Decryptor(name, private_key, [certificate]).certificates
+        except OptionError:
+            continue
+    return Decryptor(name, private_key, usable_certificates)
+
+
+def _collect_summary_facts(
+    task: HostTask[protocol.Options], result: FlowResult[None, protocol.Row], keys: _DecryptionKeys, seal: _SealSettings
+) -> sealed_directory.SummaryFacts:
+    """Collect the facts for the signed summary: the recovery request, the keys, and the outcome of each source."""
+    source_rows: list[protocol.SourceRow] = []
+    failures: list[protocol.FailureRow] = []
+    for row in result.results:
+        source_row = {name: value for name, value in row.items() if name != "changed"}
+        source_rows.append(_escape_undecodable(source_row))
+        for failure in row["failures"]:
+            failures.append({"source": row["src"], **failure})
+
+    case = sealed_directory.SummaryFacts(
+        request_id="",
+        key_owner="",
+        host="",
+        reason="",
+        keys=keys.used,
+        missing=_escape_undecodable(keys.missing),
+        sources=source_rows,
+        failures=_escape_undecodable(failures[:MAX_LISTED_FAILURES]),
+        failed=sum(row["failed"] for row in result.results),
+        requester_certificate=seal.certificate,
+    )
+    if keys.pending_request is None:
+        return case
+    request = keys.pending_request.request
+    return replace(
+        case,
+        request_id=keys.pending_request.request_id,
+        key_owner=request.key_owner,
+        host=request.host,
+        reason=request.reason,
+    )
+
+
+def _escape_undecodable(value: Any) -> Any:
+    """Escape undecodable file name bytes in all strings of a value, so that canonical JSON can represent it."""
+    if isinstance(value, str):
+        return value.encode("utf-8", "surrogateescape").decode("utf-8", "backslashreplace")
+    if isinstance(value, dict):
+        return {name: _escape_undecodable(item) for name, item in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [_escape_undecodable(item) for item in value]
+    return value

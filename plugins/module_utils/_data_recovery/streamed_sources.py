@@ -1,0 +1,47 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decrypt a source that is streamed rather than held in memory.
+
+Mailboxes and other large files are handled here; directories and volumes are passed to directories_and_volumes.py.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
+    earlier_outcomes,
+    streamed_files,
+    streamed_output,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.progress import Progress
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_files import FileJob
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.source_job import SourceJob
+
+
+def recover(job: SourceJob, progress: Progress) -> None:
+    """Decrypt all items of a mailbox, a large file, a directory or a volume.
+
+    Raises:
+        KeyopsError: The source cannot be read as its kind, or a problem on this host prevents the work.
+    """
+    source = job.source
+    if source.kind in ("maildir", "folder", "ntfs"):
+        # Imported lazily, because most mailboxes are files.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import directories_and_volumes
+
+        directories_and_volumes.recover(job, progress)
+        return
+
+    source_state = streamed_output.read_state_at(source.src)
+    size = source_state["size"] if source_state else 0
+
+    def is_own_output(state: streamed_output.FileState) -> bool:
+        """Return whether an earlier run wrote an output with this file state from the same source."""
+        return earlier_outcomes.is_own_output(job.state_dir, source, state)
+
+    earlier = earlier_outcomes.read_facts(job.state_dir, source)
+    file_job = FileJob(
+        source.src, source.dest, source.kind, job.keys, job.check_mode, job.record_outcome, is_own_output, earlier
+    )
+    job.changed = streamed_files.recover(file_job, job.tally, progress.build_callback(size, job.tally))

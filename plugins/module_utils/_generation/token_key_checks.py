@@ -1,0 +1,141 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Run the checks of private_key before and after keys on tokens are generated or destroyed."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    KeyExists,
+    NotArchivedRefused,
+    NotWrappable,
+    OptionError,
+    TokenError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
+    Decision,
+    ExistingKey,
+    KeySpec,
+    relies_on_archive,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken, key_in_errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, templates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
+
+#: The number of attempts to list a token's private keys.
+_MAX_ATTEMPTS = 5
+
+
+def list_attribute_faults(spec: KeySpec, existing: ExistingKey, token: OpenToken) -> list[str]:
+    """Describe how the key's PKCS#11 attributes differ from the required ones."""
+    options = spec.token_spec
+    is_archived = existing.receipt is not None
+
+    # In both requirements, None accepts either value.
+    extractable = None
+    if options.archive == "never":
+        extractable = False
+    elif options.archive == "required" and not is_archived:  # a recovered key is not extractable
+        extractable = True
+
+    unwraps: bool | None = options.unwrap
+    if not token.can_copy_objects:
+        unwraps = None  # a card's own tool may let a decryption key unwrap; no card wraps anything
+    elif options.unwrap and is_archived:
+        unwraps = None  # a recovered key only decrypts
+
+    attributes = existing.token_pair.private.attributes
+    if token.facts.manufacturer == "piv_II" and spec.usage not in NONSIGNING:
+        # OpenSC adds DECRYPT to a PIV card's RSA signing keys. SIGN is still required, so the key is never archived.
+        attributes = {**attributes, "decrypt": False}
+
+    faults = templates.find_faults(attributes, spec.usage, extractable, unwraps, options.sealed)
+    if extractable and attributes.get("extractable") is False:
+        faults.append(
+            "so it cannot be archived from there, and this host has no archive receipt for it. If the vault has it, "
+            "give archive: possible; if not, replacing this key loses the data encrypted to it"
+        )
+    return faults
+
+
+def require_matching_private_key(decision: Decision) -> None:
+    """Raise an error unless a private key to destroy matches the public key that identifies its archive."""
+    if not relies_on_archive(decision):
+        return
+    key = decision.required_key
+    with key_in_errors(decision.spec.key):
+        try:
+            token_key_match.prove_match(key.token_pair.private)
+        except TokenError as error:
+            raise NotArchivedRefused(
+                f"the token cannot prove that this is the key {key.facts.key_id[:16]}..., so it may be unarchived, "
+                f"and is neither removed nor replaced ({error}). Give destroy_unarchived: true to destroy it "
+                "permanently"
+            ) from error
+
+
+def check_can_archive(token: OpenToken, spec: KeySpec) -> None:
+    """Raise NotWrappable if a key on a card must be archived: cards export no key, and would keep a test key."""
+    if spec.token_spec.archive == "required" and not token.can_copy_objects:
+        raise NotWrappable(
+            f"archive: the card {token.facts.label!r} cannot export keys, so a key generated on it can never be "
+            "archived. Generate the key in a file, archive it, and import it into the card with key_export; or give "
+            "archive: never"
+        )
+
+
+def check_label_and_id(token: OpenToken, uri: TokenUri) -> None:
+    """Raise KeyExists unless a new key may have the label and the ID in the URI.
+
+    Raises:
+        OptionError: The URI has no label.
+    """
+    if uri.label is None:
+        raise OptionError(
+            f"key: no private key has this id; {objects.describe_private_keys(token.objects)}. Name one of these, "
+            "generate the key with the card's own tool, or name a new one by object= (its label)"
+        )
+    if token.list_private_keys(uri.label) and token.has_fixed_labels:
+        raise KeyExists("this token cannot relabel keys, so it cannot replace one safely; give another object=")
+    if uri.object_id is None:
+        return
+    if token.list_private_keys(uri.label):
+        raise KeyExists("a key with a given id cannot be replaced, since both would have it; give another id=")
+    for other in token.objects:
+        if other.object_id == uri.object_id.hex() and other.kind.endswith("_key"):
+            raise KeyExists(f"the id belongs to the object {other.label!r} on the token; give another")
+
+
+def _list_private_keys(token: OpenToken) -> list[TokenObject]:
+    """Return the labels and IDs of the token's private keys; retry, since another host may be destroying some."""
+    for attempts_left in reversed(range(_MAX_ATTEMPTS)):
+        try:
+            with libraries.token_errors(f"reading the objects of the token {token.facts.label!r}"):
+                return objects.list_names(token.session, "private_key")
+        except TokenError:
+            if not attempts_left:
+                raise
+        time.sleep(0.1)
+    raise AssertionError("the last attempt returns or raises")
+
+
+def list_label_conflicts(token: OpenToken, new_pairs: Mapping[str, tuple[KeySpec, Pair]]) -> list[TokenObject]:
+    """Return other private keys that have the label of a new key pair, one for each label."""
+    if not new_pairs:
+        return []
+    conflicts = {}
+    for key in _list_private_keys(token):
+        if key.label in new_pairs:
+            _spec, pair = new_pairs[key.label]
+            if key.object_id != pair.private.object_id:
+                conflicts[key.label] = key
+    return list(conflicts.values())

@@ -1,0 +1,77 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Record the keys that rotations on this host have replaced, in ``<state directory>/replaced/<32 hex digits>.json``.
+
+- Any file can be named like a predecessor. Only a key that is recorded here, by its full key ID, is a predecessor
+  whose retention period can expire.
+- The time of the replacement is recorded too. The file's own timestamps do not show it: changing the mode updates them.
+
+An entry is written before the first file is renamed. A later rotation drops it if its key no longer exists. A missing
+entry keeps a key, and never destroys one.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+
+_FORMAT = "keyops-replaced/1"
+_FIELDS = {"key": str, "replaced": list}
+_ENTRY_FIELDS = {"key_id": str, "since": str}
+
+
+def read(state_dir: str, path: str) -> dict[str, str]:
+    """Return, by key ID, the UTC time at which a rotation replaced each earlier key at this path.
+
+    Raises:
+        StateError: The state file is damaged.
+    """
+    state_path = _get_state_file_path(state_dir, path)
+    state_file = safe_files.read_existing(state_path)
+    if state_file is None:
+        return {}
+    try:
+        value = canonical.load_object(state_file.content, _FORMAT, _FIELDS)
+        if value["key"] != path:
+            raise FormatError("it belongs to another key")
+        for entry in value["replaced"]:
+            canonical.check_fields(entry, _ENTRY_FIELDS, "a replaced key")
+            times.parse(entry["since"])
+        return {check_digest(entry["key_id"]): entry["since"] for entry in value["replaced"]}
+    except FormatError as error:
+        raise StateError(
+            f"{state_path} is damaged ({error}): remove it and run again; old keys that it names are kept until you "
+            "remove them"
+        ) from error
+
+
+def add(state_dir: str, path: str, key_id: str, present: Collection[str]) -> None:
+    """Record durably that a key is replaced now, and drop the entries of keys that no longer exist.
+
+    Args:
+        path: The path of the key, or its URI on a token.
+        present: The key IDs of the predecessors that still exist, or their first 16 digits.
+    """
+    replacement_times = {}
+    for old_id, since in read(state_dir, path).items():
+        if old_id in present or old_id[:16] in present:
+            replacement_times[old_id] = since
+    replacement_times[key_id] = times.format_time(times.now())
+    entries = [{"key_id": old_id, "since": since} for old_id, since in sorted(replacement_times.items())]
+
+    state_path = _get_state_file_path(state_dir, path)
+    safe_files.create_private_directory(os.path.dirname(state_path))
+    content = canonical.dumps({"format": _FORMAT, "key": path, "replaced": entries})
+    safe_files.replace(safe_files.NewFile(state_path, content))
+
+
+def _get_state_file_path(state_dir: str, path: str) -> str:
+    return os.path.join(state_dir, "replaced", rotation_files.build_state_file_name(path))

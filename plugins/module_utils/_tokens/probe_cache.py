@@ -1,0 +1,85 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Cache a token's probe results in the state directory, because generating its RSA keys takes seconds on real tokens.
+
+An entry is valid for one token (serial number, manufacturer, model, versions) and one library file (path, size,
+modification time). If any of these changes, the token is probed again.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from dataclasses import asdict
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import Finding
+
+_FORMAT = "keyops-probe/1"
+_FIELDS = {"asked": dict, "findings": list}
+
+
+def read_findings(session: Any, library: str, facts: TokenFacts, state_dir: str, update_cache: bool) -> list[Finding]:
+    """Return which key attributes the token enforces, from the cache or by testing the token.
+
+    Args:
+        session: A writable session in which the user is logged in.
+        library: The path of the PKCS#11 library.
+        update_cache: Whether to write new results to the cache.
+
+    Raises:
+        FileError: The state directory cannot be used.
+    """
+    cache_key = _build_cache_key(library, facts)
+    directory = os.path.join(state_dir, "probes")
+    digest = hashlib.sha256(f"{library} {facts.serial}".encode()).hexdigest()
+    path = os.path.join(directory, digest[:32] + ".json")
+    cached = _read_cache(path, cache_key)
+    if cached is not None:
+        return cached
+
+    findings = probe.probe(session)
+    if update_cache:
+        safe_files.create_private_directory(state_dir)
+        safe_files.create_private_directory(directory)
+        content = {"format": _FORMAT, "asked": cache_key, "findings": [asdict(finding) for finding in findings]}
+        safe_files.replace(safe_files.NewFile(path, canonical.dumps(content)))
+    return findings
+
+
+def _build_cache_key(library: str, facts: TokenFacts) -> dict[str, object]:
+    """Return the properties of the token and its library file for which cached results are valid."""
+    status = os.stat(library)
+    return {
+        "serial": facts.serial,
+        "manufacturer": facts.manufacturer,
+        "model": facts.model,
+        "hardware_version": facts.hardware_version,
+        "firmware_version": facts.firmware_version,
+        "library": library,
+        "size": status.st_size,
+        "changed": int(status.st_mtime),
+    }
+
+
+def _read_cache(path: str, cache_key: dict[str, object]) -> list[Finding] | None:
+    """Return the cached test results, or None if the file is missing, outdated or invalid."""
+    existing = safe_files.read_existing(path)
+    if existing is None:
+        return None
+    try:
+        entry = canonical.load_object(existing.content, _FORMAT, _FIELDS)
+        if entry["asked"] != cache_key:
+            return None
+        if {finding["name"] for finding in entry["findings"]} != set(probe.NAMES):
+            return None
+        return [Finding(**finding) for finding in entry["findings"]]
+    except (FormatError, TypeError, KeyError):
+        return None  # Probing again is always safe.

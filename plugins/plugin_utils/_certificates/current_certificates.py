@@ -1,0 +1,217 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Check a host's CSR, and decide whether its current certificate is kept (steps 1 and 2 of key_certificate.py)."""
+
+from __future__ import annotations
+
+import datetime
+import json
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
+    FileMissing,
+    FormatError,
+    OptionError,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
+    ContentOptions,
+    SignerRequestOptions,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import InspectionRow, KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
+
+try:
+    from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives import serialization
+except ImportError as error:
+    record_missing_library(error)
+
+
+@dataclass(frozen=True)
+class HostCsr:
+    """A host's CSR, and the usage of its key."""
+
+    pem: str = field(repr=False)
+    content: csr_profiles.Content
+    usage: str
+
+    @property
+    def digest(self) -> str:
+        """The digest of what the CSR requests, which is independent of its signature."""
+        facts: dict[str, object] = dict(self.content.describe())
+        if self.content.is_for_time_stamps:
+            # A certificate from an earlier CSR, in which timeStamping was not critical, is unusable and gets replaced.
+            facts["critical"] = True
+        return canonical.hash_bytes(json.dumps(facts, sort_keys=True).encode())
+
+    def compute_order_digest(self, item: KeyItem) -> str:
+        """Return a digest of the CSR's content and the item's issuer, which identifies a repeated order."""
+        issuer_id = item["issuer_id"] or ""
+        return canonical.hash_bytes(f"{self.digest} {issuer_id}".encode())
+
+
+def read_host_csr(item: KeyItem, inspection: InspectionRow, check_mode: bool, presume_requests: bool) -> HostCsr | None:
+    """Parse the host's CSR and check it against the item's options. In check mode, return None if it is missing.
+
+    Args:
+        presume_requests: In check mode, assume that a real run would have rewritten a CSR that differs.
+
+    Raises:
+        FileMissing: There is no CSR.
+        OptionError: The CSR is unreadable, or differs from the item.
+    """
+    csr_pem = inspection["request"]
+    if not csr_pem:
+        if check_mode:
+            return None
+        raise FileMissing(f"path: there is no CSR at {item['path']}; create it with csr first")
+
+    content, algorithm = _parse_csr(csr_pem, item["path"])
+    usage = item["usage"] or classify_bits(frozenset(content.key_usage))
+    if usage == CONFLICT:
+        raise OptionError("usage: is required, because the CSR does not state a usage")
+    if not (item["subject"] or item["subject_alt_name"]):
+        return HostCsr(csr_pem, content, usage)
+
+    expected = csr_profiles.build_desired_content(_add_unset_challenge_password(item), usage, content.key_id, algorithm)
+    comparable = expected
+    if not content.alt_names:
+        comparable = csr_profiles.omit_derived_emails(expected, item)
+    expected_facts: Mapping[str, object] = comparable.describe()
+    for name, actual in content.describe().items():
+        if actual == expected_facts[name]:
+            continue
+        if check_mode and presume_requests:
+            return HostCsr(csr_pem, expected, usage)
+        raise OptionError(
+            f"{name}: the CSR at {item['path']} has {actual!r}, but the task "
+            f"specifies {expected_facts[name]!r}; create the CSR again with csr"
+        )
+    return HostCsr(csr_pem, content, usage)
+
+
+def _parse_csr(pem: str, path: str) -> tuple[csr_profiles.Content, str]:
+    """Return a CSR's content and the algorithm of its key, or raise OptionError if the CSR is unreadable."""
+    try:
+        csr = x509.load_pem_x509_csr(pem.encode())
+        content = csr_profiles.extract_content(csr)
+        der = csr.public_bytes(serialization.Encoding.DER)
+        public_key = certificate_parts.read(der, tolerant=False).public_key
+        return content, identity.read_algorithm_name(public_key)
+    except (
+        FormatError,
+        ValueError,
+        UnsupportedAlgorithm,
+        x509.UnsupportedGeneralNameType,
+        x509.DuplicateExtension,
+    ) as error:
+        raise OptionError(f"path: the CSR at {path} cannot be read; create it again with csr") from error
+
+
+def _add_unset_challenge_password(options: SignerRequestOptions) -> ContentOptions:
+    """Return the CSR options with an unset ``challenge_password``, which key_certificate does not have."""
+    return {**options, "challenge_password": None}
+
+
+def evaluate_current_certificate(
+    csr: HostCsr | None, inspection: InspectionRow, item: KeyItem
+) -> tuple[IssuedCertificate | None, str]:
+    """Return the host's current certificate if it is valid, and the reason to replace it, or "" to keep it."""
+    if not inspection["certificate"]:
+        return None, "there is no certificate yet"
+
+    key_id = csr.content.key_id if csr else inspection["key_id"]
+    try:
+        current = issued.read(inspection["certificate"])
+        _require_leaf_first(current, key_id)
+        current.require_currently_valid()
+    except CertificateRefused as error:
+        return None, f"the current certificate cannot be kept: {error}"
+    if current.facts.key_id != key_id:
+        return current, "the current certificate belongs to another key"
+    if csr is None:  # check mode, before the key's first CSR
+        return current, ""
+
+    # An issuer may have changed what was requested, so the CSR is compared with the earlier CSR, not the certificate.
+    if inspection["asked"] and inspection["asked"] != csr.digest:
+        return current, "the CSR has changed since the current certificate was issued"
+    # Releases up to 0a87812 left no installation note. They certified only keys that they had generated, and compared
+    # the modification times of the files.
+    is_from_old_release = not (inspection["asked"] or inspection["foreign_key"])
+    if is_from_old_release and inspection["newer"] and _list_differences(current, csr):
+        return current, "the requested names or purposes have changed since the current certificate was issued"
+
+    if item["renew"]:
+        return current, "renewal was requested"
+    if current.expires_within(datetime.timedelta(days=item["renew_days"])):
+        return current, f"the current certificate expires at {current.description['not_after']}"
+    return current, ""
+
+
+def _require_leaf_first(current: IssuedCertificate, key_id: str) -> None:
+    """Raise OptionError if the key's certificate is in the file, but not at its beginning.
+
+    A chain in the wrong order would otherwise be mistaken for another key's certificate, and be replaced.
+    """
+    key_ids = []
+    for certificate in current.chain:
+        der = certificate.public_bytes(serialization.Encoding.DER)
+        key_ids.append(key_id_of_certificate(der))
+    if key_id in key_ids[1:] and key_ids[0] != key_id:
+        raise OptionError(
+            f"the key's certificate is number {key_ids.index(key_id) + 1} in this file, which is not changed; move it "
+            "to the beginning, followed by its chain"
+        )
+
+
+def _list_differences(current: IssuedCertificate, csr: HostCsr) -> list[str]:
+    """Describe how a certificate's subject, alternative names and extended key usages differ from the CSR."""
+    subject, alternative_names = current.names
+    requested = csr.content
+
+    lacking = sorted(set(requested.alt_names) - set(alternative_names))
+    if current.facts.extended_key_usage:  # without the extension, it allows every purpose
+        for oid in sorted(set(requested.purposes) - set(current.facts.extended_key_usage)):
+            lacking.append(usages.format_extended_key_usage(oid))
+    surplus = sorted(set(alternative_names) - set(requested.alt_names))
+
+    differences = []
+    if subject != requested.subject.rfc4514_string():
+        differences.append(f"has the subject {subject}")
+    if lacking:
+        differences.append(f"lacks {', '.join(lacking)}")
+    if surplus:
+        differences.append(f"also has {', '.join(surplus)}, which its successor would lack")
+    return differences
+
+
+def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate) -> Iterator[str]:
+    """Yield warnings if a certificate that is kept has other names, purposes or another issuer than the inventory."""
+    if inspection["foreign_key"]:
+        differences = _list_differences(current, csr)
+        if differences:
+            yield (
+                f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
+                f"{describe.escape_for_display('; '.join(differences))}. Correct request, or replace it now: run the "
+                f"playbook rotate with -e keyops_rotate_key_ids={csr.content.key_id}"
+            )
+
+    current_issuer = inspection["issuer_id"]
+    if current_issuer and item["issuer_id"] and current_issuer != item["issuer_id"]:
+        yield (
+            f"{item['certificate']}: it is from the issuer {describe.escape_for_display(current_issuer)}, but the "
+            f"inventory specifies {item['issuer_id']}. Run the playbook rotate to replace it"
+        )

@@ -1,0 +1,134 @@
+"""Find the handover and release statements that contain encrypted shares, by default without a post-quantum layer.
+
+Such a statement is needed until the change of agents is complete for each of its shares. The succession itself is
+recorded in statements without shares, which are kept (handovers.py).
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Iterator, Set
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import retired_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: A reference to the agent whom a handover replaces in one recorded group: the key ID, the revision number, the group
+#: name, and the ID of the departing or lost agent. The ID is empty if the whole group is replaced.
+MemberRef = tuple[str, int, str, str]
+
+_PREFIXES = ("approvals/handover/", "approvals/replacement/")
+_WHOLE_GROUP = ""
+
+
+@dataclass(frozen=True)
+class HandoverSummary:
+    """A summary of one statement that contains encrypted shares.
+
+    Attributes:
+        members: The recorded agents or groups that the shares are to replace.
+        unlayered_digests: The digests of its shares without a post-quantum layer, if the receiving agent keeps them.
+    """
+
+    members: frozenset[MemberRef]
+    unlayered_digests: frozenset[str]
+
+
+def read(vault: Vault, with_layer: bool) -> dict[str, HandoverSummary]:
+    """Return, by vault path, a summary of each handover or release that contains shares without a post-quantum layer.
+
+    Shares of retired revisions are left out, because they are no longer needed.
+
+    Args:
+        with_layer: Whether to include statements whose shares all have the post-quantum layer.
+    """
+    statements = _read_all(vault, with_layer)
+    revisions: set[tuple[str, int]] = set()
+    for statement in statements.values():
+        revisions |= _list_revisions(statement)
+    retired = retired_revisions.find_marked(vault, revisions)
+
+    remaining = {}
+    for path, statement in statements.items():
+        members = frozenset(member for member in statement.members if member[:2] not in retired)
+        if members:
+            remaining[path] = HandoverSummary(members, statement.unlayered_digests)
+    return remaining
+
+
+def list_obsolete(vault: Vault, retiring: Iterable[Record]) -> list[str]:
+    """Return the paths of the handovers and releases whose shares all belong to these revisions or to retired ones."""
+    retiring_revisions = {(revision.key_id, revision.number) for revision in retiring}
+    other_revisions_by_path = {}
+    all_other_revisions: set[tuple[str, int]] = set()
+    for path, statement in _read_all(vault, with_layer=True).items():
+        revisions = _list_revisions(statement)
+        if revisions & retiring_revisions:
+            other_revisions_by_path[path] = revisions - retiring_revisions
+            all_other_revisions |= other_revisions_by_path[path]
+
+    retired = retired_revisions.find_marked(vault, all_other_revisions)
+    return [path for path, others in other_revisions_by_path.items() if others <= retired]
+
+
+def _list_revisions(statement: HandoverSummary) -> set[tuple[str, int]]:
+    """Return the key ID and revision number of each share in a statement."""
+    return {(key_id, number) for key_id, number, _group_name, _agent_id in statement.members}
+
+
+def _read_all(vault: Vault, with_layer: bool) -> dict[str, HandoverSummary]:
+    """Summarize the handovers and releases that contain shares, by vault path, including those of retired revisions.
+
+    Args:
+        with_layer: Whether to include statements whose shares all have the post-quantum layer.
+    """
+    statements: dict[str, HandoverSummary] = {}
+    for prefix in _PREFIXES:
+        for path, envelope in paging.walk_objects(vault, prefix):
+            with contextlib.suppress(FormatError):  # a malformed statement hands nothing over
+                handover = Handover.read_unverified(envelope)
+                has_unlayered_share = any(not share.message_digest for share in handover.shares)
+                if has_unlayered_share or (with_layer and handover.shares):
+                    statements[path] = _summarize(handover)
+    return statements
+
+
+def _summarize(handover: Handover) -> HandoverSummary:
+    """Return whom a handover's shares replace, and the digests of those that are kept without a post-quantum layer."""
+    replaced_id = _WHOLE_GROUP if isinstance(handover.successor, NewGroup) else handover.agent_id
+    members = set()
+    copies = set()
+    for share in handover.shares:
+        members.add((share.key_id, share.record, share.group, replaced_id))
+        if not share.message_digest and not handover.recipient_id:
+            copies.add(share.digest)
+    return HandoverSummary(frozenset(members), frozenset(copies))
+
+
+def iter_replaced_members(revision: Record, replaced_paths: Set[str]) -> Iterator[MemberRef]:
+    """Yield a reference to each agent of a revision whose share was replaced, and to each group where all were.
+
+    Args:
+        replaced_paths: The vault paths of the replaced shares.
+    """
+    for group in revision.groups:
+        replaced = [agent for agent in group.agents if paths.share(agent.agent_id, agent.share) in replaced_paths]
+        for agent in replaced:
+            yield revision.key_id, revision.number, group.name, agent.agent_id
+        if len(replaced) == len(group.agents):
+            yield revision.key_id, revision.number, group.name, _WHOLE_GROUP
+
+
+def iter_referenced_agents(revision: Record, members: Set[MemberRef]) -> Iterator[RecordedAgent]:
+    """Yield the agents of a revision to whom ``members`` refers, individually or through their whole group."""
+    for group in revision.groups:
+        has_whole_group = (revision.key_id, revision.number, group.name, _WHOLE_GROUP) in members
+        for agent in group.agents:
+            if has_whole_group or (revision.key_id, revision.number, group.name, agent.agent_id) in members:
+                yield agent

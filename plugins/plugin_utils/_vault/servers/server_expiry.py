@@ -1,0 +1,44 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Evaluate the expiry times that a vault server reports for objects and AppRole secret IDs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import datetime, timedelta, timezone
+from typing import Any
+
+
+def has_passed(deletion_time: object) -> bool:
+    """Return whether a secret version's deletion time is set and has passed. Until then the version is readable."""
+    return bool(deletion_time) and _parse_timestamp(deletion_time) <= datetime.now(timezone.utc)
+
+
+def list_secret_id_warnings(secret_id_info: Mapping[str, Any], approle: str) -> list[str]:
+    """Return a warning if less than a quarter of an AppRole secret ID's lifetime is left, or else an empty list.
+
+    Args:
+        secret_id_info: The server's look-up result for the secret ID; empty if the look-up is not permitted.
+        approle: The path of the AppRole, such as ``auth/approle/role/NAME``.
+    """
+    ttl_seconds = secret_id_info.get("secret_id_ttl")
+    expiration_time = secret_id_info.get("expiration_time")
+    if not ttl_seconds or not expiration_time:
+        return []
+
+    remaining = _parse_timestamp(expiration_time) - datetime.now(timezone.utc)
+    if remaining > timedelta(seconds=ttl_seconds / 4):
+        return []
+
+    return [
+        f"vault.secret_id: it expires at {str(expiration_time)[:19]}Z. "
+        "Ask an administrator of the vault server for a new one: "
+        f"bao write -f -wrap-ttl=1h {approle}/secret-id"
+    ]
+
+
+def _parse_timestamp(timestamp: object) -> datetime:
+    """Parse a timestamp of the vault server as UTC, ignoring everything after the seconds."""
+    return datetime.strptime(str(timestamp)[:19], "%Y-%m-%dT%H:%M:%S").replace(tzinfo=timezone.utc)
