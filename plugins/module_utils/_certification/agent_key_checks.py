@@ -35,7 +35,9 @@ _REMEDY = "No certificate was issued. Use another card, a P-256 key on an OpenPG
 
 
 def check_share_decryption(option: str, certificate: Any, key: Any) -> None:
-    """Raise OpenError unless the private key decrypts a test share that is encrypted to the certificate with CMS.
+    """Test a key recovery agent's private key: raise OpenError unless it decrypts CMS data sent to its certificate.
+
+    The agent's secret shares will be encrypted in the same way.
 
     Args:
         option: The name of the option that specifies the key, for error messages.
@@ -58,7 +60,10 @@ def check_share_decryption(option: str, certificate: Any, key: Any) -> None:
 
 
 def check_session_key_decryption(option: str, certificate: Any, key: Any) -> None:
-    """Raise OpenError unless the private key decrypts a test session key with each RSA-OAEP hash that tokens use."""
+    """Test a key recovery agent's RSA key: raise OpenError unless it decrypts a random key encrypted with RSA-OAEP.
+
+    Each hash that PKCS#11 tokens use for key wrapping is tested. ``option`` names the key in error messages.
+    """
     session_key = os.urandom(32)
     public_key = certificate.public_key()
     for hash_name in wrapped_key.HASHES:

@@ -36,7 +36,10 @@ _MAX_CERTIFICATE_SIZE = 1024 * 1024
 
 
 def read_key(item: KeyItem, check_mode: bool, tokens: Any) -> Any:
-    """Return the item's ``PrivateKey`` or ``TokenKey``. A missing key is an error, or None in check mode."""
+    """Load the private key that ``item["key"]`` names from its file, or find it in the open PKCS#11 ``tokens``.
+
+    Return a ``PrivateKey`` or a ``TokenKey``. A missing key is an error, or None in check mode.
+    """
     if reference.is_token(item["key"]):
         key = tokens.find_key(item)
         if key is not None:
@@ -52,7 +55,11 @@ def read_key(item: KeyItem, check_mode: bool, tokens: Any) -> Any:
 
 
 def build_csr_content(item: KeyItem, key: Any, usage: str, statement: Any) -> csr_profiles.Content:
-    """Return the desired content of the key's CSR. Raise OptionError if an option is invalid for the key."""
+    """Return the subject and extensions that a key's CSR should have, according to the options in ``item``.
+
+    ``usage`` is the key's purpose. ``statement`` is the RFC 9883 statement of possession for a key that cannot sign,
+    or None. Raise OptionError if an option is invalid for the key.
+    """
     if statement is not None:
         return statement.adapt_content(_build_content_from_options(item, key, usage))
     if isinstance(key, PrivateKey):
@@ -61,6 +68,7 @@ def build_csr_content(item: KeyItem, key: Any, usage: str, statement: Any) -> cs
 
 
 def _build_content_from_options(item: KeyItem, key: Any, usage: str) -> csr_profiles.Content:
+    """Return the subject and extensions for a key's CSR, from the options in ``item`` and the key's purpose."""
     return csr_profiles.build_desired_content(item, usage, key.facts.key_id, key.facts.algorithm)
 
 
@@ -91,7 +99,10 @@ def read_possession_statement(item: KeyItem, key: Any, tokens: Any) -> Any:
 
 
 def determine_usage(item: KeyItem, key: Any) -> str:
-    """Return the usage that the key states, or else the declared one or that of its type, and check it for a CSR."""
+    """Return a key's purpose, such as ``signature`` or ``key_transport``, and check that the key can get a CSR.
+
+    It is the purpose stored with the key, or else the option ``usage``, or else the only one that its algorithm allows.
+    """
     declared = item["usage"]
     bound = key.facts.bound_usage if isinstance(key, PrivateKey) else key.determine_usage(declared)
     if bound == CONFLICT:
@@ -106,7 +117,10 @@ def determine_usage(item: KeyItem, key: Any) -> str:
 
 
 def _check_key_suits_csr(usage: str, algorithm: str, has_possession: bool) -> None:
-    """Raise an error unless the algorithm suits the usage and is strong enough, and the CSR can be signed."""
+    """Raise an error if a key's algorithm does not suit its purpose (``usage``), is too weak, or cannot sign a CSR.
+
+    The last is allowed with ``has_possession``, which means that another key signs the CSR (RFC 9883).
+    """
     _algorithms.check_usage(usage, algorithm)
     if _algorithms.can_only_agree(algorithm) and not has_possession:
         raise AlgorithmError(
@@ -119,9 +133,11 @@ def _check_key_suits_csr(usage: str, algorithm: str, has_possession: bool) -> No
 
 
 def check_archived(item: KeyItem, key: Any, usage: str, state_dir: str, check_mode: bool) -> str | None:
-    """Raise NotArchivedRefused for a nonsigning key without a matching archive receipt.
+    """Raise NotArchivedRefused if an encryption key is to be certified before it has been archived for recovery.
 
-    In check mode, return a warning instead, since the same run may archive the key.
+    The key counts as archived if ``state_dir`` has the receipt that archiving leaves, with the same ``usage``. The
+    option ``require_receipt`` can turn the check off. In check mode, return a warning instead, since the same run may
+    archive the key.
     """
     if usage in usages.SIGNING or not item["require_receipt"]:
         return None

@@ -42,7 +42,10 @@ def _build_state_path(state_dir: str, der: bytes, suffix: str) -> str:
 
 
 def read_note(state_dir: str, file: CertificateFile | None) -> InstallationNote | None:
-    """Return the installation note of a file's first certificate, if any. Raise StateError if it is damaged."""
+    """Return the stored CSR digest, CA and backup path for a file's first certificate; None if none are stored.
+
+    Raise StateError if their file is damaged.
+    """
     if file is None or not file.certificates:
         return None
     path = _build_state_path(state_dir, file.certificates[0].der, "json")
@@ -57,13 +60,13 @@ def read_note(state_dir: str, file: CertificateFile | None) -> InstallationNote 
 
 
 def build_note_file(state_dir: str, der: bytes, note: InstallationNote) -> safe_files.NewFile:
-    """Return the file with a certificate's installation note, for ``store``."""
+    """Return the unwritten state file that records a certificate's CSR digest, CA and backup path."""
     content = canonical.dumps({"format": _FORMAT, **asdict(note)})
     return safe_files.NewFile(_build_state_path(state_dir, der, "json"), content)
 
 
 def build_backup_files(state_dir: str, file: CertificateFile | None) -> list[safe_files.NewFile]:
-    """Return the backup of a file that is about to be replaced, or an empty list if it has no certificates."""
+    """Return an unwritten backup of a certificate file that will be replaced; [] if it has no certificates."""
     if file is None or not file.certificates:
         return []
     path = _build_state_path(state_dir, file.certificates[0].der, "pem")
@@ -71,7 +74,7 @@ def build_backup_files(state_dir: str, file: CertificateFile | None) -> list[saf
 
 
 def store(files: list[safe_files.NewFile]) -> None:
-    """Write installation notes and certificate backups durably."""
+    """Write certificate backups and the records of installed certificates durably."""
     if files:
         safe_files.create_private_directory(os.path.dirname(files[0].path))
         safe_files.replace_all(files)

@@ -26,12 +26,15 @@ NOTE_FIELDS = {"order": str, "serial": str, "problem": str, "reply": str}
 
 
 def build_note_path(state_dir: str, certificate_path: str) -> str:
-    """Return the path of the note about the last refusal for this certificate path."""
+    """Return the path of the state file that records why the last certificate for this path was rejected."""
     return os.path.join(state_dir, "refused", f"{canonical.hash_bytes(os.fsencode(certificate_path))[:32]}.json")
 
 
 def read_note(state_dir: str, certificate_path: str) -> RefusalNote:
-    """Return the note about the last refused certificate, or an empty note. Raise StateError if it is damaged."""
+    """Return the record of the last certificate that a CA issued for this path and that failed validation.
+
+    Without one, all its fields except ``path`` are empty. Raise StateError if its file is damaged.
+    """
     path = build_note_path(state_dir, certificate_path)
     existing = safe_files.read_existing(path)
     if existing is None:
@@ -50,7 +53,7 @@ def read_note(state_dir: str, certificate_path: str) -> RefusalNote:
 
 
 def store(state_dir: str, refused: RefusedCertificate) -> None:
-    """Store a refused certificate under its serial number, and then the note about its refusal."""
+    """Save an issued certificate that failed validation in the state directory, and then a record of the reason."""
     content = refused["content"].encode()
     note_path = build_note_path(state_dir, refused["path"])
     directory = os.path.dirname(note_path)
@@ -69,7 +72,10 @@ def store(state_dir: str, refused: RefusedCertificate) -> None:
 
 
 def remove_note(state_dir: str, certificate_path: str) -> None:
-    """Remove the refusal note once a certificate is installed. The refused certificate is kept."""
+    """Remove the record of the last rejected certificate for this path, once another is installed there.
+
+    The rejected certificate itself is kept.
+    """
     path = build_note_path(state_dir, certificate_path)
     if os.path.lexists(path):
         safe_files.remove(path)

@@ -30,7 +30,11 @@ _MAX_CSR_SIZE = 1024 * 1024
 
 
 def check_csr_options(request: RequestOptions, usage: str, algorithm: str) -> None:
-    """Raise OptionError if the CSR options are invalid, or such a key gets no CSR when it is generated."""
+    """Validate the option ``request``, which asks for a CSR to be signed while a key is generated on a token.
+
+    Raise OptionError if its values are invalid, if ``usage`` is not that of an encryption key, or if the algorithm
+    cannot sign.
+    """
     if usage not in NONSIGNING:
         raise OptionError(f"request: a key of the usage {usage} can sign a CSR at any time: use csr")
     if can_only_agree(algorithm):
@@ -41,7 +45,10 @@ def check_csr_options(request: RequestOptions, usage: str, algorithm: str) -> No
 
 
 def build_csr_content(request: RequestOptions, usage: str, key_id: str, algorithm: str) -> csr_profiles.Content:
-    """Return the CSR content that the options specify. Raise OptionError if one is invalid for the usage."""
+    """Return the subject and extensions that the option ``request`` specifies for the CSR of a new token key.
+
+    Raise OptionError if a value is invalid for ``usage``, the key's purpose.
+    """
     options = PartialContentOptions(
         subject=request.get("subject"),
         subject_alt_name=request.get("subject_alt_name") or [],
@@ -62,7 +69,10 @@ class StoredCsrs:
         return os.path.join(self._state_dir, "certificate_requests", f"{key_id}.pem")
 
     def sign(self, request: RequestOptions, draft: Draft) -> bytes:
-        """Return a PEM CSR signed by a new key that can still sign. Raise TokenError if the token refuses."""
+        """Return a PEM CSR signed by ``draft``, a new encryption key that is still a PKCS#11 session object.
+
+        The key can no longer sign once it is stored on the token. Raise TokenError if the token refuses.
+        """
         algorithm = read_algorithm_name(draft.public_key)
         content = build_csr_content(request, draft.new.usage, draft.key_id, algorithm)
 
@@ -72,7 +82,9 @@ class StoredCsrs:
         return external_csr.write(content, draft.public_key, algorithm, sign)
 
     def store(self, csrs: dict[str, bytes]) -> None:
-        """Write CSRs durably, by key ID. Call this before the keys are persisted, or they may never have a CSR.
+        """Write PEM CSRs, given by key ID, durably to the state directory.
+
+        Call this before their keys become permanent token objects, which cannot sign, or they may never have a CSR.
 
         Raises:
             FileError: The state directory cannot be used.
@@ -85,7 +97,9 @@ class StoredCsrs:
         safe_files.replace_all(files)
 
     def read(self, key_id: str) -> tuple[bytes, csr_profiles.Content | None, str] | None:
-        """Return the PEM, content and path of a key's stored CSR, if any. The content is None unless it verifies.
+        """Return the PEM, parsed content and path of the CSR saved when a token key was generated, or None.
+
+        The content is None unless the CSR verifies.
 
         Raises:
             FormatError: The file is not a CSR.

@@ -78,7 +78,10 @@ class TokenKey:
     on_card: bool = False
 
     def determine_usage(self, declared: str | None) -> str | None:
-        """Return the key's usage. A token does not distinguish the three signing usages, so the option decides.
+        """Return the purpose of this token key, such as ``key_transport``, according to its PKCS#11 attributes.
+
+        They do not distinguish ``signature``, ``authentication`` and ``certificate_signing``, so among these the user's
+        option ``usage`` (``declared``) decides.
 
         Raises:
             OptionError: The key signs, and no usage is declared.
@@ -91,10 +94,12 @@ class TokenKey:
         return declared if declared in usages.SIGNING else bound
 
     def build_csr_content(self, item: ContentOptions, usage: str) -> csr_profiles.Content:
-        """Return the desired content of the key's CSR.
+        """Return the subject and extensions for this token key's CSR, according to the options in ``item``.
+
+        An encryption key that signed its only CSR when it was generated gets the content of that stored CSR.
 
         Raises:
-            OptionError: An option is invalid, or a nonsigning key has no stored CSR that matches the options.
+            OptionError: An option is invalid, or such a key has no stored CSR that matches the options.
         """
         facts = self.facts
         if usage in usages.SIGNING or self.on_card:
@@ -120,7 +125,10 @@ class TokenKey:
         return stored
 
     def build_csr(self, content: csr_profiles.Content) -> bytes:
-        """Return the key's stored CSR or a new one, as PEM. Raise TokenError if the token refuses to sign."""
+        """Return a PEM CSR for this token key: the one saved at its generation, or else a new one with ``content``.
+
+        For a smart card's encryption key, the CSR is unsigned. Raise TokenError if the token refuses to sign.
+        """
         if self.stored_csr is not None:
             return self.stored_csr[0]
         facts = self.facts
@@ -137,7 +145,9 @@ class TokenKeys:
     """A context manager that opens the tokens of a task's keys, so that the keys can sign."""
 
     def __init__(self, items: Sequence[KeyAccess], state_dir: str, check_mode: bool) -> None:
-        """Check the URIs and PINs. Check mode allows a missing token, which a real run would have created.
+        """Check the PKCS#11 URI and the PIN of each key in ``items``, without opening the tokens yet.
+
+        Check mode allows a missing token, which a real run would have created.
 
         Raises:
             OptionError: An item has no PIN, or has a passphrase.
@@ -169,7 +179,9 @@ class TokenKeys:
         self._tokens.__exit__(*raised)
 
     def get_possession_signer(self, options: KeyAccess) -> Signer:
-        """Return the token key of the option ``possession``, which signs the CSR of a key that cannot sign.
+        """Return a signer for the token key that signs a CSR on behalf of a key that cannot sign (RFC 9883).
+
+        ``options`` is the option ``possession``, which has the signing key's URI.
 
         Raises:
             KeyNotFound, OptionError: The key is missing, or may not sign.

@@ -84,11 +84,12 @@ def unpack(archive_file: Any, parent: str | None) -> Iterator[extracted_files.Ex
     """Extract an archive into a temporary directory and yield that, or yield None if nothing in it can be encrypted.
 
     Args:
-        archive_file: The open archive, positioned at its start.
+        archive_file: The open ZIP or tar archive, positioned at its start.
         parent: The directory in which to create the temporary directory, or None for the system's default.
 
     Raises:
-        DataDamaged, DataTooLarge, DataUnsupported: See ``has_encrypted_content``.
+        DataDamaged, DataTooLarge, DataUnsupported: The archive is unreadable, is a decompression bomb, or uses an
+            unsupported compression method.
         FileError: The disk is full.
     """
     if not has_encrypted_content(archive_file, certain_only=False):
@@ -117,6 +118,7 @@ class _Member:
     """A member of an archive. Its ``reader`` is None if it is password-protected or not a regular file."""
 
     def __init__(self, name: str, reader: Any, budget: _ExtractionBudget) -> None:
+        """Wrap the reader of a ZIP or tar member. ``budget`` limits the bytes read from all members together."""
         self.name = name
         self.reader = reader
         self._budget = budget

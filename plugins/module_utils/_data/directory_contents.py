@@ -30,7 +30,7 @@ class File:
 
 
 def find_root(src: str) -> str:
-    """Return the directory to which a source's file paths are relative: the source, or its parent if it is a file."""
+    """Return ``src`` if it is a directory, or its parent if it is a file: the base for relative input file paths."""
     if os.path.isfile(src):
         return os.path.dirname(src)
     return src
@@ -44,6 +44,7 @@ def list_files(src: str) -> Iterator[File]:
     """
 
     def raise_file_error(error: OSError) -> None:
+        """Raise an OSError from ``os.walk`` as a FileError that explains it."""
         raise safe_directories.explain_error(error, str(error.filename))
 
     if os.path.isfile(src):

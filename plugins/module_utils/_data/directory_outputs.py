@@ -36,7 +36,7 @@ class DirectoryJob:
 
     @property
     def root(self) -> str:
-        """The directory to which the paths of the source's files are relative."""
+        """The directory to which input file paths are relative: ``src``, or its parent if ``src`` is a file."""
         return find_root(self.src)
 
 
@@ -65,7 +65,11 @@ class FileResult:
 
 
 def write_outputs(job: DirectoryJob, results: list[FileResult]) -> list[FileResult]:
-    """Write the missing or outdated output files, and return the results in the same order, without their content."""
+    """Write the decrypted or copied content of each file in ``results`` to its destination, unless it is there.
+
+    An existing file is replaced only if it is a copy of the source file, or an earlier run's output whose plaintext
+    would not be lost. Return the results in the same order, with any write error and without their content.
+    """
     finished: list[FileResult] = []
     to_create: list[FileResult] = []
     to_replace: list[FileResult] = []
@@ -103,7 +107,10 @@ def write_outputs(job: DirectoryJob, results: list[FileResult]) -> list[FileResu
 def _write_group(
     job: DirectoryJob, group: list[FileResult], write: Callable[[list[safe_files.NewFile]], object]
 ) -> list[FileResult]:
-    """Write a group of output files with ``write``, and add them to the journal. An error fails the whole group."""
+    """Write decrypted files with ``write``, record them in the journal of written files, and return updated results.
+
+    After an error, all files in ``group`` are reported as failed.
+    """
     if not group or job.check_mode:
         return [replace(result, changed=True) for result in group]
 

@@ -67,16 +67,19 @@ _CONTENT_SUFFIXES = {file_kinds.OUTLOOK: ".mails", file_kinds.ARCHIVE: ".files"}
 def recover(
     job: DirectoryJob, tally: Tally, progress: Callable[[int], object], files: list[File] | None = None
 ) -> tuple[bool, set[str]]:
-    """Decrypt the files below a directory, and return whether any output changed or would, and the output paths.
+    """Decrypt the files below ``job.src`` into ``job.dest``, and copy those that are not encrypted.
 
     Args:
-        tally: Receives the outcome of every item.
+        tally: Receives the outcome for every message and file.
         progress: Called with the number of bytes processed so far.
         files: The files to decrypt; all files by default.
 
+    Returns:
+        Whether any output changed or would change, and the output paths.
+
     Raises:
         FileError: A directory cannot be used, or an output was removed during the run.
-        HostError: A worker process failed, or the items do not cover all of the source.
+        HostError: A worker process failed, or the outcomes do not account for every byte of the input.
     """
     if files is None:
         files = list(list_files(job.src))
@@ -130,13 +133,19 @@ def list_outputs(dest: str, journal_path: str) -> set[str]:
 
 
 def _recover_batch(job: DirectoryJob, source_paths: set[str], batch: list[File]) -> list[FileResult]:
-    """Decrypt a batch of a directory's files, and write their outputs."""
+    """Decrypt a batch of a directory's files, write their outputs, and return the result for each file.
+
+    ``source_paths`` has the relative paths of all input files, which a renamed output must not collide with.
+    """
     results = [_recover_file(job, source_paths, file) for file in batch]
     return write_outputs(job, results)
 
 
 def _recover_file(job: DirectoryJob, source_paths: set[str], file: File) -> FileResult:
-    """Decrypt one file in memory, and choose its output path. A mailbox, container or large file is only classified.
+    """Decrypt one file of a directory in memory, and choose its output path, without writing anything.
+
+    For a mailbox, a ZIP or tar archive, an Outlook data file or a large file, only the format is detected, so that it
+    can be processed later.
 
     Args:
         source_paths: The relative paths of all source files, which a renamed output must not collide with.
@@ -175,7 +184,7 @@ def _recover_file(job: DirectoryJob, source_paths: set[str], file: File) -> File
 
 
 def _detect_file_kind(src: str, file: File) -> str:
-    """Return a file's kind from its first bytes, or else from the suffix .p7m or .p7; empty if it is unknown."""
+    """Return a file's format, such as ``mbox`` or ``cms``, from its first bytes or its suffix; "" if it is unknown."""
     with streamed_output.open_regular_file(src) as descriptor:
         first_bytes = os.pread(descriptor, file_kinds.DETECTION_SIZE, 0)
     kind = file_kinds.detect_kind(first_bytes)
@@ -185,9 +194,10 @@ def _detect_file_kind(src: str, file: File) -> str:
 
 
 def _decrypt_content(src: str, data: bytes, kind: str, keys: Sequence[Decryptor]) -> tuple[ItemOutcome, bytes | None]:
-    """Return the outcome for a file's content and its plaintext, which is None if the file is to be copied unchanged.
+    """Decrypt ``data``, the content of the file ``src``, and return its report entry and its plaintext.
 
-    A file of unknown kind fails if it has encrypted content, or is an unsupported archive or a Windows disk image.
+    The plaintext is None if the file is to be copied unchanged. ``kind`` is the detected format. If it is empty, the
+    file fails if it has encrypted content, or is an unsupported archive or a Windows disk image.
     """
     if kind:
         item, content = single_messages.decrypt(data, kind, keys)
@@ -221,11 +231,15 @@ def _strip_encrypted_suffix(path: str, source_paths: set[str]) -> str:
 
 
 def _recover_streamed(job: DirectoryJob, result: FileResult, tally: Tally, progress: Callable[[int], object]) -> bool:
-    """Stream a mailbox, container or large file to its output, and return whether that changed or would change."""
+    """Decrypt or copy a mailbox, archive, Outlook data file or large file without loading it into memory.
+
+    ``result`` names the file, its format and its destination; ``tally`` receives the outcomes. Return whether the
+    output changed or would change.
+    """
     file_tally = FileTally(tally, result.file.path)
 
     def record_output(_source_state: FileState, output_state: FileState) -> None:
-        """Add the output to the journal, with the number of items that each key has decrypted."""
+        """Add the output to the journal of written files, with the number of messages that each key decrypted."""
         job.journal.record_output(result.dest, output_state, {"key_ids": file_tally.key_ids})
 
     file_job = streamed_files.FileJob(

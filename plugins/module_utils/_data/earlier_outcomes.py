@@ -81,27 +81,27 @@ def get_directory(state_dir: str) -> str:
 
 
 def get_items_path(state_dir: str, source: Source) -> str:
-    """Return the path of the state file with a source's report lines, one per item."""
+    """Return the path of the state file that reports on each message or file of one input to decrypt (``source``)."""
     return os.path.join(get_directory(state_dir), f"{_build_base_name(source)}.items")
 
 
 def get_journal_path(state_dir: str, source: Source) -> str:
-    """Return the path of the journal that lists the files written for a directory or volume (``efs_outputs``)."""
+    """Return the path of the state file that lists the files written while decrypting a directory or NTFS volume."""
     return os.path.join(get_directory(state_dir), f"{_build_base_name(source)}.made")
 
 
 def _get_outcome_path(state_dir: str, source: Source) -> str:
-    """Return the path of the state file with a source's outcome."""
+    """Return the path of the state file that records the result of decrypting one input (``source``)."""
     return os.path.join(get_directory(state_dir), f"{_build_base_name(source)}.json")
 
 
 def read(state_dir: str, source: Source, of_any_kind: bool = False) -> SourceOutcome | None:
-    """Return the outcome that an earlier run recorded for this source and output path, or None.
+    """Return the result that an earlier run recorded for decrypting ``source.src`` to ``source.dest``, or None.
 
     An invalid record is ignored, which only means that the work is repeated.
 
     Args:
-        of_any_kind: Accept the record even if the earlier run treated the source as another kind.
+        of_any_kind: Accept the record even if the earlier run treated the input as another format than ``source.kind``.
     """
     existing = safe_files.read_existing(_get_outcome_path(state_dir, source))
     if existing is None:
@@ -128,13 +128,19 @@ def read(state_dir: str, source: Source, of_any_kind: bool = False) -> SourceOut
 
 
 def is_own_output(state_dir: str, source: Source, state: FileState) -> bool:
-    """Return whether an earlier run wrote an output with this size, modification time and inode from this source."""
+    """Return whether an existing file is the unmodified result of an earlier decryption of ``source``.
+
+    ``state`` is the file's size, modification time and inode, which are compared with the recorded ones.
+    """
     outcome = read(state_dir, source, of_any_kind=True)  # a run may have copied the source before its kind was given
     return outcome is not None and outcome.output_state == state
 
 
 def read_facts(state_dir: str, source: Source) -> SourceFacts | Origin:
-    """Return the item counts of the run that wrote this source's output; they are empty if they are unknown."""
+    """Return the counts of decrypted and failed messages or files from the run that wrote ``source.dest``.
+
+    They include the number that each key decrypted. The result is empty if no such run is recorded.
+    """
     outcome = read(state_dir, source, of_any_kind=True)
     if outcome and outcome.output_state:
         return outcome.facts
@@ -142,7 +148,7 @@ def read_facts(state_dir: str, source: Source) -> SourceFacts | Origin:
 
 
 def write(state_dir: str, outcomes: Sequence[SourceOutcome]) -> None:
-    """Record the outcomes of decrypted sources in the state directory.
+    """Record the result of decrypting each input file or directory in the state directory, for later runs.
 
     Raises:
         FileError: The state directory cannot be used.
@@ -170,12 +176,12 @@ def write(state_dir: str, outcomes: Sequence[SourceOutcome]) -> None:
 
 
 def has_lines(state_dir: str, outcome: SourceOutcome) -> bool:
-    """Return whether the report lines of a decrypted source are available, in its outcome or in a separate file."""
+    """Return whether the JSON report lines of an earlier decryption still exist, in ``outcome`` or in a state file."""
     return bool(outcome.lines) or os.path.isfile(get_items_path(state_dir, outcome.source))
 
 
 def read_lines(state_dir: str, outcome: SourceOutcome) -> Iterator[bytes]:
-    """Yield the recorded report lines of a decrypted source, one JSON object per item.
+    """Yield the report lines that an earlier decryption has recorded: one JSON object per message or file.
 
     Raises:
         FileError: The file with the lines cannot be read.
@@ -194,7 +200,9 @@ def read_lines(state_dir: str, outcome: SourceOutcome) -> Iterator[bytes]:
 
 
 def remove(state_dir: str, sources: Sequence[Source]) -> None:
-    """Remove the records of these sources from the state directory, once a signed summary shows that they are done.
+    """Remove the state files that record the decryption of these inputs.
+
+    They are no longer needed once the output directory has a signed summary, which shows that the work is done.
 
     Raises:
         FileError: A record cannot be removed.
@@ -211,5 +219,5 @@ def remove(state_dir: str, sources: Sequence[Source]) -> None:
 
 
 def _build_base_name(source: Source) -> str:
-    """Return the base name of a source's state files, which is a hash of its input and output paths."""
+    """Return the base name of the state files for one decryption, which is a hash of its input and output paths."""
     return canonical.hash_bytes(canonical.dumps([source.src, source.dest]))

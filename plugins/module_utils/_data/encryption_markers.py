@@ -33,10 +33,10 @@ _PKCS_OID_PREFIX = bytes.fromhex("2a864886f70d01")
 
 
 def _build_patterns(marker: bytes) -> tuple[bytes, ...]:
-    """Return the byte patterns that find a marker, raw or in base64, in content whose CR and LF bytes were removed.
+    """Return the byte strings to search for in order to find ``marker`` in content, either raw or base64-encoded.
 
-    There is one base64 pattern for each of the three alignments. It has only the digits that do not depend on the bytes
-    around the marker.
+    The content must have had its CR and LF bytes removed. There is one base64 string for each of the three alignments.
+    It has only the digits that do not depend on the bytes around the marker.
     """
     patterns = [marker.translate(None, _LINE_ENDS)]
     for shift in range(3):
@@ -93,7 +93,10 @@ def count_encrypted(content: Any) -> dict[str, int]:
 
 
 def _count_markers(text: bytes) -> dict[str, int]:
-    """Count the markers of encrypted messages in content without line breaks, by kind, after a quick first search."""
+    """Count the encrypted CMS, RMS and OpenPGP messages in content without line breaks, by format.
+
+    A quick search for the common parts of their magic bytes comes first, so that most content needs no full count.
+    """
     for stem in _STEMS:
         if stem in text:
             return _count_patterns(text)
@@ -101,7 +104,7 @@ def _count_markers(text: bytes) -> dict[str, int]:
 
 
 def _count_patterns(text: bytes) -> dict[str, int]:
-    """Count the byte patterns of each kind of encrypted message, and omit the kinds that do not occur."""
+    """Count the magic bytes of encrypted CMS, RMS and OpenPGP messages by format, omitting formats without any."""
     counts = {}
     for marker in _MARKERS:
         count = sum(text.count(pattern) for pattern in marker.patterns)
@@ -111,7 +114,7 @@ def _count_patterns(text: bytes) -> dict[str, int]:
 
 
 def count_in_chunks(chunks: Iterable[bytes]) -> int:
-    """Count the encrypted messages in streamed content, including those whose marker spans two chunks."""
+    """Count the encrypted CMS, RMS and OpenPGP messages in a byte stream by their magic bytes, even across chunks."""
     total = 0
     overlap = b""
     for chunk in chunks:

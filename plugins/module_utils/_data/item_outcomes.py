@@ -91,7 +91,7 @@ class ItemOutcome:
     signers: tuple[str, ...] = ()
 
     def to_row(self) -> ItemRow:
-        """Return the item's outcome as a row for results and reports, without the members that are empty."""
+        """Return the outcome of decrypting this message or file as a dictionary for reports, without empty members."""
         # A file name may not be valid UTF-8.
         name = self.name.encode("utf-8", "surrogateescape").decode("utf-8", "backslashreplace")
         row: ItemRow = {"item": name, "status": self.status}
@@ -150,7 +150,10 @@ class Tally:
     bytes_written: int = 0
 
     def add(self, item: ItemOutcome, read: int = 0, written: int = 0) -> None:
-        """Count the outcome for one message or file, with its sizes in bytes in the source and in the output."""
+        """Count one message or file as decrypted, unchanged or failed, and write its line of the report.
+
+        ``read`` and ``written`` are its sizes in bytes in the input and in the output.
+        """
         self.counts[item.status] += 1
         self.bytes_read += read
         self.bytes_written += written
@@ -173,9 +176,10 @@ class Tally:
             self.write_line(format_report_line(self.src, item))
 
     def require_complete(self, source_size: int, output_size: int | None = None) -> None:
-        """Check that the counted items cover every byte of the source and, if its size is given, of the output.
+        """Check that the sizes of the counted messages and files add up to the size of the input, and of the output.
 
-        Whatever the source's format, data that belongs to no item would otherwise be lost silently.
+        The output is checked only if ``output_size`` is given. Whatever the input's format, bytes that belong to no
+        message or file would otherwise be lost silently.
 
         Raises:
             HostError: The sizes differ. The output is then not moved to its final path.
@@ -185,7 +189,10 @@ class Tally:
             self._require_covered("output", self.bytes_written, output_size)
 
     def _require_covered(self, label: str, covered_size: int, total_size: int) -> None:
-        """Raise HostError unless the items' sizes add up to the size of the source or output that ``label`` names."""
+        """Raise HostError unless the processed messages and files (``covered_size``) add up to ``total_size`` bytes.
+
+        ``label`` is ``source`` or ``output``, for the error message.
+        """
         if covered_size != total_size:
             raise HostError(
                 f"{self.src}: the items cover {covered_size} bytes of the {label}, which has {total_size}; nothing was "
@@ -193,7 +200,10 @@ class Tally:
             )
 
     def summarize(self) -> SourceFacts:
-        """Return the source's totals for the result: item counts by status, key and error, and the first failures."""
+        """Return the totals of one input's decryption, for the module's result.
+
+        They are the numbers of messages and files by status, by key and by error class, and the first failures.
+        """
         facts: SourceFacts = {
             "items": sum(self.counts.values()),
             "decrypted": self.counts[DECRYPTED],
@@ -214,12 +224,16 @@ class FileTally(Tally):
     """The counts for one file in a directory, such as a mailbox. Its items also count for the directory."""
 
     def __init__(self, directory_tally: Tally, path: str) -> None:
+        """Start counting the decryption outcomes within the file at ``path``; they also go to ``directory_tally``."""
         super().__init__(os.path.join(directory_tally.src, path))
         self._directory_tally = directory_tally
         self._path = path
 
     def add(self, item: ItemOutcome, read: int = 0, written: int = 0) -> None:
-        """Count an item for this file, and for its directory under a name that begins with the file's path."""
+        """Count the decryption outcome of one message or member of this file, and also add it to the directory's.
+
+        There, its name begins with the file's path. ``read`` and ``written`` are its input and output sizes in bytes.
+        """
         super().add(item, read, written)
         qualified_name = f"{self._path}:{item.name}" if item.name else self._path
         self._directory_tally.add(replace(item, name=qualified_name))

@@ -42,12 +42,12 @@ _HOST_PROBLEM_EXPLANATION = (
 
 
 def format_overview(rows: Sequence[SourceRow], report_path: str | None, request_facts: Mapping[str, str]) -> str:
-    """Return the text of the human-readable overview of a data recovery.
+    """Return the text that tells a person how many messages and files were decrypted, and why the others were not.
 
     Args:
-        rows: The outcome of each source, as in the module's result.
-        report_path: The JSON report that lists every item, if there is one.
-        request_facts: The facts about the recovery request, by label; empty without a request.
+        rows: The counts and failures of each input file or directory, as in the module's result.
+        report_path: The JSON report that lists every message and file, if there is one.
+        request_facts: Details of the key recovery request, by label, to print at the top; empty without a request.
     """
     items = sum(row["items"] for row in rows)
     decrypted = sum(row["decrypted"] for row in rows)
@@ -84,7 +84,7 @@ def format_overview(rows: Sequence[SourceRow], report_path: str | None, request_
 
 
 def _explain_failures(rows: Sequence[SourceRow]) -> list[str]:
-    """Return text lines with the count, meaning and remedy of each reason for failure, the most frequent first."""
+    """Return text lines with the count, meaning and remedy of each kind of decryption failure, most frequent first."""
     counts: Counter[tuple[str, str]] = Counter()
     for row in rows:
         for reason, count in row["reasons"].items():
@@ -99,7 +99,7 @@ def _explain_failures(rows: Sequence[SourceRow]) -> list[str]:
 
 
 def _list_failures(rows: Sequence[SourceRow]) -> list[str]:
-    """Return text lines that name the first failed items of each source, with their error messages."""
+    """Return text lines that name the first messages and files of each input that were not decrypted, and why."""
     lines = []
     for row in rows:
         for failure in row["failures"]:

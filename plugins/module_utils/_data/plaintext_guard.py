@@ -34,11 +34,14 @@ class Origin(TypedDict, total=False):
 
 
 def require_no_loss(dest: str, earlier: Origin | SourceFacts, outcome: Tally | ItemOutcome) -> None:
-    """Raise FileError if replacing an earlier output with this run's output could lose plaintext.
+    """Raise FileError if overwriting the decrypted file ``dest`` with this run's output could lose plaintext.
+
+    That is so if this run has failures, and some key decrypted fewer messages than in the run that wrote ``dest``.
 
     Args:
-        earlier: The record of the earlier output. Without ``key_ids``, any part of that output may be plaintext.
-        outcome: This run's outcome for the file: the counts of its items, or its only item.
+        earlier: That run's number of decrypted messages by key, in ``key_ids``. Without ``key_ids``, any part of
+            ``dest`` may be plaintext.
+        outcome: This run's outcome for the file: the counts of its messages, or the outcome of its only one.
     """
     if isinstance(outcome, Tally):
         has_failures = outcome.counts[FAILED] > 0
@@ -63,7 +66,10 @@ def require_no_loss(dest: str, earlier: Origin | SourceFacts, outcome: Tally | I
 
 
 def build_origin(item: ItemOutcome, source: bytes) -> Origin:
-    """Build the record of a file's output: the keys that were used and, if all was decrypted, the source's digest."""
+    """Return the record of how a file was decrypted, for later runs: the IDs of the keys that ``item`` lists.
+
+    If the whole file was decrypted, the record also has the digest of ``source``, its encrypted content.
+    """
     origin = Origin(key_ids=dict.fromkeys(item.key_ids, 1))
     if item.status == DECRYPTED:
         origin["source"] = canonical.hash_bytes(source)
@@ -71,7 +77,10 @@ def build_origin(item: ItemOutcome, source: bytes) -> Origin:
 
 
 def find_earlier_success(earlier: Origin, item: ItemOutcome, source: bytes) -> ItemOutcome | None:
-    """Return a successful outcome for a file if an earlier run fully decrypted the same content, or else None."""
+    """Return a "decrypted" outcome to report instead of ``item`` if an earlier run fully decrypted the same file.
+
+    Return None unless ``earlier``, that run's record, has the digest of ``source``, the file's encrypted content.
+    """
     if earlier.get("source") != canonical.hash_bytes(source):
         return None
     return ItemOutcome(item.name, DECRYPTED, key_ids=tuple(earlier["key_ids"]), message_id=item.message_id)

@@ -47,17 +47,17 @@ def count_processes() -> int:
 
 
 def count_processes_for(keys: Sequence[Any]) -> int:
-    """Return how many processes may decrypt with these decryptors: one if a key is on a token, else one per core."""
+    """Return how many processes may decrypt with these private keys: one if any is on a token, else one per core."""
     if any(key.on_token for key in keys):
         return 1
     return count_processes()
 
 
 def split_into_batches(items: Iterable[Any], part_of: Callable[[Any], Any] = lambda _item: None) -> Iterator[list[Any]]:
-    """Group consecutive items, which have a ``size`` in bytes, into batches of limited length and total size.
+    """Group consecutive emails or files, which have a ``size`` in bytes, into batches of limited length and size.
 
     Args:
-        part_of: Returns an item's group. Items of different groups never share a batch.
+        part_of: Returns a grouping key, such as an email's directory. Items with different keys never share a batch.
     """
     batch: list[Any] = []
     size = 0

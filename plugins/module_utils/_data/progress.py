@@ -45,6 +45,7 @@ class Progress:
     """The file ``progress-<process ID>.json`` in a directory. If the directory is None, nothing is written."""
 
     def __init__(self, directory: str | None, source_count: int) -> None:
+        """Prepare a progress file in ``directory`` for decrypting ``source_count`` inputs; None means no file."""
         self._path: str | None = None
         if directory is not None:
             self._path = os.path.join(directory, f"progress-{os.getpid()}.json")
@@ -66,20 +67,24 @@ class Progress:
             safe_files.remove(self._path)
 
     def begin_source(self, src: str) -> None:
-        """Record that the decryption of the next source has started."""
+        """Advance the progress counter to the next input to decrypt, whose path is ``src``."""
         self._position["source"] += 1
         self._position["src"] = src
 
     def add_finished_sources(self, count: int) -> None:
-        """Report that ``count`` more sources, each a single message or file, have been decrypted."""
+        """Add ``count`` finished inputs, each a single message or file, and update the progress file if that is due."""
         self._position["source"] += count
         self._position["src"] = ""
         self._write({})
 
     def build_callback(self, size: int, tally: Tally) -> Callable[[int], None]:
-        """Return a callback that reports how many of a source's ``size`` bytes have been processed."""
+        """Return a callback that takes the bytes decrypted so far, of an input's ``size``, for the progress file.
+
+        The callback also writes the current numbers of processed and failed messages, from ``tally``.
+        """
 
         def report_progress(processed_bytes: int) -> None:
+            """Update the progress file, if that is due, with the bytes and messages of this input processed so far."""
             source_progress: _SourceProgress = {
                 "bytes": processed_bytes,
                 "size": size,

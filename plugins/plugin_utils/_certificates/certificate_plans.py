@@ -76,23 +76,31 @@ class CertificatePlan:
 
     @property
     def needs_certificate(self) -> bool:
-        """Whether the item needs a new certificate, and none was refused for its current CSR."""
+        """Whether the key needs a new certificate, and none that was issued for its current CSR has been rejected."""
         return bool(self.problem) and self.refusal is None
 
     @property
     def issuer(self) -> dict[str, Any]:
-        """The item's issuer; empty if it has none."""
+        """The option ``issuer``, which configures the CA for this key's certificate; empty if it is unset."""
         return self.item["issuer"] or {}
 
     @property
     def order(self) -> OrderItem:
-        """The order to submit to the issuer. The CSR can be missing only in check mode, which calls no issuer."""
+        """The certificate order for the CA: the PEM CSR, and the identifier of the certificate that it replaces.
+
+        The CSR can be missing only in check mode, which calls no CA.
+        """
         csr_pem = self.csr.pem if self.csr else ""
         return {"request": csr_pem, "replaces": self.item["replaces"]}
 
 
 def build_plan(item: KeyItem, inspection: InspectionRow, check_mode: bool, presume_requests: bool) -> CertificatePlan:
-    """Decide whether an item keeps its certificate or needs a new one, before any issuer is called.
+    """Decide whether a key keeps its current certificate or needs a new one, before any CA is called.
+
+    Args:
+        item: The key's entry in the option ``keys`` of the module key_certificate.
+        inspection: The CSR and the certificate files that the host has reported for the key.
+        presume_requests: In check mode, assume that a real run would have rewritten a CSR that differs from ``item``.
 
     Raises:
         OptionError, FileMissing: The CSR differs from the item, or nothing can supply a missing certificate.
@@ -130,7 +138,10 @@ def build_plan(item: KeyItem, inspection: InspectionRow, check_mode: bool, presu
 
 
 def validate_new_certificate(plan: CertificatePlan, policy: object) -> CertificatePlan:
-    """Validate the newly issued certificate, if there is one, and return the plan with it or with its refusal."""
+    """Validate a key's newly issued certificate, if there is one, against its CSR and the user's key policy.
+
+    Return ``plan`` with the certificate set as ``new_certificate``, or with the reason to reject it as ``refusal``.
+    """
     item = plan.item
     csr = plan.csr
     reply = plan.reply
@@ -150,7 +161,10 @@ def validate_new_certificate(plan: CertificatePlan, policy: object) -> Certifica
 
 
 def build_row(plan: CertificatePlan, check_mode: bool) -> Row:
-    """Return the result row for an item's new or current certificate. It omits a CSR with a challenge password."""
+    """Return one key's entry in the result of key_certificate, which describes its new or current certificate.
+
+    The entry includes the CSR, unless that contains a challenge password.
+    """
     certificate = plan.new_certificate or plan.current_certificate
     summary = _summarize_certificate(certificate) if certificate else _NO_CERTIFICATE
     row: Row = {
@@ -174,6 +188,7 @@ def build_row(plan: CertificatePlan, check_mode: bool) -> Row:
 
 
 def _summarize_certificate(certificate: IssuedCertificate) -> CertificateSummary:
+    """Return a certificate's subject, issuer, serial number, validity period and key usages, for results and diffs."""
     description = certificate.description
     return {
         "subject": description["subject"],
@@ -187,7 +202,7 @@ def _summarize_certificate(certificate: IssuedCertificate) -> CertificateSummary
 
 
 def build_diff(plan: CertificatePlan) -> Diff:
-    """Return the diff from the current certificate to the new one, or to the CSR if none is issued yet."""
+    """Return the Ansible diff from a key's current certificate to its new one, or to its CSR if none is issued yet."""
     path = plan.item["certificate"]
     before = _summarize_certificate(plan.current_certificate) if plan.current_certificate else ""
 

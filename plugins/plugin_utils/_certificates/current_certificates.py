@@ -58,15 +58,19 @@ class HostCsr:
         return canonical.hash_bytes(json.dumps(facts, sort_keys=True).encode())
 
     def compute_order_digest(self, item: KeyItem) -> str:
-        """Return a digest of the CSR's content and the item's issuer, which identifies a repeated order."""
+        """Return a digest of this CSR's content and the ``issuer_id`` in ``item``, to detect a repeated CA order."""
         issuer_id = item["issuer_id"] or ""
         return canonical.hash_bytes(f"{self.digest} {issuer_id}".encode())
 
 
 def read_host_csr(item: KeyItem, inspection: InspectionRow, check_mode: bool, presume_requests: bool) -> HostCsr | None:
-    """Parse the host's CSR and check it against the item's options. In check mode, return None if it is missing.
+    """Parse the CSR that a host has for a key, and check that it requests what the task's options specify.
+
+    In check mode, return None if there is no CSR.
 
     Args:
+        item: The key's entry in the option ``keys`` of the module key_certificate.
+        inspection: The files that the host has reported for the key, including the CSR.
         presume_requests: In check mode, assume that a real run would have rewritten a CSR that differs.
 
     Raises:
@@ -122,14 +126,20 @@ def _parse_csr(pem: str, path: str) -> tuple[csr_profiles.Content, str]:
 
 
 def _add_unset_challenge_password(options: SignerRequestOptions) -> ContentOptions:
-    """Return the CSR options with an unset ``challenge_password``, which key_certificate does not have."""
+    """Return the CSR options with ``challenge_password`` set to None; the module key_certificate lacks that option."""
     return {**options, "challenge_password": None}
 
 
 def evaluate_current_certificate(
     csr: HostCsr | None, inspection: InspectionRow, item: KeyItem
 ) -> tuple[IssuedCertificate | None, str]:
-    """Return the host's current certificate if it is valid, and the reason to replace it, or "" to keep it."""
+    """Decide whether the certificate that a host has for a key must be replaced.
+
+    ``inspection`` has the files that the host has reported, and ``item`` the task's options for the key.
+
+    Returns:
+        The certificate, or None if it is missing or invalid; and the reason to replace it, or "" to keep it.
+    """
     if not inspection["certificate"]:
         return None, "there is no certificate yet"
 
@@ -199,7 +209,11 @@ def _list_differences(current: IssuedCertificate, csr: HostCsr) -> list[str]:
 
 
 def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, current: IssuedCertificate) -> Iterator[str]:
-    """Yield warnings if a certificate that is kept has other names, purposes or another issuer than the inventory."""
+    """Yield warnings about a key's current certificate, which is kept although it differs from the inventory.
+
+    One is for a certificate that another tool installed, if its names or extended key usages differ from the CSR. The
+    other is for a certificate from another CA than the configured one.
+    """
     if inspection["foreign_key"]:
         differences = _list_differences(current, csr)
         if differences:

@@ -76,7 +76,7 @@ class IssuedCertificate:
 
     @property
     def validity(self) -> tuple[datetime.datetime, datetime.datetime]:
-        """The start and end of the validity period. ``check_moment`` refuses a certificate that lacks either."""
+        """The certificate's notBefore and notAfter. ``require_currently_valid`` refuses one that lacks either."""
         begin = times.parse(self.description["not_before"] or "")
         end = times.parse(self.description["not_after"] or "")
         return begin, end
@@ -126,7 +126,9 @@ class Requirements:
 
 
 def read(pem: str, key_id: str | None = None) -> IssuedCertificate:
-    """Parse a certificate and its chain. With ``key_id``, select that key's certification path from a CA's reply.
+    """Parse a certificate and its chain from PEM text.
+
+    With ``key_id``, the SHA-256 digest of a public key, select that key's certification path from a CA's reply.
 
     Raises:
         CertificateRefused: The text has no certificate, or one that cannot be read.
@@ -146,10 +148,13 @@ def read(pem: str, key_id: str | None = None) -> IssuedCertificate:
 
 
 def validate(certificate: IssuedCertificate, terms: Requirements, path: str) -> list[str]:
-    """Validate a new certificate against its CSR and the policy, and return warnings that name its ``path``.
+    """Check a new certificate's key, validity period, key usages, CA flag and signatures, and apply the key policy.
+
+    ``terms`` has the content of the CSR and the user's policy. Return warnings, such as for names that the CA has
+    changed; each begins with ``path``, the certificate's file.
 
     Raises:
-        CertificateRefused, PolicyRefused: One of the numbered checks in the module's docstring failed.
+        CertificateRefused, PolicyRefused: One of these checks failed.
     """
     facts = certificate.facts
     requested = terms.requested
@@ -200,10 +205,10 @@ def _format_purposes(oids: Iterable[str]) -> str:
 
 
 def _check_excess_usages(facts: CertificateFacts, terms: Requirements, usage: str) -> list[str]:
-    """Raise CertificateRefused if the certificate's key usage or extended key usage allows too much.
+    """Raise CertificateRefused if a certificate's key usage or extended key usage exceeds what its key is meant for.
 
-    With ``Requirements.may_exceed``, return the reason instead, unless the certificate has none of the allowed key
-    usage bits.
+    ``usage`` is the key's purpose, such as ``signature``. If ``terms.may_exceed`` is set, return the reason in a list
+    instead of raising, unless the certificate has none of the allowed key usage bits.
     """
     try:
         _validate_key_usage(facts, terms.effective_allowed_bits, usage)
@@ -222,7 +227,11 @@ def _check_excess_usages(facts: CertificateFacts, terms: Requirements, usage: st
 
 
 def _check_policy(policy: object, path: str, usage: str, certificate: IssuedCertificate) -> list[str]:
-    """Raise PolicyRefused if the policy forbids the certificate, and otherwise return the policy's warnings."""
+    """Raise PolicyRefused if the user's key policy forbids a certificate's validity period or key usages.
+
+    Otherwise return the policy's warnings. ``path`` names the certificate in messages, and ``usage`` is the purpose of
+    its key, such as ``signature``.
+    """
     if policy is None:
         return []
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
@@ -247,7 +256,9 @@ def _check_policy(policy: object, path: str, usage: str, certificate: IssuedCert
 def _validate_key_usage(facts: CertificateFacts, allowed_bits: tuple[str, ...], usage: str) -> None:
     """Raise CertificateRefused if the certificate has no key usage extension, or a bit that is not allowed.
 
-    A TLS certificate may have the usual TLS bits, and the EFS certificate of a nonsigning key may lack the extension.
+    There are two exceptions, which depend on ``usage``, the purpose of the key. The TLS certificate of an
+    authentication key may have the usual TLS bits. The Windows EFS certificate of an encryption key may lack the
+    extension.
     """
     is_tls = usage == "authentication" and usages.is_for_tls(facts.key_usage, facts.extended_key_usage)
     surplus = []
@@ -267,7 +278,11 @@ def _validate_key_usage(facts: CertificateFacts, allowed_bits: tuple[str, ...], 
 
 
 def _validate_extended_key_usage(facts: CertificateFacts, requested: Content, usage: str) -> None:
-    """Raise CertificateRefused if the extended key usage exceeds the key's usage, or was requested and is missing."""
+    """Raise CertificateRefused if a certificate has an extended key usage that does not suit its key's purpose.
+
+    ``usage`` is that purpose, such as ``signature``. It is also an error if the extension is missing although the CSR
+    requests it.
+    """
     if usage in usages.NONSIGNING:
         surplus = usages.list_non_encryption_purposes(facts.key_usage, facts.extended_key_usage)
     else:
@@ -329,9 +344,10 @@ def _list_content_differences(certificate: IssuedCertificate, requested: Content
 def _list_constraint_differences(
     certificate: IssuedCertificate, terms: Requirements, usages_are_reported: bool
 ) -> Iterator[str]:
-    """Describe how the certificate's usages, CA flag and validity period differ from what was requested.
+    """Describe how the certificate's key usages, CA flag and validity period differ from what was requested.
 
-    Whatever the CSR does not specify is the CA's choice, and is not a difference.
+    Whatever the CSR does not specify is the CA's choice, and is not a difference. With ``usages_are_reported``, the
+    key usages and extended key usages are not compared, because the caller already warns about them.
     """
     facts = certificate.facts
     csr = terms.requested

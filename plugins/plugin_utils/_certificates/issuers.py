@@ -52,7 +52,9 @@ class IssuerGroup(TypedDict):
 
 
 def get_issuer(item: Mapping[str, Any], default: object) -> dict[str, Any] | None:
-    """Return a declared key's own issuer or the default one, or None if this collection does not certify the key.
+    """Return the CA settings for an entry of ``keyops_keys``: its own option ``issuer``, or else ``default``.
+
+    Return None if the key gets no certificate: it has no issuer or no CSR, or is to be removed.
 
     Raises:
         OptionError: The issuer is invalid, or the key has its own issuer but no CSR.
@@ -77,7 +79,11 @@ def get_issuer(item: Mapping[str, Any], default: object) -> dict[str, Any] | Non
 
 
 def validate_issuer(issuer: object, key: str) -> dict[str, Any]:
-    """Return a copy of a key's issuer, or raise OptionError unless it has one kind and the settings of that kind."""
+    """Validate the option ``issuer``, which configures a key's CA, and return a copy of it.
+
+    Raise OptionError, naming ``key``, unless it has exactly one of the members ``acme``, ``pki``, ``authority`` and
+    ``tasks``, with the settings that this kind of CA takes.
+    """
     if not isinstance(issuer, Mapping) or len(issuer) != 1 or next(iter(issuer)) not in _SETTINGS_BY_KIND:
         raise OptionError(f"issuer: for {key}: it must have exactly one of {', '.join(_SETTINGS_BY_KIND)}")
     kind, settings = split_issuer(issuer)
@@ -100,13 +106,15 @@ def validate_issuer(issuer: object, key: str) -> dict[str, Any]:
 
 
 def split_issuer(issuer: Mapping[str, Any]) -> tuple[str, Any]:
-    """Return the kind and the settings of an issuer, which are the name and value of its only member."""
+    """Split the option ``issuer``, such as ``{"acme": {...}}``, into the kind of CA and its settings."""
     ((kind, settings),) = issuer.items()
     return kind, settings
 
 
 def get_certificate_path(item: Mapping[str, Any]) -> str:
-    """Return the certificate path of a declared key that has a CSR. The default for ``mail.csr`` is ``mail.pem``.
+    """Return the certificate path for an entry of ``keyops_keys`` that has a CSR.
+
+    Without the option ``certificate``, it is derived from the CSR's path: ``mail.csr`` gives ``mail.pem``.
 
     Raises:
         OptionError: The default is the path of the key.
@@ -120,10 +128,11 @@ def get_certificate_path(item: Mapping[str, Any]) -> str:
 
 
 def identify(issuer: Mapping[str, Any]) -> str:
-    """Return a stable identifier of the issuer, or an empty string if its CA certificate cannot be read.
+    """Return a stable identifier of the CA that the option ``issuer`` configures, such as ``acme <directory URL>``.
 
-    A changed identifier causes keys to be rotated. It therefore omits credentials, validity periods and directories on
-    the controller, which differ between checkouts of one inventory.
+    It is empty if the CA's certificate file cannot be read. A changed identifier causes keys to be rotated. It
+    therefore omits credentials, validity periods and directories on the controller, which differ between checkouts of
+    one inventory.
     """
     kind, settings = split_issuer(issuer)
     if kind == "tasks":
@@ -146,7 +155,10 @@ def identify(issuer: Mapping[str, Any]) -> str:
 
 
 def needs_separate_tasks(issuer: Mapping[str, Any]) -> bool:
-    """Return whether only separate Ansible tasks can reach the issuer: the user's, or one on a CA's host or token."""
+    """Return whether using this CA takes separate Ansible tasks, so that the action plugin cannot call it directly.
+
+    That applies to the user's own task files (``tasks``, ``dns_tasks``), and to a CA key on another host or on a token.
+    """
     kind, settings = split_issuer(issuer)
     if kind == "authority":
         return "host" in settings or is_token(str(settings["key"]))
@@ -154,7 +166,10 @@ def needs_separate_tasks(issuer: Mapping[str, Any]) -> bool:
 
 
 def list_warnings(issuer: Mapping[str, Any], hosts: Collection[str]) -> list[str]:
-    """Return warnings about a CA whose host name or certificate path may be mistyped."""
+    """Return a warning if a configured CA's host is not among the inventory's ``hosts``, or its file is unreadable.
+
+    That file is the CA's certificate on the controller. Only an issuer of the kind ``authority`` is checked.
+    """
     settings = issuer.get("authority", {})
     if "host" in settings and hosts and settings["host"] not in (*hosts, "localhost"):
         return [f"issuer.authority.host: {settings['host']} is not a host of the inventory; check its name"]
@@ -164,7 +179,9 @@ def list_warnings(issuer: Mapping[str, Any], hosts: Collection[str]) -> list[str
 
 
 def compute_batch_id(issuer: Mapping[str, Any], scope: str) -> str:
-    """Return an ID that is equal for all CSRs that one call of a CA can sign, or "" for other kinds of issuers.
+    """Return a digest of a CA's settings, which is equal for all CSRs that one call of that CA can sign together.
+
+    Return "" unless the issuer is of the kind ``authority``, a CA with its own key file or token.
 
     Args:
         scope: A host name, or empty if the CSRs of several hosts may be signed together.
@@ -177,14 +194,17 @@ def compute_batch_id(issuer: Mapping[str, Any], scope: str) -> str:
 
 
 def _get_days_option(settings: object) -> dict[str, object]:
-    """Return the issuer's validity period as the option ``days``, or nothing if it sets none."""
+    """Return ``{"days": ...}`` if a CA's settings specify the validity period of certificates, or else ``{}``."""
     if isinstance(settings, Mapping) and settings.get("days"):
         return {"days": settings["days"]}
     return {}
 
 
 def describe_for_rotation(issuer: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the options that describe an issuer to key_rotation. They go to the host, so they have no credentials."""
+    """Return the options that tell the module key_rotation which CA a key uses: ``issuer_id`` and any ACME server.
+
+    They are sent to the managed host, so they contain no credentials.
+    """
     acme_settings = issuer.get("acme", {})
     acme_server = {name: value for name, value in acme_settings.items() if name in ("directory", "ca_cert")}
     options: dict[str, Any] = {"issuer_id": identify(issuer)}
@@ -194,14 +214,16 @@ def describe_for_rotation(issuer: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def group_by_issuer(keys: Iterable[DeclaredKey], default: object, passphrases: bool = False) -> list[IssuerGroup]:
-    """Group the declared keys by issuer, as items for key_certificate. Keys without an issuer are skipped.
+    """Group the inventory's keys by their CA, and convert each to an entry of key_certificate's option ``keys``.
+
+    Keys that get no certificate are skipped.
 
     Args:
-        default: The issuer of the keys that do not have their own.
-        passphrases: Whether the items include the keys' passphrases.
+        default: The option ``issuer`` for the keys that do not have their own.
+        passphrases: Whether the entries include the keys' passphrases.
 
     Raises:
-        OptionError: See ``get_issuer`` and ``get_certificate_path``.
+        OptionError: An issuer is invalid or has no CSR to sign, or a certificate would get the path of its key.
     """
     groups: list[IssuerGroup] = []
     for key in keys:
@@ -230,7 +252,7 @@ def _find_or_add_group(groups: list[IssuerGroup], issuer: Mapping[str, Any]) -> 
 
 
 def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str, Any]:
-    """Convert a declared key to an item for key_certificate, without the options that depend on its issuer."""
+    """Convert an entry of ``keyops_keys`` to one of key_certificate's option ``keys``, without the CA's options."""
     csr_options = {name: value for name, value in key["request"].items() if name in _CSR_OPTIONS}
     item: dict[str, Any] = {"key": key.get("key"), "certificate": get_certificate_path(key), **csr_options}
     if key.get("usage"):
@@ -250,7 +272,10 @@ def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str
 
 
 def list_certificate_items(keys: Iterable[DeclaredKey], default: object) -> list[dict[str, Any]]:
-    """Convert the declared keys to key_certificate's option ``keys``, with passphrases and ordered by issuer."""
+    """Convert the inventory's keys to key_certificate's option ``keys``, with passphrases and grouped by CA.
+
+    ``default`` is the option ``issuer`` for keys without their own. Keys that get no certificate are skipped.
+    """
     items = []
     for group in group_by_issuer(keys, default, passphrases=True):
         for item in group["certificates"]:

@@ -69,7 +69,7 @@ class IssuerReply:
 def submit(
     issuer: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: IssuerContext
 ) -> list[IssuerReply]:
-    """Submit CSRs to an issuer, and return one reply for each. A failure of the issuer is reported in the replies."""
+    """Submit CSRs to the CA that ``issuer`` configures, and return the certificate or the error for each."""
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # this process is about to hold the issuer's key
     kind, settings = issuers.split_issuer(issuer)
     try:
@@ -133,7 +133,10 @@ def _sign_with_file_ca(
 def _sign_with_pki_engine(
     settings: Mapping[str, Any], orders: Sequence[acme_order.OrderItem], context: IssuerContext
 ) -> TaskResult:
-    """Have the CSRs signed by the PKI engine of the issuer's own vault server, or else of the task's."""
+    """Have the CSRs signed by the PKI secrets engine of an OpenBao server, and return an Ansible module result.
+
+    The server is the one in ``settings["vault"]``, or else the one in the task's own option ``vault``.
+    """
     # Not at the top: these need the optional library hvac.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import pki_engine
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server

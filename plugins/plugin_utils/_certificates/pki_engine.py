@@ -38,7 +38,7 @@ _PATH_SEGMENT = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 
 
 def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResult:
-    """Have the PKI engine sign the CSRs, and return the result of vault_certificates.
+    """Have the PKI secrets engine of an OpenBao or Vault server sign the CSRs, and return an Ansible module result.
 
     If only some CSRs are signed, the result is a failure that contains their certificates.
 
@@ -70,6 +70,7 @@ def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResul
     outages: list[KeyopsError] = []
 
     def submit(index: int) -> Mapping[str, Any] | KeyopsError:
+        """Send the CSR with this index to the PKI secrets engine, and return the response body or the error."""
         if outages:  # each remaining CSR would wait for the whole timeout
             return outages[0]
         try:
@@ -111,7 +112,10 @@ def _build_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult
 
 
 def _read_sign_response(response: ServerResponse, path: str, index: int) -> Mapping[str, Any]:
-    """Return the body of the engine's response to one CSR, or raise an error if it contains no certificate."""
+    """Return the body of the PKI secrets engine's response to one CSR, or raise an error if it has no certificate.
+
+    ``path``, the API path, and ``index``, the CSR's position in the option ``requests``, are for error messages.
+    """
     if response.status == 403:
         raise VaultForbidden(
             f"vault: this credential may not have certificates signed at {path}; use another credential for the "
@@ -129,7 +133,10 @@ def _read_sign_response(response: ServerResponse, path: str, index: int) -> Mapp
 
 
 def _build_row(data: Mapping[str, Any]) -> IssuedRow:
-    """Return the result row with the certificate and its chain. The root is omitted: verifiers already have it."""
+    """Convert the PKI secrets engine's response to the PEM certificate chain and the issuing CA's certificate.
+
+    The chain omits the root, because verifiers already have it.
+    """
     chain = [data["certificate"]]
     for pem in data.get("ca_chain") or []:
         if not _is_root(str(pem)):

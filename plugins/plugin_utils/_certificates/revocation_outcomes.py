@@ -53,7 +53,7 @@ def read_leaf(text: str) -> bytes:
 
 
 def revoke_each(certificates: Iterable[str], revoke: Callable[[x509.Certificate], Outcome]) -> TaskResult:
-    """Call ``revoke`` for each PEM certificate, and return a module result with one row for each.
+    """Call ``revoke`` for each PEM certificate, and return an Ansible module result that lists each outcome.
 
     One failure does not stop the other revocations, unless the server is unavailable.
     """
@@ -90,10 +90,12 @@ def _revoke_one(der: bytes, revoke: Callable[[x509.Certificate], Outcome]) -> Ou
 
 
 def merge(attempts: Iterable[Mapping[str, Any]]) -> list[RevocationRow]:
-    """Merge the revocation results of several issuers into the most conclusive row for each distinct certificate.
+    """Merge the revocation results of several CAs, and return one outcome for each distinct certificate.
+
+    ``revoked`` takes precedence over ``failed``, and ``failed`` over ``unknown``.
 
     Args:
-        attempts: For each issuer, the ``certificates`` that it was given and the ``result`` of its task.
+        attempts: For each CA, the ``certificates`` that it was given and the ``result`` of its task.
     """
     merged: dict[str, RevocationRow] = {}
     for attempt in attempts:
@@ -115,11 +117,16 @@ def merge(attempts: Iterable[Mapping[str, Any]]) -> list[RevocationRow]:
 
 
 def _rank(row: RevocationRow) -> tuple[int, bool, bool]:
-    """Return a sort key that ranks a revocation row by its state, then by a change, then by having a problem text."""
+    """Return a sort key that is greater for a more conclusive outcome of a certificate's revocation.
+
+    ``revoked`` ranks above ``failed``, and that above ``unknown``. In a tie, an outcome that changed something wins,
+    and then one with an error message.
+    """
     return _STATES_BY_RANK.index(row["state"]), bool(row["changed"]), bool(row["problem"])
 
 
 def _build_row(der: bytes, outcome: Outcome) -> RevocationRow:
+    """Return one entry of the module's ``results``: a certificate's SHA-256 digest and its revocation outcome."""
     return {
         "digest": hashlib.sha256(der).hexdigest(),
         "state": outcome.state,

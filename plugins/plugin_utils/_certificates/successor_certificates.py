@@ -75,7 +75,16 @@ class Verdict:
 def validate(
     policy: object, reply: HostReply[InspectionReply, InspectionRow], item: KeyItem, row: InspectionRow
 ) -> Verdict:
-    """Validate the certificate of one successor key. Raise FormatError if the host has not sent it."""
+    """Validate the certificate of the new key that is to replace an old one in a key rotation.
+
+    A rejected certificate is reported in the result. Raise FormatError if the host has not sent the certificate.
+
+    Args:
+        policy: The user's key policy, or None.
+        reply: The host's reply, which contains the certificate files of all new keys.
+        item: The task's options for the key that is rotated.
+        row: What the host has reported about that key and its replacement.
+    """
     file = _get_reported_file(reply, item)
     if file["problem"]:
         return Verdict(file["digest"], file["problem"])
@@ -104,7 +113,10 @@ def validate(
 
 
 def _get_reported_file(reply: HostReply[InspectionReply, InspectionRow], item: KeyItem) -> SuccessorCertificate:
-    """Return what the host has reported about the certificate file of a key's successor, after checking its form."""
+    """Return the certificate and CSR that the host has sent for the new key that is to replace the key in ``item``.
+
+    The reply is untrusted, so its fields and their types are checked first.
+    """
     with explain_malformed_reply("its certificates"):
         files: object = reply.relay.get("certificates") if isinstance(reply.relay, dict) else None
         if not isinstance(files, dict) or item["key"] not in files:
@@ -115,7 +127,10 @@ def _get_reported_file(reply: HostReply[InspectionReply, InspectionRow], item: K
 
 
 def _needs_revocation(certificate: issued.IssuedCertificate, key_id: str) -> bool:
-    """Return whether a refused certificate must be revoked. An expired one, or another key's, may be overwritten."""
+    """Return whether a rejected certificate must be revoked, because it is for this key and has not expired.
+
+    Any other rejected certificate may simply be overwritten.
+    """
     if certificate.facts.key_id != key_id:
         return False
     return (certificate.description["not_after"] or "") >= times.format_time(times.now())
@@ -129,7 +144,11 @@ def _describe_revocation_remedy(certificate: issued.IssuedCertificate) -> str:
 def _build_requirements(
     certificate: issued.IssuedCertificate, file: SuccessorCertificate, key_id: str, usage: str | None
 ) -> issued.Requirements:
-    """Return the requirements for a successor key's certificate, from its CSR or else from the key's usage."""
+    """Return the requirements that the certificate of the new key in a key rotation must meet.
+
+    They come from the key's CSR in ``file``, or else from ``usage``, the key's purpose. The certificate of an archived
+    key may allow only encryption; for other keys, additional key usages cause only a warning.
+    """
     usage_bits = tuple(sorted(USAGE_BITS[usage])) if usage else ()
     requested = _parse_csr_content(file["request"])
     if requested is None or requested.key_id != key_id:

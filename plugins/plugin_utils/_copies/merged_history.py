@@ -47,7 +47,11 @@ class RetentionChanges:
 
 
 def find_retention_changes(copy: Vault, vault: Vault) -> RetentionChanges:
-    """Return the legal holds and destruction marks that only the copy has, with the decisions that they cite."""
+    """Find the legal holds and the records of destroyed key archives that a copy of the vault has and it lacks.
+
+    The result includes the recovery agents' signed votes that authorize these destructions and any release of a hold.
+    Nothing is written.
+    """
     missing = RetentionChanges()
 
     copy_holds = decisions.read_holds(copy, _list_key_ids(copy, "holds/"))
@@ -80,7 +84,11 @@ def _list_key_ids(vault: Vault, prefix: str) -> set[str]:
 
 
 def _add_decision(missing: RetentionChanges, copy: Vault, decision_id: str) -> None:
-    """Add the objects of a quorum's decision in the copy to ``missing``, or reject a decision that cannot be read."""
+    """Add the recovery agents' vote on a destruction or on a legal hold's release to the objects to be merged.
+
+    The vote is read from ``copy``, a copy of the vault, into ``missing.objects``. If it is unreadable, its path is
+    added to ``missing.rejected`` instead.
+    """
     try:
         pages = decisions.read(copy, check_digest(decision_id)).pages
     except (FormatError, RecoveryError, ObjectNotFound):
@@ -93,7 +101,10 @@ def _add_decision(missing: RetentionChanges, copy: Vault, decision_id: str) -> N
 def _add_holds(
     missing: RetentionChanges, key_id: str, copy_holds: Sequence[bytes], vault_holds: Sequence[bytes]
 ) -> set[str]:
-    """Add a key's legal holds and releases that the vault lacks to ``missing``; return the releases' decision IDs."""
+    """Add to ``missing`` a key's legal holds and their releases that only a copy of the vault has.
+
+    Return the IDs of the recovery agents' votes that authorize the added releases.
+    """
     unmatched = Counter(_get_hold_identity(decisions.parse_hold(content)) for content in vault_holds)
     # A release covers all earlier holds, so it is merged only if the vault has no hold that the agents did not see.
     copy_extends_vault = list(vault_holds) == list(copy_holds[: len(vault_holds)])
@@ -122,13 +133,14 @@ def _get_hold_identity(hold: decisions.Hold) -> tuple[str, str, str]:
 
 
 def pack_diverged_events(copy: Vault, vault: Vault) -> dict[str, bytes]:
-    """Return, by path, the vault objects that would preserve the events that only the copy has.
+    """Pack the event log entries that only a copy of the vault has into objects for the vault; return them by path.
 
     The result is empty if the vault has all of the copy's events, in its own log or from an earlier merge.
     """
     head = event_log.read_head(copy)
 
     def event_differs(number: int) -> bool:
+        """Return whether the event log entry with this number differs between the vault and its copy."""
         path = paths.event(number)
         return copy.read([path]) != vault.read([path])
 

@@ -73,12 +73,15 @@ class Copier:
     """
 
     def __init__(self, source: Vault, destination: Vault, report_progress: Callable[[str, int], None]) -> None:
+        """Prepare a copy between two vaults. ``report_progress`` will get a path prefix and its object count so far."""
         self._source = source
         self._destination = destination
         self._report_progress = report_progress
 
     def compare(self, prefix: str) -> ObjectCounts:
-        """Compare the objects under a prefix that both vaults have, and count the missing ones. Write nothing.
+        """Compare the source and destination vaults under a path prefix, and count what the destination lacks.
+
+        Objects that both vaults have are compared by content. Nothing is written.
 
         Raises:
             VaultsDiffer: The destination has a name or content that the source does not have.
@@ -92,7 +95,7 @@ class Copier:
         return count
 
     def copy(self, prefix: str) -> ObjectCounts:
-        """Copy every object under a prefix that the destination lacks.
+        """Copy every object under a path prefix that the destination vault lacks from the source vault.
 
         Raises:
             VaultsDiffer: The destination has names that the source does not have.
@@ -105,7 +108,7 @@ class Copier:
         return count
 
     def verify(self, prefix: str) -> ObjectCounts:
-        """Copy the objects that were added under a prefix meanwhile, and compare the contents of all its objects.
+        """Copy what the destination vault still lacks under a path prefix, and compare all contents with the source.
 
         Raises:
             VaultsDiffer: The destination differs from the source.
@@ -113,7 +116,9 @@ class Copier:
         return self._complete(prefix, compare_all=True)
 
     def complete(self, prefix: str) -> ObjectCounts:
-        """Copy and compare the objects that were added under a prefix meanwhile; of the rest, compare only the names.
+        """Copy what the destination vault still lacks under a path prefix, and compare only that with the source.
+
+        Of the objects that both vaults already had, only the names are compared.
 
         Raises:
             VaultsDiffer: The destination differs from the source.
@@ -121,7 +126,11 @@ class Copier:
         return self._complete(prefix, compare_all=False)
 
     def _complete(self, prefix: str, compare_all: bool) -> ObjectCounts:
-        """Copy the missing objects, compare them (or all objects), and destroy leftover placeholders among them."""
+        """Copy what the destination vault lacks under a path prefix, and compare the copies with the source.
+
+        With ``compare_all``, the existing objects are compared too. If a compared object is a placeholder for one that
+        was destroyed in the source, it is destroyed in the destination as well.
+        """
         count = ObjectCounts()
         for page in self._read_pages(prefix, count):
             self._copy(prefix, page.missing)
@@ -137,7 +146,9 @@ class Copier:
         return count
 
     def _read_pages(self, prefix: str, count: ObjectCounts) -> Iterator[_Page]:
-        """List both vaults under a prefix, and yield the source's paths page by page, adding their number to ``count``.
+        """Yield the source vault's paths under a prefix in batches, split by whether the destination has them too.
+
+        Their number is added to ``count.objects``.
 
         Raises:
             VaultsDiffer: The destination has names that the source does not have.
@@ -173,6 +184,8 @@ class Copier:
 
     def _compare(self, paths: list[str]) -> tuple[list[str], int]:
         """Raise VaultsDiffer unless the given objects have the same content in both vaults, or are destroyed in both.
+
+        The destination may also have a placeholder, which reserves the name of an object destroyed in the source.
 
         Returns:
             The paths of placeholders that must still be destroyed in the destination, and the number of the given
@@ -214,7 +227,11 @@ class Copier:
         return only_in_destination, len(paths) - len(in_source)
 
     def _copy(self, prefix: str, paths: list[str]) -> int:
-        """Copy objects to the destination, reserve the names of destroyed ones, and return how many are destroyed."""
+        """Copy these objects to the destination vault, and return how many of them were destroyed in the source.
+
+        For such an object, a placeholder is created and destroyed in the destination, so its name cannot be reused.
+        Under the prefix ``records``, the encrypted keys and secret shares that the objects refer to are copied first.
+        """
         contents = self._source.read(paths)
         if prefix == "records":
             self._copy_referenced_objects(contents)
@@ -227,7 +244,10 @@ class Copier:
         return len(destroyed)
 
     def _copy_referenced_objects(self, contents: Mapping[str, bytes]) -> None:
-        """Copy the sealed keys and shares that the given archive records refer to and the destination lacks."""
+        """Copy the encrypted keys and secret shares that these key archive records refer to, if they are missing.
+
+        ``contents`` has the serialized records by path. The copy is from the source vault to the destination vault.
+        """
         records = iter(contents.values())
         while batch := list(itertools.islice(records, _RECORDS_PER_BATCH)):
             parts: set[str] = set()
@@ -240,7 +260,7 @@ class Copier:
 
 
 def _list_referenced_paths(content: bytes) -> frozenset[str]:
-    """Return the paths of the sealed key and the shares that a serialized archive record refers to."""
+    """Return the vault paths of the encrypted key and the secret shares that a key's archive record refers to."""
     try:
         return list_object_paths(record.parse(content))
     except FormatError:

@@ -56,16 +56,18 @@ class ElementBudget:
     _token: Any = None
 
     def __enter__(self) -> None:
+        """Start limiting the number of BER elements that are parsed, unless an enclosing context already does."""
         if _STEPS_LEFT.get() is None:
             self._token = _STEPS_LEFT.set([_MAX_STEPS])
 
     def __exit__(self, *_exception: object) -> None:
+        """Remove the limit on the number of parsed BER elements, if this context has set it."""
         if self._token is not None:
             _STEPS_LEFT.reset(self._token)
 
 
 def _charge_steps(steps: int) -> None:
-    """Subtract visited elements from the current budget, and raise DataTooLarge if the budget is exceeded."""
+    """Count ``steps`` parsed BER elements against the current message's limit, and raise DataTooLarge above it."""
     steps_left = _STEPS_LEFT.get()
     if steps_left is not None:
         steps_left[0] -= steps

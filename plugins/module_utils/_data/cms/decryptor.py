@@ -142,9 +142,10 @@ class Decryptor:
             self._key_identifiers.add(key_identifier)
 
     def matches_recipient(self, encrypted_key: EncryptedKey) -> bool | None:
-        """Return whether this key is the recipient of an encrypted content key.
+        """Return whether this private key is the recipient for which a message's content key was encrypted.
 
-        None means that it may be, and can be tried: it is not named, but none of its certificates is known.
+        Return None if that is unknown, so that the key is worth trying: the recipient identifier does not match, but no
+        certificate of this key is available to compare it with.
         """
         needs_rsa = encrypted_key.scheme != ECDH
         if self._is_rsa != needs_rsa:

@@ -101,6 +101,10 @@ class KeySearch:
     """
 
     def __init__(self, envelope: Envelope, parse_content: ContentParser | None) -> None:
+        """Prepare to find the private key that decrypts a CMS message.
+
+        ``parse_content`` is called with each plaintext, and rejects that of a wrong key by raising DataNotOpened.
+        """
         self._envelope = envelope
         self._parse_content = parse_content
         self._ciphertext_size = sum(len(piece) for piece in envelope.pieces)
@@ -110,9 +114,12 @@ class KeySearch:
         self.is_certain = False
 
     def try_keys(self, candidates: Sequence[Candidate], named: bool) -> None:
-        """Decrypt the message with each candidate key in turn, until a result is conclusive.
+        """Try to decrypt the CMS message with each candidate private key, and keep the most plausible plaintext.
+
+        The search stops early once a key is certainly the right one.
 
         Args:
+            candidates: Pairs of an encrypted content key and a private key that may decrypt it.
             named: Whether the message names these keys as its recipients.
         """
         cipher = self._envelope.cipher
@@ -136,9 +143,10 @@ class KeySearch:
         self.is_certain = self._best is not None and (cipher.authenticated or self._best_plausibility.key_was_decrypted)
 
     def try_unnamed_keys(self, candidates: Sequence[Candidate]) -> None:
-        """Try private keys whose certificates the message does not name, those with a matching serial number first.
+        """Try to decrypt the CMS message with private keys whose certificates are not among its recipients.
 
-        Only a content key that is really decrypted counts. Any other outcome means that the message is for other keys.
+        Keys with a matching serial number are tried first. A key counts only if it really decrypts the content
+        key. Any other outcome means that the message is for other keys.
         """
         compatible = [
             (encrypted_key, key) for encrypted_key, key in candidates if key.matches_type_and_size(encrypted_key)
@@ -158,7 +166,7 @@ class KeySearch:
                 return
 
     def _compute_max_tries(self) -> int:
-        """Return how many keys of one group may be tried, which depends on the size of the ciphertext."""
+        """Return how many private keys from one list of candidates may be tried; fewer for a larger CMS message."""
         affordable = _MAX_BYTES_TRIED // (self._ciphertext_size + 1)
         return max(_MIN_TRIES, min(MAX_TRIES, affordable))
 
@@ -185,10 +193,12 @@ class KeySearch:
             self._best_plausibility = plausibility
 
     def get_best_result(self) -> DecryptedMessage:
-        """Return the most plausible plaintext, or raise the error that explains why there is none.
+        """Return the most plausible plaintext that the tried keys gave for the CMS message, or raise the failure.
 
         Raises:
-            NoKeyForData, DataNotOpened, DataUnsupported, TokenError: See ``messages.decrypt``.
+            NoKeyForData: None of the keys is a recipient.
+            DataNotOpened: The key is wrong, or the message was altered.
+            DataUnsupported, TokenError: An algorithm is unsupported, or a token failed.
         """
         # If the token with the right key has failed, the doubtful result of another key must not hide that.
         token_failed = isinstance(self._failure, TokenError)

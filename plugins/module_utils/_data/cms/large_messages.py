@@ -61,10 +61,11 @@ class LargeMessage:
     """
 
     def __init__(self, descriptor: int, size: int) -> None:
-        """Parse the message up to its encrypted content.
+        """Parse the CMS enveloped message in an open file of ``size`` bytes, up to its encrypted content.
 
         Raises:
-            DataDamaged, DataUnsupported, DataTooLarge, NotEncrypted: See ``messages.decrypt``.
+            DataDamaged, DataUnsupported, DataTooLarge: The message is malformed, is unsupported, or exceeds a limit.
+            NotEncrypted: The message is of a type that is not encrypted.
         """
         self._descriptor = descriptor
         self._size = size
@@ -119,7 +120,7 @@ class LargeMessage:
         return self._head[offset:end], end
 
     def walk_ciphertext(self) -> Iterator[bytes]:
-        """Yield the ciphertext in pieces, and finally record the file offset after it."""
+        """Yield the CMS message's ciphertext from its file in pieces, and then remember the offset at which it ends."""
         tag, start, stop = self._read_header(self._ciphertext_offset)
         if tag == 0x80 and stop is not None:  # a primitive octet string
             for offset in range(start, stop, _CHUNK_SIZE):
@@ -238,7 +239,7 @@ def decrypt(descriptor: int, size: int, keys: Sequence[Decryptor], output: strea
 
 
 def _may_be_recipient(key: Decryptor, message: LargeMessage) -> bool:
-    """Return whether the message names this key, or may do so because the key's certificates are unknown."""
+    """Return whether a CMS message lists this key as a recipient, or might, as the key has no known certificate."""
     return any(key.matches_recipient(encrypted_key) is not False for encrypted_key in message.keys)
 
 
@@ -257,7 +258,10 @@ def _write_plaintext(
 
 
 def _choose_content_keys(message: LargeMessage, keys: Sequence[Decryptor]) -> list[tuple[bytes, Decryptor]]:
-    """Return the few content keys that are worth trying, the most likely first, each with its private key."""
+    """Decrypt a CMS message's content key with the private keys, and return the few results most likely to be right.
+
+    Each result is a content key with its private key. The most likely one comes first.
+    """
     candidates: list[envelopes.Candidate] = []
     for encrypted_key in message.keys:
         for key in keys:
@@ -278,7 +282,10 @@ def _choose_content_keys(message: LargeMessage, keys: Sequence[Decryptor]) -> li
 
 
 def _compute_priority(encrypted_key: EncryptedKey, key: Decryptor) -> int:
-    """Return a private key's priority for a recipient: 0 if it is named, 1 if that is unknown, and 2 if it is not."""
+    """Return the order in which to try a private key on a CMS recipient's encrypted content key.
+
+    It is 0 if the recipient identifier matches the key, 1 if the key has no certificate to compare, and otherwise 2.
+    """
     is_recipient = key.matches_recipient(encrypted_key)
     if is_recipient is None:
         return _WITHOUT_CERTIFICATES

@@ -159,7 +159,8 @@ def parse_envelope(message: Buffer, content_info: ContentInfo | None = None) -> 
         content_info: The result of ``read_content_info``, if the caller already has it.
 
     Raises:
-        NotEncrypted, DataDamaged, DataUnsupported, DataTooLarge: See ``decrypt``.
+        NotEncrypted: The message is of a type that is not encrypted.
+        DataDamaged, DataUnsupported, DataTooLarge: The message is malformed, is unsupported, or exceeds a limit.
     """
     with ber_walk.ElementBudget():
         if content_info is None:
@@ -195,13 +196,18 @@ def require_enveloped(content_type: bytes) -> None:
 def decrypt_envelope(
     envelope: Envelope, keys: Sequence[Decryptor], parse_content: envelopes.ContentParser | None = None
 ) -> DecryptedMessage:
-    """Decrypt a parsed CMS message, first with the keys that it names, then with keys that have no certificates.
+    """Decrypt a parsed CMS message, trying first the keys that match a recipient, then keys without certificates.
 
-    If it names no key, the remaining keys are tried as well: a certificate may have been renewed for the same key, or
-    the message may encode the issuer's name with another string type.
+    If no key matches a recipient, the remaining keys are tried as well: a certificate may have been renewed for the
+    same key, or the message may encode the issuer's name with another string type.
+
+    Args:
+        parse_content: Called with each plaintext. If it raises DataNotOpened, the next key is tried.
 
     Raises:
-        NoKeyForData, DataNotOpened, DataUnsupported, TokenError: See ``decrypt``.
+        NoKeyForData: None of the keys is a recipient.
+        DataNotOpened: The key is wrong, or the message was altered.
+        DataUnsupported, TokenError: An algorithm is unsupported, or a token failed.
     """
     named: list[envelopes.Candidate] = []
     without_certificates: list[envelopes.Candidate] = []

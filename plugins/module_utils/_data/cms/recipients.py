@@ -62,7 +62,7 @@ class Field(NamedTuple):
 
     @property
     def element(self) -> ber_walk.Element:
-        """The field in the form that the functions of ``ber_walk`` accept."""
+        """This BER element as a tuple: its tag, and the offsets of its content's start and end and of its own end."""
         return self.tag, self.content_start, self.content_stop, self.end
 
 
@@ -75,7 +75,7 @@ def format_oid(oid: bytes) -> str:
 
 
 def parse_small_element(data: Buffer, start: int, end: int, max_size: int = _MAX_PART_SIZE) -> der.Element:
-    """Parse the BER or DER element between two offsets of a message, or raise DataTooLarge if it is not small."""
+    """Parse the BER or DER element between two offsets of a message. Raise DataTooLarge above ``max_size`` bytes."""
     if end - start > max_size:
         raise DataTooLarge("a part of the message is too large")
     return parse_as_der(bytes(data[start:end]))

@@ -39,7 +39,10 @@ _NOT_CHECKED = "the signature was not checked"
 
 
 def describe_signers(message: Buffer, content: bytes) -> list[str]:
-    """Return the subject of each signer of a SignedData message, with a note unless it validly signed ``content``."""
+    """Return the subject of each signer of a CMS SignedData message, for display.
+
+    A remark in parentheses follows if the signature over ``content`` is invalid or could not be checked.
+    """
     try:
         start, stop = opaque_content.find_fields(message)
         fields = list(recipients.walk_fields(message, start, stop))

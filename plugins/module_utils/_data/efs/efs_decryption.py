@@ -38,11 +38,11 @@ class Writer:
     """A writer for the decrypted files of one volume. Each worker process has its own."""
 
     def __init__(self, volume: Volume, journal: OutputJournal, check_mode: bool) -> None:
-        """Prepare to write the files of a volume.
+        """Prepare to write the decrypted EFS files of an NTFS volume.
 
         Args:
-            journal: The record of the outputs of earlier runs, to which new outputs are added.
-            check_mode: Whether to only predict changes; no output gets a name.
+            journal: The record of the files that earlier runs wrote, to which new files are added.
+            check_mode: Whether to only predict changes, without creating or replacing any output file.
         """
         self._volume = volume
         self._journal = journal

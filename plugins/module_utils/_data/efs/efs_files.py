@@ -180,11 +180,15 @@ class OutputBudget:
     """The limits for the total stored bytes and holes of all outputs of an image, whatever its tables claim."""
 
     def __init__(self, image_size: int) -> None:
+        """Set the limits for the total data and sparse bytes to be extracted from a disk image of this size."""
         self._stored_bytes_left = _STORED_BYTES_FACTOR * image_size
         self._hole_bytes_left = _BASE_HOLE_BYTES + _HOLE_BYTES_FACTOR * image_size
 
     def try_reserve(self, volume: Volume, file: EncryptedFile) -> str:
-        """Charge a file's size to the image's output limits and return "", or return why it may not be written."""
+        """Count an EFS file's size against the limits for all files extracted from one disk image.
+
+        Return "" if the file may be written, or else the reason why not, which indicates a damaged or crafted volume.
+        """
         try:
             volume.count_stored_bytes(file.data)  # raises FormatError if the data runs are larger than the image
             extents = list(volume.walk_extents(file.data))
@@ -212,11 +216,11 @@ class FileSelection:
     """The requested files and directories, compared without regard to case, as on Windows."""
 
     def __init__(self, names: Sequence[str]) -> None:
-        """Parse the requested paths.
+        """Parse the paths of the files and directories that the user wants decrypted from an NTFS volume.
 
         Args:
-            names: The paths as the user wrote them; none selects every file. On a disk, a path may start with the
-                partition, as in ``partition-2/Users``.
+            names: The paths as the user wrote them; an empty list selects every file. On a disk, a path may start with
+                the partition, as in ``partition-2/Users``.
         """
         self._unmatched = {name: _split_path(name) for name in names}
         self._requested = list(self._unmatched.values())
@@ -240,19 +244,22 @@ class FileSelection:
         return bool(matches)
 
     def match_partition(self, partition: str) -> bool:
-        """Return whether a partition may contain requested files, and mark a request for all of it as found."""
+        """Return whether a partition, such as ``partition-2``, may contain files that the user wants decrypted.
+
+        If the user has named the whole partition, that path is marked as found.
+        """
         self._unmatched = {name: path for name, path in self._unmatched.items() if path != (partition,)}
         if not self._requested:
             return True
         return any(path[:1] == (partition,) or not _starts_with_partition(path) for path in self._requested)
 
     def list_unmatched(self) -> list[str]:
-        """Return the requested paths that have matched nothing so far."""
+        """Return the paths that the user wants decrypted, but that have matched no EFS file or partition so far."""
         return list(self._unmatched)
 
 
 def _list_selecting_paths(file: EncryptedFile | UnreadableFile, partition: str) -> list[tuple[str, ...]]:
-    """Return each path of an EFS file with and without the stream name, and with and without the partition."""
+    """Return all paths by which a user can select an EFS file: with and without its stream name and its partition."""
     own_paths = [file.path]
     if isinstance(file, EncryptedFile):
         own_paths.extend(file.other_paths)

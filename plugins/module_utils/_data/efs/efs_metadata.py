@@ -91,7 +91,7 @@ def read_key_holders(metadata: bytes) -> list[KeyHolder]:
 
 
 def parse_file_key(blob: bytes) -> FileKey:
-    """Parse a decrypted FEK structure: the key's length, entropy and cipher, then the key (MS-EFSR 2.2.2.1.5).
+    """Parse a decrypted EFS file encryption key structure: length, entropy, cipher and key (MS-EFSR 2.2.2.1.5).
 
     Raises:
         DataNotOpened: The structure is invalid, because the private key was wrong or the entry was altered.

@@ -38,11 +38,11 @@ class OutputJournal:
     """The journal of the outputs of earlier runs and of this one. All processes of a run append to the same file."""
 
     def __init__(self, path: str | None = None, image_state: FileState | None = None, check_mode: bool = False) -> None:
-        """Load the journal, and open it for appending unless in check mode.
+        """Load the journal of the decrypted files that earlier runs wrote; unless in check mode, open it to append.
 
         Args:
             path: The journal file. With None, no earlier output is known and nothing is recorded.
-            image_state: The current state of the image (``volume_image.read_state``).
+            image_state: The current size, modification time and inode of the disk image that is decrypted.
 
         Raises:
             FileError: The state directory cannot be used.
@@ -64,14 +64,20 @@ class OutputJournal:
             self._descriptor = -1
 
     def is_unmodified_output(self, path: str, state: FileState) -> bool:
-        """Return whether an existing file is an output of an earlier run and has not been modified since."""
+        """Return whether an earlier run wrote the file at ``path``, and it has not been modified since.
+
+        ``state`` is the file's current size, modification time and inode.
+        """
         if path not in self._entries:
             return False
         recorded_state, _source = self._entries[path]
         return recorded_state == state
 
     def read_origin(self, path: str) -> Origin:
-        """Return the recorded key IDs and source digest of an output; empty if it is unknown or has been modified."""
+        """Return the recorded IDs of the keys that decrypted an output file, and the digest of its encrypted input.
+
+        The result is empty if the file is not in the journal, or has been modified since.
+        """
         if path not in self._entries:
             return {}
         recorded_state, source = self._entries[path]
@@ -85,11 +91,14 @@ class OutputJournal:
         return {}
 
     def is_up_to_date(self, path: str, state: FileState) -> bool:
-        """Return whether an existing file is an unmodified output of the disk image in the image's current state."""
+        """Return whether the file at ``path`` was decrypted from the disk image, and neither has changed since.
+
+        ``state`` is the file's current size, modification time and inode.
+        """
         return bool(self._image_state) and self._entries.get(path) == (state, self._image_state)
 
     def is_outdated(self, path: str) -> bool:
-        """Return whether an output exists unmodified, but was decrypted from another state of the disk image."""
+        """Return whether a decrypted file is unmodified, but the disk image that it came from has changed since."""
         if path not in self._entries:
             return False
         recorded_state, image_state = self._entries[path]
@@ -102,14 +111,17 @@ class OutputJournal:
             return False
 
     def find_outdated(self) -> Iterator[str]:
-        """Iterate over the paths of the existing outputs that were decrypted from another state of the disk image."""
+        """Iterate over the paths of the unmodified decrypted files whose disk image has changed since."""
         return filter(self.is_outdated, sorted(self._entries))
 
     def record_output(self, path: str, state: FileState, origin: Origin | None = None) -> None:
-        """Add a decrypted file to the journal, just before it gets its name or after its content was verified.
+        """Add a decrypted file to the journal by which later runs recognize the files that they may keep or replace.
+
+        Call this just before the file gets its final name, or after its content was verified.
 
         Args:
-            origin: For a file from a source directory, the keys that decrypted it (``kept_plaintext``).
+            state: The file's size, modification time and inode.
+            origin: The keys that decrypted it, if it comes from a directory and not from a disk image.
 
         Raises:
             FileError: The disk is full or has failed.
@@ -141,7 +153,10 @@ def _open_for_appending(path: str) -> int:
 
 
 def _read_journal(path: str) -> Iterator[tuple[str, _JournalEntry]]:
-    """Yield the output path and the recorded states of each valid line of the journal file, if the file exists."""
+    """Yield each valid entry of the journal of decrypted files, if the journal exists.
+
+    An entry has a file's path, its recorded size, modification time and inode, and a record of what it came from.
+    """
     try:
         with streamed_output.open_regular_file(path) as descriptor, os.fdopen(os.dup(descriptor), "rb") as file:
             for line in file:

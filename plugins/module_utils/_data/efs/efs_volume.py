@@ -122,8 +122,8 @@ def recover(
         source: The image or block device (``src``), the destination directory (``dest``), and the requested paths
             (``files``; all files if it is empty).
         check_mode: Whether to only predict changes. File encryption keys are still decrypted.
-        notes: The path of the journal of earlier outputs (``efs_outputs``), if there is one.
-        state: The current state of the image (``volume_image.read_state``).
+        notes: The path of the journal that lists the files written by earlier runs, if there is one.
+        state: The image's current size, modification time and inode, which reveal a change since those runs.
 
     Raises:
         DataUnsupported: The source is not a raw image.
@@ -155,7 +155,10 @@ def recover(
 def _report_outdated_outputs(
     journal: efs_outputs.OutputJournal, handled_paths: set[str], dest: str
 ) -> Iterator[Outcome]:
-    """Yield a failure for each file that was decrypted from another state of the image, and not handled in this run."""
+    """Yield a failure for each file in ``dest`` that was decrypted from an earlier version of the disk image.
+
+    The files in ``handled_paths``, which this run has already processed, are skipped.
+    """
     for path in journal.find_outdated():
         if path not in handled_paths:
             detail = f"{_OUTDATED_OUTPUT} and was not decrypted in this run; move it away, or choose another directory"
@@ -191,6 +194,7 @@ class _VolumeDecryption:
     def __init__(
         self, image: _ImageContext, volume: ntfs_volume.Volume, partition: str, writer: efs_decryption.Writer
     ) -> None:
+        """Prepare to decrypt one NTFS volume. ``partition`` is its output subdirectory, or "" if there is none."""
         self._image = image
         self._volume = volume
         self._partition = partition
@@ -200,7 +204,7 @@ class _VolumeDecryption:
             self._dest = os.path.join(image.dest, partition)
 
     def plan_batches(self) -> Iterator[list[_StreamTask]]:
-        """Yield the tasks for the volume's requested EFS files, in small batches for the worker processes."""
+        """Yield a decryption task for each data stream of the requested EFS files, batched for worker processes."""
         batch: list[_StreamTask] = []
         used_paths: set[str] = set()
         for streams in efs_files.find_encrypted_files(self._volume):
@@ -214,7 +218,11 @@ class _VolumeDecryption:
             yield batch
 
     def _plan_stream(self, file: EncryptedFile | UnreadableFile, index: int, used_paths: set[str]) -> _StreamTask:
-        """Return the task for one data stream, add its output path to ``used_paths``, and charge its size."""
+        """Choose a unique output path for one data stream of an EFS file, and return the task to decrypt it.
+
+        ``index`` is the stream's position in the file. The path is added to ``used_paths``, and the stream's size is
+        counted against the limit for the whole disk image.
+        """
         if not isinstance(file, EncryptedFile):
             return _StreamTask(file.number, index, "", "")
 
@@ -229,7 +237,7 @@ class _VolumeDecryption:
         return _StreamTask(file.number, index, relative_path, problem)
 
     def decrypt_batch(self, batch: list[_StreamTask]) -> list[Outcome]:
-        """Decrypt a batch of data streams, and return the result for each."""
+        """Decrypt a batch of data streams of EFS files to their output files, and return the result for each."""
         record_number = -1
         streams = []
         outcomes = []

@@ -296,9 +296,9 @@ class Volume:
     def find_encrypted(self, pattern: bytes) -> Iterator[int]:
         """Yield the record number of each file that may be encrypted, once, in the order of the master file table.
 
-        Such a file has ``pattern`` in one of its records, or has the flag "encrypted". On disk, the last two bytes of
-        each 512-byte block are replaced, so the pattern is not found where it overlaps them. Unreadable parts of the
-        table are skipped, and the rest is still searched.
+        Such a file has the flag "encrypted", or one of its records contains ``pattern``, the start of the name of
+        the ``$EFS`` attribute. On disk, the last two bytes of each 512-byte block are replaced, so the pattern is not
+        found where it overlaps them. Unreadable parts of the table are skipped, and the rest is still searched.
         """
         yielded: set[int] = set()
         record_size = self._record_size
@@ -317,7 +317,10 @@ class Volume:
                     yield number
 
     def _walk_mft_chunks(self) -> Iterator[int]:
-        """Yield the ascending offsets of the chunks of the master file table that are at least partly in the image."""
+        """Yield the offset of each 1 MiB chunk of the master file table that the disk image has at least a part of.
+
+        The offsets are relative to the table, and in ascending order.
+        """
         next_chunk = 0
         for mft_offset, volume_offset, length in self._mft_extents:
             if volume_offset is None:

@@ -85,9 +85,9 @@ _MSGCONVERT_TIMEOUT = 120
 
 
 def may_start_at(data: bytes, offset: int, is_base64: bool) -> bool:
-    """Return whether a container such as TNEF, ZIP or OpenPGP may start at an offset, raw or in base64.
+    """Return whether a file format such as TNEF, ZIP or OpenPGP may start at an offset, raw or in base64.
 
-    This is a cheap filter, and ``containers.detect_format`` decides.
+    This is a cheap filter that allows false positives; ``detect_format`` makes the exact check.
     """
     if _ANY_MAGIC.match(data, offset):
         return True

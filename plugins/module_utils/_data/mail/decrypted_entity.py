@@ -60,6 +60,8 @@ def merge_with_outer_header(
 ) -> bytes:
     """Return a decrypted MIME entity, preceded by the header fields of the encrypted entity that still apply.
 
+    These are all fields except Content-* and those that the decrypted entity has itself. Received is always kept.
+
     Args:
         outer: The email or part that was encrypted.
         decrypted: The decrypted entity.

@@ -122,7 +122,7 @@ def _is_cms_body(data: bytes, start: int, end: int, entity: mime.Entity) -> bool
 def reject_encrypted_text(body: bytes, encoding: bytes) -> None:
     """Raise DataUnsupported if a base64-encoded text part, such as an attached mailbox, contains encrypted content.
 
-    Such content is base64-encoded twice, so the final scan of the whole email (``encrypted_marks``) would miss it.
+    Such content is base64-encoded twice, so the final scan of the whole email for leftover ciphertext would miss it.
     """
     if encoding != b"base64":
         return

@@ -114,7 +114,10 @@ def _create_folders(dest: str, folders: Sequence[str]) -> None:
 
 
 def _copy_metadata_files(src: str, dest: str, folder: str, check_mode: bool) -> bool:
-    """Copy a Maildir folder's marker, subscription and keyword files if they are missing; return whether any was."""
+    """Copy a Maildir folder's ``maildirfolder``, ``subscriptions`` and ``dovecot-keywords`` if ``dest`` lacks them.
+
+    Return whether any file was copied, or would be in check mode.
+    """
     changed = False
     for name in METADATA_FILES:
         source_file = safe_files.read_existing(os.path.join(src, folder, name))

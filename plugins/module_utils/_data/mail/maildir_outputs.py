@@ -36,14 +36,22 @@ class ExistingMails:
             self._repeated_name_hashes = _hash_repeated_names(source_names)
 
     def find_paths(self, base_name: str, path: str) -> list[str]:
-        """Return the existing outputs that may be a source email: its own path, or else its name with other flags."""
+        """Return the paths in the destination Maildir at which an earlier run may have written a source email.
+
+        That is the email's own relative ``path``, if it exists there. Otherwise they are the files with the same
+        ``base_name`` (the name without Maildir flags), except those that have the path of another source email.
+        """
         candidates = self._paths.get(base_name, [])
         if path in candidates:
             return [path]
         return [candidate for candidate in candidates if not os.path.lexists(os.path.join(self._src, candidate))]
 
     def may_belong_to_another_mail(self, base_name: str, path: str, existing_paths: Sequence[str]) -> bool:
-        """Return whether these outputs may belong to another source email that has the same name without flags."""
+        """Return whether files in the destination Maildir may stem from another source email than that at ``path``.
+
+        That is so if ``path`` is not among ``existing_paths``, and several source emails share ``base_name``, the file
+        name without Maildir flags.
+        """
         return path not in existing_paths and hash(base_name) in self._repeated_name_hashes
 
 

@@ -93,6 +93,7 @@ def recover(
     batches = process_pool.split_into_batches(find_mails(descriptor, size))
 
     def decrypt_batch(batch: list[MailSpan]) -> list[_SpanResult]:
+        """Decrypt the emails at these positions of the mbox file, and return the result for each."""
         return [_recover_mail(descriptor, span, keys) for span in batch]
 
     copy_from = 0  # the start of the unchanged emails that have not been copied yet

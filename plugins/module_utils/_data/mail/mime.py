@@ -182,7 +182,10 @@ def find_parts(data: bytes, start: int, end: int, boundary: bytes) -> Iterator[t
 
 
 def find_boundary(data: bytes, end: int, entity: Entity) -> bytes:
-    """Return the boundary of a multipart entity, or empty bytes. Of two readings, use the one that the body has."""
+    """Return the boundary of a multipart entity that ends at the offset ``end`` of ``data``, or empty bytes.
+
+    If the parameter ``boundary`` can be parsed in two ways, return the value that occurs as a delimiter in the body.
+    """
     boundaries = mime_parameters.list_possible_values(entity.parameters, b"boundary")
     if len(boundaries) == 1:
         return boundaries[0]

@@ -49,7 +49,7 @@ def recover(source: Source, keys: Sequence[Decryptor], refusal: KeyopsError | No
     """Read and decrypt one email or CMS file. If decryption fails, the result has the error and the original content.
 
     Args:
-        source: A file of at most ``MAX_SIZE`` bytes.
+        source: The paths and the format of a file of at most ``MAX_SIZE`` bytes.
         refusal: An error to report instead of decrypting, if the caller already knows that decryption is impossible.
     """
     source_state: streamed_output.FileState = {}

@@ -15,7 +15,7 @@
    (``encrypted_parts``). If such a part is not decrypted, the reason is reported; it is never reported as kept.
 6. An email with unusual line endings (a lone CR, or several) is parsed a second time with normal ones. A leading
    byte-order mark is dropped if anything is decrypted.
-7. The raw bytes of the output are scanned once more for encrypted content (``encrypted_marks``).
+7. The raw bytes of the output are scanned once more for encrypted content (``encryption_markers``).
 8. The nesting depth, the number of parts, the layers of encryption and the total decrypted size are limited.
 """
 
@@ -93,7 +93,7 @@ class _Part(NamedTuple):
         return _Part(self.data, start, end, mime.parse_entity(self.data, start, end), self.depth + 1, self.quote)
 
     def apply_quoting(self, content: bytes) -> bytes:
-        """Return decrypted content with the quoting that the mailbox format requires, if any."""
+        """Return decrypted content with its ``From `` lines escaped if the email is in an mbox, or else unchanged."""
         if self.quote is None:
             return content
         return self.quote(content)
@@ -135,7 +135,10 @@ def _has_bare_cr(data: bytes) -> bool:
 
 
 def _decrypt_once(data: bytes, keys: Sequence[Decryptor], quote: Callable[[bytes], bytes] | None) -> MailResult:
-    """Decrypt the S/MIME parts of an email in one pass, and collect the errors, key IDs and signers."""
+    """Decrypt the S/MIME parts of an email in one pass, and collect the errors, key IDs and signers.
+
+    ``quote`` is applied to all decrypted content, such as to escape ``From `` lines in an mbox.
+    """
     decryption = _MailDecryption(keys, len(data))
     result = MailResult()
     try:
@@ -163,6 +166,7 @@ class _MailDecryption:
     """
 
     def __init__(self, keys: Sequence[Decryptor], mail_size: int) -> None:
+        """Prepare to decrypt one email with these keys. Its size limits how much nested content may be decoded."""
         self._keys = keys
         self.errors: list[KeyopsError] = []
         self.key_ids: list[str] = []
@@ -204,9 +208,10 @@ class _MailDecryption:
             return None
 
     def _decrypt_composite(self, decrypt_children: Callable[[_Part], bytes | None], part: _Part) -> bytes | None:
-        """Decrypt a multipart body or an attached email as it is, or else after removing its transfer encoding.
+        """Decrypt a multipart body or an attached email with ``decrypt_children``; None if nothing was decrypted.
 
-        RFC 2045 forbids base64 and quoted-printable for these media types, but mail programs accept them.
+        If that finds nothing and the body is in base64 or quoted-printable, it is decoded and tried again. RFC 2045
+        forbids these encodings for such media types, but mail programs accept them.
         """
         result = decrypt_children(part)
         encoding = mime.get_transfer_encoding(part.entity)
@@ -321,7 +326,11 @@ class _MailDecryption:
         return None
 
     def _should_remove_signature(self, content: bytes) -> bool:
-        """Return whether to remove an opaque signature: on request, inside encryption, and around a MIME entity."""
+        """Return whether to replace an opaque S/MIME signature by ``content``, the data that it signs.
+
+        That is done only if the user has asked for it, the signature was inside an encrypted part, and the content
+        is a MIME entity.
+        """
         return (
             bool(self._encryption_depth)
             and opaque_content.is_signature_removal_enabled()

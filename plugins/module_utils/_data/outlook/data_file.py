@@ -96,7 +96,11 @@ def count_encrypted(descriptor: int, size: int) -> int:
 def _read_chunks(
     descriptor: int, size: int, layout: _Layout, encoding: int, may_be_compressed: bool
 ) -> Iterator[bytes]:
-    """Yield the decoded data blocks of an Outlook data file in large chunks, without the zero bytes of UTF-16 text."""
+    """Yield the decoded data blocks of an Outlook .pst or .ost file, joined into pieces of about 4 MiB.
+
+    Zero bytes are removed, so that UTF-16 text can be searched like ASCII. ``encoding`` is the header's code for how
+    the blocks are obfuscated; ``may_be_compressed`` says whether this version of the format compresses them.
+    """
     blocks = []
     buffered_size = 0
     total_size = 0

@@ -131,7 +131,10 @@ class VerifiedDirectory:
 
 
 def check_output_directory(directory: str, output_paths: Iterable[str]) -> None:
-    """Raise FileError unless the output directory is absent, or is private and holds only this recovery's outputs."""
+    """Raise FileError unless the directory for decrypted data is absent, or is private and has no unrelated files.
+
+    It may contain ``output_paths`` and what is below them, temporary files, and its checksum lists and signed summary.
+    """
     try:
         status = os.lstat(directory)
     except FileNotFoundError:
@@ -149,10 +152,13 @@ def check_output_directory(directory: str, output_paths: Iterable[str]) -> None:
 
 
 def seal(directory: str, inputs: Iterable[Input], case: SummaryFacts, signing_key: Any) -> str:
-    """Make a directory's files read-only, write checksum lists and a signed summary, and return the summary's digest.
+    """Make a directory of decrypted data tamper-evident, and return the digest of its signed summary file.
+
+    Its files become read-only, and it gets checksum lists of the inputs and outputs, whose digests the summary signs.
 
     Args:
-        inputs: The sources that were read.
+        inputs: The encrypted files and directories that were read.
+        case: What else the summary states: the key recovery request, the keys used, the counts and the failures.
 
     Raises:
         FileError: The directory contains a link or special file, a file cannot be read or written, or a source has
@@ -173,16 +179,22 @@ def seal(directory: str, inputs: Iterable[Input], case: SummaryFacts, signing_ke
 
 
 def is_sealed(directory: str) -> bool:
-    """Return whether a directory of recovered data has a summary file, without verifying anything."""
+    """Return whether a directory of decrypted data has the signed summary file that marks it as complete.
+
+    Nothing is verified.
+    """
     return os.path.lexists(os.path.join(directory, SUMMARY))
 
 
 def verify(directory: str, certificate: bytes | None) -> VerifiedDirectory:
-    """Verify the signed summary of a directory of recovered data, and compare the directory's files with it.
+    """Verify the signed summary file in a directory of decrypted data, and check all files against its checksums.
+
+    Files that were changed, added or removed are listed in the result's ``problems``.
 
     Args:
-        certificate: The DER certificate of the requester who must have signed the summary. If it is None, the
-            certificate in the summary is used, and the caller must establish that the signer is the right one.
+        certificate: The DER certificate of whoever requested the recovery and must have signed the summary. If it is
+            None, the certificate in the summary is used, and the caller must establish that the signer is the right
+            one.
 
     Raises:
         FileMissing: There is no summary.
@@ -274,7 +286,10 @@ def _set_read_only(directory: str) -> None:
 
 
 def _hash_outputs(directory: str) -> Iterator[tuple[str, str]]:
-    """Yield the relative path and SHA-256 digest of each file in a directory, except the summary and output list."""
+    """Yield the relative path and SHA-256 digest of each file in a directory of decrypted data.
+
+    The checksum list that will hold these digests, and the signed summary file that covers that list, are skipped.
+    """
     for path, _status in walk(directory):
         name = os.path.relpath(path, directory)
         if is_temporary_name(name):  # without O_TMPFILE, as on NFS, the temporary file of the list itself is visible

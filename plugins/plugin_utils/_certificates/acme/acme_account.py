@@ -95,6 +95,7 @@ class Account:
     """An account at one ACME server, which signs the HTTP requests to it."""
 
     def __init__(self, server: AcmeConnection, settings: AcmeSettings) -> None:
+        """Read the ACME account key that ``settings`` names, without contacting the server."""
         self.server = server
         self._settings = settings
         self._key, self._algorithm = _read_account_key(settings["account_key"], settings["account_key_passphrase"])

@@ -134,6 +134,13 @@ class AcmeConnection:
     """A connection to one ACME server, which is identified by its directory URL."""
 
     def __init__(self, url: str, ca_cert: str | None, timeout: int) -> None:
+        """Validate the settings for an ACME server, and create an HTTP session without connecting yet.
+
+        Args:
+            url: The ACME directory URL.
+            ca_cert: The path of the CA certificates that verify the server's TLS certificate, or None for the default.
+            timeout: The seconds from now until the deadline for all requests and waiting.
+        """
         if not _HAS_REQUESTS:
             raise OptionError(LIBRARY_MISSING)
         if not _is_https_url(url):
@@ -156,7 +163,7 @@ class AcmeConnection:
         self._session.close()
 
     def restart_timeout(self) -> None:
-        """Reset the deadline, so that the next certificate has the whole timeout."""
+        """Restart the overall timeout for ACME requests, so that the next certificate gets the whole time again."""
         self._deadline = time.monotonic() + self._timeout
 
     @functools.cached_property
@@ -175,7 +182,7 @@ class AcmeConnection:
         return self.retry(lambda: self.send("GET", url))
 
     def retry(self, attempt: Callable[[], AcmeResponse]) -> AcmeResponse:
-        """Repeat an HTTP request, and return the first response that is not a temporary failure.
+        """Call ``attempt``, which sends an HTTP request, until its response is not a temporary failure; return that.
 
         Raises:
             IssuerUnavailable: The retries or the timeout are used up.
@@ -198,7 +205,10 @@ class AcmeConnection:
             self.wait(delay, f"an answer ({response.problem})")
 
     def wait(self, seconds: float, awaited: str) -> None:
-        """Sleep, or raise IssuerUnavailable if that would pass the deadline. ``awaited`` is for the error message."""
+        """Sleep, or raise IssuerUnavailable if the overall ACME timeout would expire meanwhile.
+
+        ``awaited`` says what is being waited for, for the error message.
+        """
         if time.monotonic() + seconds > self._deadline:
             raise IssuerUnavailable(
                 f"{self.url}: timed out after at most {self._timeout} seconds while waiting for {awaited}; run again "

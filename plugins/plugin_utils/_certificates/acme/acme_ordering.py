@@ -78,7 +78,7 @@ class _PendingAuthorization:
 
 
 def choose_challenge_type(settings: AcmeSettings) -> str:
-    """Return the challenge type that the option ``acme`` selects: ``http-01`` or ``dns-01``."""
+    """Return ``http-01`` if the ACME settings have a ``webroot``, or ``dns-01`` if they have ``dns_tasks``."""
     if bool(settings["webroot"]) == bool(settings["dns_tasks"]):
         raise OptionError("acme.webroot, acme.dns_tasks: give exactly one of them")
     return "http-01" if settings["webroot"] else "dns-01"
@@ -124,10 +124,10 @@ def _convert_to_identifier(name: x509.GeneralName, challenge_type: str) -> tuple
 def process_orders(
     account: Account, items: Iterable[_ItemT], process: Callable[[_ItemT], _RowT], empty_row: _RowT
 ) -> TaskResult:
-    """Process each ACME order with its own timeout, and return a module result with one row per order.
+    """Call ``process`` for each ACME order, with its own timeout, and return an Ansible module result.
 
-    The row of a failed order is ``empty_row`` with an ``error``. Once the server is unavailable, all remaining orders
-    fail with the same error.
+    Its list ``results`` has what ``process`` returned for each order. For a failed order, it has a copy of
+    ``empty_row`` with an ``error``. Once the server is unavailable, all remaining orders fail with the same error.
     """
     rows: list[_RowT] = []
     errors: list[KeyopsError] = []
@@ -298,7 +298,10 @@ def _replace_used_order(account: Account, csr: Csr, used_url: str) -> str:
 
 
 def _poll(account: Account, url: str, status: str, awaited: str) -> Mapping[str, Any]:
-    """Poll an ACME order or authorization until it no longer has this status, and return it."""
+    """Poll the ACME order or authorization at ``url`` until it no longer has this status, and return it.
+
+    ``awaited`` says what is being waited for, for error messages.
+    """
     delay = _MIN_POLL_DELAY
     while True:
         response = account.post(url)
@@ -310,7 +313,7 @@ def _poll(account: Account, url: str, status: str, awaited: str) -> Mapping[str,
 
 
 def _fetch_resource(account: Account, url: str, description: str) -> Mapping[str, Any]:
-    """Return an ACME order or authorization, or raise IssuerRefused with this description."""
+    """Fetch the ACME order or authorization at ``url``. On failure, raise IssuerRefused, naming ``description``."""
     response = account.post(url)
     _require_success(response, description)
     return response.body

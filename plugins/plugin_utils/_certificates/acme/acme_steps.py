@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acm
 
 
 def create_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mode: bool = False) -> TaskResult:
-    """Create an ACME order for each CSR, and return the result of acme_order with the challenges to publish.
+    """Create an ACME order for each CSR, and return the module acme_order's result, with the challenges to publish.
 
     The account is registered if it is new. If some orders fail, the failed result still contains the others.
     """
@@ -26,6 +26,7 @@ def create_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mod
     with open_account(settings) as account:
 
         def order(item: OrderItem) -> Row:
+            """Create the ACME order for one CSR, and return the CSR, the order's URL and the challenges to publish."""
             csr = acme_ordering.read_csr(item["request"], challenge_type)
             if check_mode:
                 return {**empty_row, "request": item["request"]}
@@ -39,7 +40,7 @@ def create_orders(settings: AcmeSettings, orders: Iterable[OrderItem], check_mod
 
 
 def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: bool = False) -> TaskResult:
-    """Have each ACME order validated and finalized, and return the result of acme_certificates.
+    """Have each ACME order validated and finalized, and return an Ansible module result with the certificates.
 
     If some orders fail, the failed result still contains the certificates of the others.
     """
@@ -47,6 +48,7 @@ def complete_orders(settings: AcmeSettings, orders: Iterable[Row], check_mode: b
     with open_account(settings) as account:
 
         def complete(order: Row) -> IssuedRow:
+            """Have one ACME order validated and finalized, and return its certificate chain in PEM under ``issued``."""
             if order.get("error"):
                 raise IssuerRefused(str(order["error"]))
             if check_mode:

@@ -67,7 +67,10 @@ def identify_certificate(certificate: x509.Certificate) -> str | None:
 
 
 def fetch(server: AcmeConnection, certificate: x509.Certificate) -> AcmeResponse | None:
-    """Fetch a certificate's renewal information from a server that offers it. Return None for an unknown one."""
+    """Fetch a certificate's ACME renewal information (RFC 9773) from a server that offers this feature.
+
+    Return None if the certificate has no authority key identifier, or the server does not know it.
+    """
     identifier = identify_certificate(certificate)
     if identifier is None:
         return None
@@ -81,7 +84,15 @@ def fetch(server: AcmeConnection, certificate: x509.Certificate) -> AcmeResponse
 def add_renewal_times(
     rows: Sequence[InspectionRow], items: Sequence[KeyItem], now: datetime.datetime
 ) -> tuple[list[AdvisedRow], list[str]]:
-    """Return copies of a rotation's rows with the renewal times that their ACME servers suggest, and warnings."""
+    """Ask the ACME servers when the certificate of each key should be renewed (RFC 9773), for a key rotation.
+
+    Args:
+        rows: What the host has reported about each key and its certificate.
+        items: The options of the same keys, in the same order, which name their ACME servers.
+
+    Returns:
+        Copies of ``rows``, with ``renew_after`` and ``renewal_id`` where the server suggests a time; and warnings.
+    """
     advised_rows: list[AdvisedRow] = [{**row} for row in rows]
     rows_by_server: dict[tuple[str, str | None], list[AdvisedRow]] = {}
     for row, item in zip(advised_rows, items):
@@ -97,7 +108,10 @@ def add_renewal_times(
 
 
 def _add_advice_from_server(server: AcmeConnection, rows: list[AdvisedRow], now: datetime.datetime) -> list[str]:
-    """Add one server's renewal information to the rows, and return warnings. Stop if the server is unavailable."""
+    """Add the renewal time that an ACME server suggests to each key's entry in ``rows``, and return warnings.
+
+    If the server is unavailable, the remaining keys are skipped.
+    """
     warnings = []
     for index, row in enumerate(rows):
         try:
@@ -117,7 +131,10 @@ def _describe_missing_advice(rows: Sequence[AdvisedRow], error: KeyopsError) -> 
 
 
 def _fetch_advice(server: AcmeConnection, row: InspectionRow, now: datetime.datetime) -> RenewalAdvice:
-    """Return the ACME server's renewal information for the certificate in a key's row, if there is any."""
+    """Return the RFC 9773 identifier and suggested renewal time of a key's certificate, or {} if there is none.
+
+    ``row`` is what the host has reported about the key, including its current certificate.
+    """
     try:
         certificate = x509.load_der_x509_certificate(bytes.fromhex(row["leaf"] or ""))
     except (ValueError, x509.InvalidVersion) as error:
