@@ -66,7 +66,7 @@ class PendingRecovery:
 
 
 def save(state_dir: str, pending: PendingRecovery) -> None:
-    """Write a pending recovery request's file, atomically and durably."""
+    """Store a pending key recovery request and its ephemeral private key in a file, atomically and durably."""
     value: _RequestFile = {
         "format": _VERSION,
         "envelope": canonical.encode_base64(pending.envelope),

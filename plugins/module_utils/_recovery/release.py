@@ -72,7 +72,11 @@ class AgentKeys:
 def build_agent_keys(
     name: str, encryption_key: object, signing_key: object, wrapping_key: object = None, **options: Any
 ) -> AgentKeys:
-    """Return an agent's private keys with their key IDs; ``options`` are the other attributes of ``AgentKeys``."""
+    """Bundle a recovery agent's private keys with their key IDs.
+
+    ``wrapping_key`` is needed only to recover keys from tokens. ``options`` are the other attributes of ``AgentKeys``:
+    ``allow_file`` and ``load_post_quantum_key``.
+    """
     agent_id = key_id_of_private_key(encryption_key)
     signer_id = key_id_of_private_key(signing_key)
     return AgentKeys(name, agent_id, signer_id, encryption_key, signing_key, wrapping_key, **options)
@@ -98,12 +102,15 @@ def require_matching_record(request: RecoveryRequest, record: Record) -> None:
 
 
 def find_memberships(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, RecordedAgent]]:
-    """Return the record's recovery groups that list this agent's name and keys, each with the agent's entry."""
+    """Return the recovery groups in an archive record that list this agent's name and keys, with the agent's entry."""
     return [(group, agent) for group, agent in find_memberships_by_keys(record, keys) if agent.name == keys.name]
 
 
 def find_memberships_by_keys(record: Record, keys: AgentKeys) -> list[tuple[RecordedGroup, RecordedAgent]]:
-    """Return the record's recovery groups that list this agent's keys under any name, each with the agent's entry."""
+    """Return the recovery groups in an archive record that list this agent's keys under any name.
+
+    Each group is paired with the agent's entry in it.
+    """
     memberships = []
     for group in record.groups:
         for agent in group.agents:
@@ -113,7 +120,7 @@ def find_memberships_by_keys(record: Record, keys: AgentKeys) -> list[tuple[Reco
 
 
 def _has_same_keys(agent: RecordedAgent, keys: AgentKeys) -> bool:
-    """Return whether a recorded agent's ID and certificates belong to these encryption and signing keys."""
+    """Return whether a recovery agent in an archive record has these encryption and signing keys."""
     return (
         agent.agent_id == keys.agent_id
         and key_id_of_certificate(agent.encryption_certificate) == keys.agent_id
@@ -124,7 +131,10 @@ def _has_same_keys(agent: RecordedAgent, keys: AgentKeys) -> bool:
 def release_revision(
     record: Record, messages: dict[str, bytes], keys: AgentKeys, request: RecoveryRequest
 ) -> list[ReleasedShare]:
-    """Return the agent's shares of one revision, encrypted to the recovery request's ephemeral key.
+    """Decrypt a recovery agent's secret shares of an archived key, and encrypt them for a recovery request.
+
+    Only the shares in ``record``, one revision of the key's archive record, are used. They are encrypted to the
+    request's ephemeral public key.
 
     Args:
         messages: The encrypted shares from the vault, by digest.
@@ -152,7 +162,10 @@ def _release_share(
     keys: AgentKeys,
     request: RecoveryRequest,
 ) -> ReleasedShare:
-    """Decrypt the agent's share in one recovery group, and encrypt it to the recovery request's ephemeral key."""
+    """Decrypt an agent's secret share of an archived key, and encrypt it to the recovery request's ephemeral key.
+
+    ``messages`` has the encrypted shares from the vault, by digest.
+    """
     share = decrypt_share(record, group, agent, messages, keys)
     wrapped_key = _reencrypt_session_key(share, keys, request) if share.wrapped else b""
     message = cms_seal.seal_to_public_key(share_text.dump(share), request.one_time_key)
@@ -162,7 +175,7 @@ def _release_share(
 def decrypt_share(
     record: Record, group: RecordedGroup, agent: RecordedAgent, messages: dict[str, bytes], keys: AgentKeys
 ) -> Share:
-    """Decrypt the agent's own share, and verify it against the archive record.
+    """Decrypt a recovery agent's own secret share of an archived key, and verify it against the archive record.
 
     Args:
         messages: The encrypted shares from the vault, by digest.
@@ -189,7 +202,7 @@ def decrypt_share(
 
 
 def remove_post_quantum_layer(message: bytes, digest: str, keys: AgentKeys) -> bytes:
-    """Return an encrypted share without its post-quantum (ML-KEM) layer, if it has one.
+    """Remove the outer post-quantum (ML-KEM) encryption layer from an encrypted key share, if it has one.
 
     Args:
         digest: The digest that the share must have inside the layer.
@@ -209,7 +222,10 @@ def remove_post_quantum_layer(message: bytes, digest: str, keys: AgentKeys) -> b
 
 
 def _reencrypt_session_key(share: Share, keys: AgentKeys, request: RecoveryRequest) -> bytes:
-    """Return the session key of a key from a token, encrypted to the ephemeral key of the target token or host.
+    """Decrypt the AES session key under which a token wrapped an archived key, and encrypt it for a recovery.
+
+    The session key comes from the agent's secret share. It is encrypted to the ephemeral key of the token or host to
+    which the key is recovered.
 
     Raises:
         FileNotAllowed: The target is a file, and the agent does not allow that.
@@ -231,7 +247,7 @@ def _reencrypt_session_key(share: Share, keys: AgentKeys, request: RecoveryReque
 
 
 def add_post_quantum_layers(shares: Iterable[ReleasedShare], request: RecoveryRequest) -> list[ReleasedShare]:
-    """Add a post-quantum encryption layer to released shares, if the recovery request has an ML-KEM key.
+    """Encrypt an agent's key shares a second time, to the recovery request's ML-KEM key if it has one.
 
     Raises:
         MissingLibrary: This machine's cryptography does not support ML-KEM.
@@ -264,7 +280,10 @@ def add_post_quantum_layers(shares: Iterable[ReleasedShare], request: RecoveryRe
 def release_all(
     records: list[Record], messages: dict[str, bytes], keys: AgentKeys, request: RecoveryRequest
 ) -> tuple[list[ReleasedShare], list[Record], list[KeyopsError]]:
-    """Encrypt the agent's shares of every valid revision of a key to the recovery request's ephemeral key.
+    """Encrypt a recovery agent's secret shares of one archived key to the recovery request's ephemeral key.
+
+    ``records`` are the revisions of the key's archive record, and every valid one is used. ``messages`` has the
+    encrypted shares from the vault, by digest.
 
     A forged revision must not block a genuine one. The forger gains nothing, because only shares of this key ID and
     this key owner are released.
@@ -288,7 +307,10 @@ def release_all(
 
 
 def _is_already_released(record: Record, released_records: list[Record]) -> bool:
-    """Return whether an earlier revision has the same shares and usage, so that they need not be released again."""
+    """Return whether an archive record has the same key shares and usage as one in ``released_records``.
+
+    Its shares are then already encrypted for the recovery request, and can be skipped.
+    """
     for earlier in released_records:
         if earlier.sealed_key == record.sealed_key and earlier.groups == record.groups:
             return earlier.usage == record.usage

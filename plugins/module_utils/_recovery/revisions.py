@@ -57,7 +57,7 @@ def read(content: bytes, key_id: str, number: int | None = None) -> Record:
 
 
 def check(revision: Record) -> None:
-    """Raise FormatError unless the record's certificates belong to its key, and its agents have supported keys."""
+    """Raise FormatError unless an archive record's certificates match its key, and its agents' keys are supported."""
     for der in revision.certificates:
         public_key, parsed_der = certificate_parts.read_public_key(der)
         if identity.key_id(public_key) != revision.key_id or parsed_der != der:
@@ -84,12 +84,15 @@ def _read_agent_key_id(certificate: bytes, types: tuple[str, ...]) -> str:
 
 
 def list_unusable_agents(revision: Record) -> list[str]:
-    """Return the names of the agents whose certificates cannot be loaded here, so that their votes do not count."""
+    """Return the names of an archive record's recovery agents whose certificates cannot be loaded here.
+
+    The approvals of these agents do not count.
+    """
     return [agent.name for agent in _list_agents(revision) if not _has_loadable_certificates(agent)]
 
 
 def can_reach_quorum(revision: Record) -> bool:
-    """Return whether any of the revision's recovery groups has enough agents with usable certificates for a quorum."""
+    """Return whether any recovery group in an archive record has a quorum of agents with loadable certificates."""
     for group in revision.groups:
         usable_agents = [agent for agent in group.agents if _has_loadable_certificates(agent)]
         if would_reach_quorum(group, usable_agents):
@@ -112,12 +115,13 @@ def _is_loadable(certificate: bytes) -> bool:
 
 
 def _list_agents(revision: Record) -> Iterator[RecordedAgent]:
+    """Yield the recovery agents of all recovery groups in an archive record."""
     for group in revision.groups:
         yield from group.agents
 
 
 def check_share(share: Share, record: Record, group: RecordedGroup, agent: RecordedAgent) -> None:
-    """Raise ShareMismatch, naming the agent and the differences, unless a share agrees with the archive record.
+    """Raise ShareMismatch, naming the agent and the differences, unless a key share agrees with the archive record.
 
     Anyone with the agent's certificate could have encrypted the share, and anyone who may create objects could have
     written the record, so neither is trusted alone. They must agree on everything that the owner's host put into both.

@@ -27,9 +27,10 @@ HOW_TO_REMOVE = (
 
 
 def build_rows(path: str, item: KeyItem, state_dir: str, warnings: list[str]) -> Iterator[PredecessorRow]:
-    """Yield a row for each earlier key of a key file.
+    """Describe for the controller each old key that is kept beside a key file after a rotation.
 
-    If no rotation on this host has recorded the replacement, ``replaced`` is None and a warning is added.
+    If no rotation on this host has recorded replacing the key, its member ``replaced`` is None and a warning is added
+    to ``warnings``.
     """
     replacement_times = replaced_keys.read(state_dir, path)
     for old_path, base_path in rotation_files.list_predecessor_candidates(item):
@@ -77,7 +78,9 @@ def inspect_removal(facts: KeyFacts, key_location: str, item: KeyItem, state_dir
 
 
 def read_sealed_key_digest(facts: KeyFacts | None, state_dir: str) -> str | None:
-    """Return the digest of the sealed key in this host's archive receipt, or None without a valid receipt.
+    """Return the digest of a key's encrypted copy in the archive, as this host noted it in its archive receipt.
+
+    Return None without a valid receipt.
 
     The digest distinguishes this host's archive record from records that others have written for the same key.
     """
@@ -91,7 +94,7 @@ def read_sealed_key_digest(facts: KeyFacts | None, state_dir: str) -> str | None
 
 
 def _try_read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
-    """Return the public facts of a key file; None if it is not a file, is not a key, or has another passphrase."""
+    """Return a key file's public properties; None if it is not a file, is not a key, or has another passphrase."""
     try:
         return read_facts(path, passphrase)
     except (KeyUnreadable, FileError):
@@ -99,7 +102,7 @@ def _try_read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
 
 
 def _explain_mismatch(facts: KeyFacts | None) -> str:
-    """Explain why a file that is named like an old key is not that key."""
+    """Explain why a file that is named like a replaced key is not that key; ``facts`` is None if it is unreadable."""
     if facts is None:
         return "no key can be read from it"
     return f"holds another key ({facts.key_id[:16]}...)"

@@ -54,7 +54,7 @@ def read(state_dir: str, path: str) -> dict[str, str]:
 
 
 def add(state_dir: str, path: str, key_id: str, present: Collection[str]) -> None:
-    """Record durably that a key is replaced now, and drop the entries of keys that no longer exist.
+    """Record durably that a rotation replaces this key now, and drop the entries of old keys that no longer exist.
 
     Args:
         path: The path of the key, or its URI on a token.

@@ -46,14 +46,15 @@ class SwitchItem(KeyItem, total=False):
 
 
 def get_successor_path(item: KeyItem) -> str:
-    """Return the path at which the successor key's certificate is expected."""
+    """Return the path at which a rotation expects the new key's certificate."""
     return rotation_files.build_successor_name(rotation_files.build_base_path(item, "certificate"))
 
 
 def find_problem(item: KeyItem) -> str | None:
-    """Return why the successor key must wait for a valid certificate, or None.
+    """Return why a rotation cannot activate the new key for lack of a valid certificate, or None.
 
-    Only in the step ``switch`` does the item have the controller's verdict; before that, any certificate file counts.
+    Only in the step ``switch``, which activates the key, does ``item`` have the result of the controller's validation.
+    Before that, any certificate file counts.
     """
     if not item["certificate"]:
         return None
@@ -71,7 +72,7 @@ def find_problem(item: KeyItem) -> str | None:
 
 
 def describe_successor(item: KeyItem, key_id: str) -> NextCertificate:
-    """Return the successor key's certificate chain and CSR, for the controller to validate."""
+    """Return the certificate chain and CSR of a rotation's new key, for the controller to validate."""
     path = get_successor_path(item)
     ca_reply = certificate_files.read_ca_reply(path)
     if ca_reply is None:
@@ -97,7 +98,7 @@ def describe_successor(item: KeyItem, key_id: str) -> NextCertificate:
 
 
 def convert_successor(item: KeyItem, key_id: str) -> None:
-    """Rewrite the successor key's certificate as PEM with its chain, or as DER if the current certificate is DER."""
+    """Rewrite the certificate of a rotation's new key as PEM with its chain, or as DER if the current one is DER."""
     if not item["certificate"]:
         return
     path = get_successor_path(item)
@@ -147,7 +148,10 @@ def _read_current(item: KeyItem) -> CertificateFile | None:
 
 
 def bundle_successor(item: KeyItem, old_key_id: str) -> None:
-    """Combine the successor key and its certificate in the current file's format; save the old certificate as PEM."""
+    """Combine a rotation's new key and its certificate into one file, in the format of the current key file.
+
+    The old certificate is saved as PEM.
+    """
     next_key_path = rotation_files.build_successor_name(rotation_files.build_base_path(item, "key"))
     passphrase = item["passphrase"]
     old_bundle = certificate_files.read(item["key"], passphrase)

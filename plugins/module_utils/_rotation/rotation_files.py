@@ -70,7 +70,7 @@ class PendingSwitch:
 
 
 def build_successor_name(path: str) -> str:
-    """Return the path or token label that a successor has until it is activated."""
+    """Return the path or token label that a rotation's new key, certificate or CSR has until activation."""
     return f"{path}.next"
 
 
@@ -80,13 +80,13 @@ def build_predecessor_name(path: str, key_id: str) -> str:
 
 
 def get_path(item: KeyPaths, option: FileOption) -> str:
-    """Return the path in one of the item's options. The caller has checked that the option is set."""
+    """Return the path of a key, its certificate or its CSR from the key's options, where it must be set."""
     paths: Mapping[str, Any] = item
     return paths[option]
 
 
 def build_base_path(item: KeyPaths, option: FileOption) -> str:
-    """Return the path to which the suffixes for the successor and the predecessors of a file are appended."""
+    """Return the path to which a rotation appends suffixes to name the new and old versions of a file."""
     path = os.path.normpath(get_path(item, option))
     if option == "certificate" and key_bundles.is_requested(item):
         path += ".crt"
@@ -98,7 +98,7 @@ def build_base_path(item: KeyPaths, option: FileOption) -> str:
 
 
 def list_public_file_options(item: RotationPaths) -> list[FileOption]:
-    """Return which of the options ``certificate`` and ``request`` name a separate file."""
+    """Return which of a key's options ``certificate`` and ``request`` (the CSR) name a separate file."""
     options: list[FileOption] = []
     if item["certificate"] and not key_bundles.is_requested(item):
         options.append("certificate")
@@ -108,7 +108,7 @@ def list_public_file_options(item: RotationPaths) -> list[FileOption]:
 
 
 def list_old_public_files(item: KeyPaths, key_id: str) -> list[str]:
-    """Return the paths at which the certificate and the CSR of a predecessor may be."""
+    """Return the paths at which the certificate and the CSR of a replaced key may be."""
     options: Sequence[FileOption] = ("certificate", "request")
     members: Mapping[str, object] = item  # the items of key_archive have no ``request``
     variants = [item]
@@ -150,7 +150,7 @@ def check_directories(items: Sequence[RotationPaths]) -> None:
 
 
 def list_predecessor_candidates(item: KeyPaths) -> list[tuple[str, str]]:
-    """Return the paths that are named like replaced keys, each with its path without the suffix.
+    """Return the paths that are named like replaced keys, each with its path without the key ID suffix.
 
     predecessors.py checks which of these files really are replaced keys.
     """
@@ -191,7 +191,7 @@ def read_modification_time(path: str) -> str:
 
 
 def read_pending_switch(state_dir: str, path: str) -> PendingSwitch | None:
-    """Return the unfinished switch from the key at this path to its successor, or None.
+    """Return the record of an unfinished activation of a new key at this path, or None.
 
     Raises:
         StateError: The state file is damaged.
@@ -210,7 +210,7 @@ def read_pending_switch(state_dir: str, path: str) -> PendingSwitch | None:
 
 
 def write_pending_switch(state_dir: str, pending: PendingSwitch) -> None:
-    """Record durably that the switch to a successor key has started."""
+    """Record durably that a rotation has started to activate its new key."""
     state_path = _get_state_file_path(state_dir, pending.key)
     safe_files.create_private_directory(os.path.dirname(state_path))
     content = canonical.dumps({"format": _FORMAT, **asdict(pending)})
@@ -218,7 +218,7 @@ def write_pending_switch(state_dir: str, pending: PendingSwitch) -> None:
 
 
 def remove_pending_switch(state_dir: str, path: str) -> None:
-    """Remove the record of a switch to a successor key, after the services have been notified."""
+    """Remove the record of a new key's unfinished activation, after the services have been notified."""
     safe_files.remove(_get_state_file_path(state_dir, path))
 
 

@@ -83,7 +83,7 @@ class _ObservedKey:
 
     @property
     def switched(self) -> bool:
-        """Whether the successor already has the key's label, but the rotation is not finished."""
+        """Whether the rotation's new key already has the label of the key in use, but the rotation is not finished."""
         return (
             self.pending_switch is not None
             and self.current is not None
@@ -92,7 +92,10 @@ class _ObservedKey:
 
     @property
     def state(self) -> str:
-        """The state of the rotation, as the modules return it."""
+        """The rotation's state: ``missing`` (no key), ``current`` (no new key), or the state of the new key.
+
+        That is ``waiting`` if it cannot be activated yet, ``ready`` if it can, and ``switched`` once it is active.
+        """
         if self.switched:
             return "switched"
         if self.successor is not None:
@@ -103,7 +106,11 @@ class _ObservedKey:
 def run(
     items: Sequence[protocol.KeyItem], task: HostTask[protocol.RotationOptions], state_dir: str, warnings: list[str]
 ) -> Sequence[protocol.InspectionRow | protocol.Row]:
-    """Run one rotation step (see _tasks/key_rotation.py) for keys on tokens, and return a row for each key."""
+    """Run one rotation step for keys on tokens, and return each key's state.
+
+    Depending on ``task.step``, this inspects the keys, activates their new keys, or finishes the rotations after the
+    services have been notified.
+    """
     requested = [_read_item(item) for item in items]
     with OpenTokens(requested, choose_lock_directory(state_dir, task.check_mode), missing_ok=task.check_mode) as tokens:
         for token in tokens.all:
@@ -142,7 +149,7 @@ def _exclude_partial_keys(token: OpenToken, removes: bool) -> None:
 
 
 def _read_item(item: protocol.KeyItem) -> RequestedKey:
-    """Validate an item of ``keys`` that names a key on a token, and return the key's URI and PIN."""
+    """Validate the options of a key to rotate on a token, and return the key's URI and PIN."""
     with key_in_errors(item["key"]):
         if item["passphrase"] is not None:
             raise OptionError("passphrase: a key on a token has a PIN, not a passphrase: give pin")
@@ -153,7 +160,7 @@ def _read_item(item: protocol.KeyItem) -> RequestedKey:
 
 
 def _inspect_key(item: protocol.KeyItem, token: OpenToken | None, state_dir: str) -> _ObservedKey:
-    """Find an item's current key, successor and predecessors on the token."""
+    """Find the key in use, its pending replacement and its old keys on the token, for one key to rotate."""
     label = str(reference.parse(item["key"]).uri.label)
     if token is None:
         return _ObservedKey(item, label, None)
@@ -196,7 +203,7 @@ def _find_current_key(token: OpenToken, label: str, pending: rotation_files.Pend
 def _find_problem(
     item: protocol.KeyItem, token: OpenToken, current: TokenObject | None, successor: TokenObject | None, state_dir: str
 ) -> str | None:
-    """Return why the successor cannot replace the current key yet, or None."""
+    """Return why a rotation's new key (``successor``) cannot replace the current key on the token yet, or None."""
     if successor is None:
         return None
     problem = rotation_certificates.find_problem(item)
@@ -219,19 +226,19 @@ def _find_problem(
 
 
 def _inspect_replaced(item: protocol.KeyItem, old: TokenObject, state_dir: str) -> key_removal.Removal:
-    """Evaluate whether an old key may be destroyed at once, without a retention period."""
+    """Evaluate whether a replaced key may be destroyed at once, or may have encrypted data and needs an archive."""
     removal = predecessors.inspect_removal(token_facts.read_facts(old), item["key"], item, state_dir)
     return replace(removal, is_waived=item["destroy_unarchived"])
 
 
 def _is_signing_key(item: protocol.KeyItem, old: TokenObject, state_dir: str) -> bool:
-    """Return whether the key's attributes and all other usage evidence rule out that it has encrypted data."""
+    """Return whether an old key's PKCS#11 attributes and other signs of its use rule out that it has encrypted data."""
     removal = predecessors.inspect_removal(token_facts.read_facts(old), item["key"], item, state_dir)
     return _only_signs(old) and removal.reason is None
 
 
 def _destroy(removal: key_removal.Removal, pair: Pair) -> None:
-    """Destroy a key pair; raise NotArchivedRefused if it would first need a confirmed archive."""
+    """Destroy a key pair on a token, or raise NotArchivedRefused if ``removal`` says that it must be archived first."""
     permit = key_removal.authorize(removal, confirmed={})
     key_removal.destroy_on_token(permit, token_facts.read_facts(pair.private), pair)
 
@@ -250,7 +257,7 @@ def _may_encrypt(key: TokenObject) -> bool:
 
 
 def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.InspectionRow:
-    """Describe a key, its successor and its predecessors for the controller."""
+    """Describe the state of a key's rotation for the controller: the key in use, the new key and the old keys."""
     current = token_facts.read_facts(key.current) if key.current else None
     successor = None
     next_receipt = None
@@ -313,7 +320,9 @@ def _build_predecessor_row(
 
 
 def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str, str]) -> None:
-    """Raise an error if a ready successor has no key to replace, is invalid, or lacks a required archive.
+    """Raise an error if a new key that is due for activation has no key to replace, is invalid, or is not archived.
+
+    An archive is required only for an encryption key with the option ``archive``.
 
     Args:
         confirmed: By key ID, the digests of the sealed keys that the controller has found in the vault.
@@ -337,7 +346,7 @@ def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str,
 
 
 def _switch(key: _ObservedKey, state_dir: str) -> protocol.Row:
-    """Activate a ready successor key with its certificate and CSR, or resume an interrupted activation."""
+    """Activate a rotation's new key, if it is ready, with its certificate and CSR, or resume an interrupted attempt."""
     pending = key.pending_switch
     if not key.switched:
         if key.token is None or key.current is None or key.successor is None or key.problem:
@@ -417,7 +426,10 @@ def _find_pair(token: OpenToken, key_id: str, label: str) -> Pair | None:
 def _build_result_row(
     key: _ObservedKey, state: str, changed: bool, pending: rotation_files.PendingSwitch | None = None
 ) -> protocol.Row:
-    """Build a key's result row for the steps ``switch`` and ``announced``."""
+    """Build a key's entry in the module's ``results`` after activating its new key or finishing its rotation.
+
+    ``pending`` has the IDs of the old and the new key if an activation has started.
+    """
     key_id = None
     old_key_id = None
     old_uri = None
@@ -443,7 +455,10 @@ def _build_result_row(
 
 
 def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
-    """Finish a rotation after the services have been notified, and destroy the old key if it has only signed."""
+    """Finish a rotation after the services have been notified, and destroy the old key if it has only signed.
+
+    A key in ``archived_ids`` is kept, because it may have encrypted data.
+    """
     if key.pending_switch is None or key.token is None or not key.switched:
         return _build_result_row(key, key.state, False)
 

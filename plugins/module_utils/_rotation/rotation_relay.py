@@ -29,9 +29,9 @@ class _InfoOptions(TypedDict, total=False):
 def run_step(
     step: Callable[[HostTask[protocol.RotationOptions], str], AnyFlowResult], task: HostTask[protocol.RotationOptions]
 ) -> AnyFlowResult:
-    """Run a rotation step, and handle the data that it exchanges with the controller.
+    """Run one step of a key rotation on the host, and add the data that it exchanges with the controller.
 
-    After a switch, the archive receipts are updated with the new locations of their keys.
+    After new keys are activated, the host's archive receipts are updated with the keys' new locations.
     """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     rotation_files.check_directories(task.params["keys"])
@@ -52,21 +52,28 @@ def run_step(
 
 
 def _relocate_receipts(row: protocol.Row, state_dir: str) -> None:
-    """Store the locations of the new and the old key in their archive receipts; a changed row has both key IDs."""
+    """Update the locations of the new and the old key in the host's archive receipts after a rotation.
+
+    ``row`` is the result for a key that was replaced, so it has both key IDs.
+    """
     new_receipt = _receipts.read_receipt(state_dir, cast(str, row["key_id"]))
     old_receipt = _receipts.read_receipt(state_dir, cast(str, row["old_key_id"]))
     _receipts.update_locations(state_dir, [(new_receipt, row["key"]), (old_receipt, row["old"] or "")])
 
 
 def _add_verdict(item: protocol.KeyItem, request: protocol.SwitchRequest) -> rotation_certificates.SwitchItem:
-    """Return the item with the result of the controller's validation of the successor key's certificate."""
+    """Return a key's options, extended by the result of the controller's validation of the new key's certificate."""
     return {**item, "verdict": request["verdicts"].get(item["key"], {})}
 
 
 def _build_inspection_reply(
     task: HostTask[protocol.RotationOptions], rows: list[protocol.InspectionRow], state_dir: str
 ) -> protocol.InspectionReply:
-    """Return the successors' certificates, the missing archived keys and the replaced key IDs for the controller."""
+    """Collect what the controller needs to plan rotations, in addition to each key's state in ``rows``.
+
+    That is the new keys' certificates, the keys that this host has archived but no longer has and, if the option
+    ``key_ids`` is set, the IDs of the keys that rotations have replaced.
+    """
     certificates: dict[str, protocol.SuccessorCertificate] = {}
     for item, row in zip(task.params["keys"], rows):
         if item["certificate"] and row["state"] == "ready":

@@ -137,7 +137,7 @@ def _parse_kek_recipient(info: bytes) -> tuple[str, bytes]:
 
 
 def build_form_error() -> OpenError:
-    """Return the error for a CMS message that is not in the required form."""
+    """Return the error for a CMS message that is not DER with AES-256-GCM, a 16-byte tag and no attributes."""
     return OpenError("the sealed message is not in the required form: AES-256-GCM, 16-byte tag, no attributes, DER")
 
 
@@ -229,7 +229,7 @@ def unwrap_key(key: bytes, wrapped: bytes) -> bytes:
 
 
 def _choose_key_or_random(key: bytes) -> bytes:
-    """Return the key if it has the size of an AES-256 key, and otherwise a random key."""
+    """Return the key if it has the size of an AES-256 key, or else a random key, so that there is no oracle."""
     return key if len(key) == cms_parts.KEY_SIZE else os.urandom(cms_parts.KEY_SIZE)
 
 

@@ -67,6 +67,7 @@ def seal_to(content: bytes, recipient: bytes) -> bytes:
 
 
 def _seal_to_recipient(content: bytes, recipient: cms_parts.Recipient) -> bytes:
+    """Encrypt content as a DER CMS message to one RSA or EC key."""
     content_key = os.urandom(cms_parts.KEY_SIZE)
     encode_recipient = _encrypt_key_with_rsa if recipient.is_rsa else wrap_key_with_ecdh
     info = encode_recipient(content_key, recipient)

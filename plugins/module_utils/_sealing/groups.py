@@ -62,6 +62,7 @@ def parse_groups(
 
 
 def _parse_group(option: GroupOption, minimum_threshold: int, now: datetime.datetime | None) -> RecoveryGroup:
+    """Validate and return one recovery group; its certificates must be valid at ``now``, if given."""
     where = f"recovery_groups: group {option['name'][:200]!r}"
     try:
         names.check_name(option["name"], f"{where}: its name")
@@ -75,7 +76,7 @@ def _parse_group(option: GroupOption, minimum_threshold: int, now: datetime.date
 
 
 def list_lost_names(option: Mapping[str, Any]) -> frozenset[str]:
-    """Return the agent names that a group's option ``lost`` lists, including those of former agents."""
+    """Return the agent names in a recovery group's option ``lost``, including those of former agents."""
     lost = option.get("lost") or ()
     if not isinstance(lost, (list, tuple)):
         lost = str(lost).split(",")
@@ -83,7 +84,7 @@ def list_lost_names(option: Mapping[str, Any]) -> frozenset[str]:
 
 
 def get_lost_agents(option: Mapping[str, Any]) -> frozenset[str]:
-    """Return the names of a group's current agents who are declared lost, without those replaced in ``successors``.
+    """Return the names in a recovery group's option ``lost``, without agents replaced in ``successors``.
 
     Raises:
         RecoveryGroupError: A name is not that of an agent of the group.
@@ -105,7 +106,7 @@ def get_lost_agents(option: Mapping[str, Any]) -> frozenset[str]:
 
 
 def require_quorum(options: Sequence[GroupOption]) -> None:
-    """Raise RecoveryGroupError if so many agents are lost that no group could recover a new key."""
+    """Raise RecoveryGroupError if so many agents are lost that no recovery group could recover a new key."""
     if all(len(option["agents"]) - len(get_lost_agents(option)) < option["threshold"] for option in options):
         raise RecoveryGroupError(
             "recovery_groups: so many agents are lost that no group has a quorum, and nobody could recover these "
@@ -114,6 +115,7 @@ def require_quorum(options: Sequence[GroupOption]) -> None:
 
 
 def _check_size_and_threshold(where: str, threshold: int, count: int, minimum_threshold: int) -> None:
+    """Raise RecoveryGroupError unless a recovery group's number of agents and threshold are valid."""
     if not 1 <= count <= share_text.MAX_AGENTS:
         raise RecoveryGroupError(f"{where}: has {count} agents; it must have 1 to {share_text.MAX_AGENTS}")
     if threshold < 1:
@@ -155,7 +157,7 @@ def parse_agent(where: str, option: AgentOption, now: datetime.datetime | None) 
 
 
 def _read_wrapping_certificate(where: str, option: AgentOption, now: datetime.datetime | None) -> bytes:
-    """Validate and return an agent's DER wrapping certificate, or empty bytes if there is none."""
+    """Validate and return the DER certificate to which tokens wrap keys for an agent; empty if there is none."""
     pem = option.get("wrapping_certificate")
     where = f"{where}: wrapping_certificate"
     if not pem:
@@ -202,7 +204,7 @@ def _check_distinct(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
 
 
 def _check_dedicated_wrapping_keys(where: str, agents: tuple[RecoveryAgent, ...]) -> None:
-    """Raise RecoveryGroupError if a wrapping key has another use, since it decrypts input before authenticating it."""
+    """Raise RecoveryGroupError if an agent's RSA unwrapping key has another use: it decrypts unauthenticated input."""
     used_ids = set()
     for agent in agents:
         used_ids.add(agent.agent_id)

@@ -85,7 +85,10 @@ def combine_and_decrypt(message: bytes, sealed_key: str, shares: list[Share]) ->
 
 
 def _check_share(share: Share, first: Share, sealed_key: str) -> None:
-    """Raise ShareMismatch unless a share is for this sealed key, agrees with the first share and matches its digest."""
+    """Raise ShareMismatch unless a secret share matches its digest and agrees with the ``first`` share.
+
+    It must also belong to the encrypted key with the digest ``sealed_key``.
+    """
     if share.sealed_key != sealed_key:
         raise ShareMismatch(f"the share of agent {share.agent_id} belongs to another sealed key: {share.sealed_key}")
 

@@ -106,7 +106,10 @@ def _seal_content(
     groups: tuple[RecoveryGroup, ...],
     wrapped: Mapping[tuple[str, str], WrappedKey] | None = None,
 ) -> SealedKey:
-    """Encrypt content to a new key-encryption key per group, and split each among the group's agents."""
+    """Encrypt a key to a new key-encryption key per recovery group, and split each among the group's agents.
+
+    For a key from a token, ``wrapped`` has its session key by group name and agent ID.
+    """
     # 2. DER sorts the recipients by identifier, so ascending identifiers keep them in the order of the groups.
     kek_ids = sorted(os.urandom(cms_parts.KEK_ID_SIZE).hex() for _group in groups)
     keks = [(kek_id, os.urandom(cms_parts.KEY_SIZE)) for kek_id in kek_ids]
@@ -125,7 +128,7 @@ def _seal_content(
 
 
 def _parse_nonsigning_key(private_key: PrivateKey, usage: str) -> pkcs8.PrivateKeyInfo:
-    """Parse a key, and check from its own bytes, not its recorded facts, that it may be archived with this usage."""
+    """Parse a private key, and check from its own bytes that it may be archived with this usage."""
     info = pkcs8.parse(private_key.pkcs8)
     algorithm = pkcs8.get_algorithm_name(info, private_key.facts.public_key)
     _check_usage(f"key {private_key.facts.key_id}", algorithm, info.usage, usage)
@@ -133,7 +136,7 @@ def _parse_nonsigning_key(private_key: PrivateKey, usage: str) -> pkcs8.PrivateK
 
 
 def _check_usage(label: str, algorithm: str, bound_usage: str | None, usage: str) -> None:
-    """Raise an ArchiveRefusal unless the usage is a nonsigning one that the key's type and bound usage allow."""
+    """Raise an ArchiveRefusal unless the usage is for encryption, and suits the key's type and stored usage."""
     if usage not in NONSIGNING:
         raise SigningUsageRefused(f"{label}: the usage {usage} is never archived")
     if bound_usage not in (None, usage):
@@ -143,6 +146,7 @@ def _check_usage(label: str, algorithm: str, bound_usage: str | None, usage: str
 
 
 def _check_options(key_owner: str, groups: tuple[RecoveryGroup, ...]) -> None:
+    """Raise OptionError unless there is a recovery group and the key owner's name is valid."""
     if not groups:
         raise OptionError("recovery_groups: at least one group is required to recover the key")
     try:
@@ -158,7 +162,7 @@ def _seal_group(
     key_members: _KeyMembers,
     wrapped: Mapping[tuple[str, str], WrappedKey],
 ) -> SealedGroup:
-    """Split a key-encryption key into shares, and encrypt each share to its agent."""
+    """Split a key-encryption key into secret shares, and encrypt each to its recovery agent."""
     values_per_agent = shares_split.split(kek, group.threshold, len(group.agents))
     common: _GroupMembers = {
         **key_members,
@@ -179,6 +183,7 @@ def _seal_group(
 def _seal_share(
     agent: RecoveryAgent, values: tuple[str, ...], common: _GroupMembers, wrapped: WrappedKey | None
 ) -> SealedShare:
+    """Build one secret share from its values and metadata, and encrypt it to its recovery agent."""
     share = Share(agent_id=agent.agent_id, values=values, wrapped=wrapped, **common)
     message = cms_seal.seal_to_certificate(share_text.dump(share), agent.encryption_certificate)
     return SealedShare(agent, share_text.hash_values(values), message)

@@ -34,12 +34,12 @@ _SHAMIR_VALUE = re.compile(r"([1-9][0-9]{0,2})-[0-9a-f]{32}")
 
 
 def hash_values(values: tuple[str, ...]) -> str:
-    """Return the SHA-256 of a share's value lines in hex. It can be public, because the values are random."""
+    """Return the SHA-256 of a Shamir share's secret values in hex. It can be public, because they are random."""
     return canonical.hash_bytes("\n".join(values).encode("ascii"))
 
 
 def dump(share: Share) -> bytes:
-    """Validate a share, and return its canonical text in UTF-8.
+    """Validate a secret share, and return its canonical text in UTF-8.
 
     Raises:
         FormatError: A field is invalid. The message never shows a value line.
@@ -49,7 +49,7 @@ def dump(share: Share) -> bytes:
 
 
 def parse(data: bytes) -> Share:
-    """Parse a share text. open_key.py checks whether the values match their digest.
+    """Parse the text of a secret share. open_key.py checks whether the values match their digest.
 
     Raises:
         UnknownVersion: The first line is not a known version.
@@ -86,6 +86,7 @@ def parse(data: bytes) -> Share:
 
 
 def _serialize(share: Share) -> bytes:
+    """Return a secret share's canonical text, without validating it."""
     field_values = (
         share.key_id,
         share.key_owner,
@@ -112,7 +113,7 @@ def _serialize(share: Share) -> bytes:
 
 
 def _parse_wrapped_key(version: str, lines: list[str]) -> tuple[Any, list[str]]:
-    """Return the wrapped session key at the start of the lines (None in version 1), and the remaining value lines."""
+    """Split a share's last lines into the token's wrapped session key (None in version 1) and the secret values."""
     if version == VERSION:
         return None, lines
     # Imported here, because hosts whose keys are in files load no token code.
@@ -160,7 +161,7 @@ def _validate_share(share: Share) -> None:
 
 
 def _check_values(share: Share) -> None:
-    """Raise FormatError unless the values are one 32-byte key for m = 1, or two Shamir points with one valid index."""
+    """Raise FormatError unless a share is one 32-byte key (threshold 1), or two Shamir points with one valid index."""
     if share.threshold == 1:
         is_valid = len(share.values) == 1 and bool(_DIGEST.fullmatch(share.values[0]))
     else:

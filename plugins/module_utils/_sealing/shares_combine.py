@@ -61,7 +61,7 @@ def combine(threshold: int, values: list[tuple[str, ...]]) -> bytes:
 
 
 def compute_share(threshold: int, values: list[tuple[str, ...]], share_index: int) -> tuple[str, ...]:
-    """Compute the value lines of the Shamir share with this index from ``threshold`` other shares.
+    """Compute the secret values of the Shamir share with this index from those of ``threshold`` other shares.
 
     A share is the value of a polynomial at the share index. Shifting every index by ``share_index`` (addition in
     GF(2^128) is XOR) gives a polynomial of the same kind, whose value at zero is the missing share. ``combine``
@@ -83,7 +83,7 @@ def compute_share(threshold: int, values: list[tuple[str, ...]], share_index: in
 
 
 def _parse_point(line: str) -> tuple[int, bytes]:
-    """Parse a share's ``<index>-<hex>`` line into the share index and the 16-byte value."""
+    """Parse a Shamir share's ``<index>-<hex>`` line into the share index and the 16-byte value."""
     index, _dash, value = line.partition("-")
     if not index.isascii() or not index.isdigit():
         raise FormatError("a share's value line is malformed")

@@ -70,12 +70,15 @@ class TokenKey:
 
 
 def build_mac_input(key_id: str, key_owner: str, group: str, agent_id: str) -> bytes:
-    """Return the text that the session key's CMAC covers. It is unambiguous, because names contain no line breaks."""
+    """Return the CMAC input that binds a token's session key to a key, owner, recovery group and agent.
+
+    It is unambiguous, because names contain no line breaks.
+    """
     return "\n".join((_MAC_PREFIX, key_id, key_owner, group, agent_id)).encode("utf-8")
 
 
 def dump(wrapped: WrappedKey) -> list[str]:
-    """Return the lines of a wrapped session key in a share text, or raise FormatError if a field is invalid."""
+    """Format a wrapped session key as lines of a secret share, or raise FormatError if a field is invalid."""
     _validate_fields(wrapped)
     ciphertext = canonical.encode_base64(wrapped.ciphertext)
     values = (wrapped.wrapping, wrapped.wrapping_key, wrapped.oaep_hash, ciphertext, wrapped.mac)

@@ -62,7 +62,9 @@ def build_oaep_padding(name: str) -> Any:
 
 
 def decrypt_session_key(share: Share, wrapping_key: Any) -> bytes:
-    """Decrypt the 32-byte token session key in a share, and return it only if the share's CMAC verifies under it.
+    """Decrypt the AES session key under which a token wrapped an archived key, from an agent's secret share.
+
+    The 32-byte key is returned only if the share's CMAC verifies under it.
 
     Args:
         share: This agent's share of a key from a token.
@@ -103,7 +105,9 @@ def decrypt_session_key(share: Share, wrapping_key: Any) -> bytes:
 
 
 def rewrap_for_agent(share: Share, session_key: bytes, agent_id: str, wrapping_certificate: bytes) -> Share:
-    """Return a copy of a share for another agent, with the token session key encrypted to that agent's certificate.
+    """Return a copy of a secret share for another recovery agent, with its session key encrypted to that agent.
+
+    The session key is the AES key under which a token wrapped the archived key.
 
     Args:
         session_key: The result of ``decrypt_session_key`` for this share.

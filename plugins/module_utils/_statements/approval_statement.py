@@ -72,11 +72,13 @@ class Approval(Statement):
     allow_file: bool = since(2, False)
 
     def choose_version(self) -> int:
+        """Return the format version: 3 with post-quantum encryption, 2 for a key from a token, and otherwise 1."""
         if any(share.message_digest for share in self.shares):
             return 3
         return 2 if any(share.wrapped_key for share in self.shares) else 1
 
     def validate(self, version: int) -> None:
+        """Raise FormatError if a key share in a version 3 approval lacks the digests of its inner CMS messages."""
         if version != 3:
             return
         for share in self.shares:

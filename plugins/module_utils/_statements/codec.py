@@ -51,7 +51,7 @@ Reason = Annotated[str, check_reason]
 
 
 def since(version: int, default: object) -> Any:
-    """Declare a dataclass field that earlier versions of a format do not have."""
+    """Declare a dataclass field that a JSON format has only from this version on; earlier ones get ``default``."""
     return field(default=default, repr=not isinstance(default, bytes), metadata={"since": version})
 
 
@@ -74,7 +74,7 @@ class Document:
         return self.LATEST
 
     def validate(self, version: int) -> None:
-        """Raise FormatError if parsed members contradict each other or the version."""
+        """Raise FormatError if a parsed document's fields contradict each other or its format version."""
 
     def dump(self) -> bytes:
         """Serialize the document as canonical JSON."""
@@ -189,7 +189,10 @@ def _return_unchanged(value: Any) -> Any:
 
 
 def _build_validating_codec(json_type: type, validate: Callable[[Any], object]) -> Codec:
+    """Build a JSON converter that leaves values unchanged, but validates them on loading."""
+
     def load(value: Any) -> Any:
+        """Validate a JSON value, and return it."""
         validate(value)
         return value
 
@@ -197,12 +200,16 @@ def _build_validating_codec(json_type: type, validate: Callable[[Any], object]) 
 
 
 def _build_list_codec(item: Codec) -> Codec:
+    """Build the converter between a JSON list and a tuple, from that of one item."""
+
     def load(values: list[Any]) -> tuple[Any, ...]:
+        """Convert a JSON list to a tuple, checking each item."""
         if any(value.__class__ is not item.json_type for value in values):
             raise FormatError("an item of a list has the wrong type")
         return tuple(map(item.load, values))
 
     def dump(values: Iterable[Any]) -> list[Any]:
+        """Convert values to a JSON list."""
         return list(map(item.dump, values))
 
     return Codec(list, load, dump)
@@ -218,11 +225,13 @@ def _build_object_codec(kind: Any, version: int) -> Codec:
     json_types = {name: codec.json_type for name, codec in members.items()}
 
     def load(value: Any) -> Any:
+        """Validate a JSON object, and convert it to the dataclass."""
         canonical.check_fields(value, json_types, kind.__name__)
         arguments = {name: codec.load(value[name]) for name, codec in members.items()}
         return kind(**arguments)
 
     def dump(value: Any) -> dict[str, Any]:
+        """Convert a dataclass instance to a JSON object."""
         return {name: codec.dump(getattr(value, name)) for name, codec in members.items()}
 
     return Codec(dict, load, dump)

@@ -92,6 +92,7 @@ class Decision(Statement):
     requester_certificate: bytes = field(repr=False)
 
     def validate(self, version: int) -> None:
+        """Raise FormatError if a proposal to the agents has an unknown purpose, or expires before its creation."""
         if self.purpose not in PURPOSES:
             raise FormatError("decision: its purpose is unknown")
         if times.parse(self.created) >= times.parse(self.expires):
@@ -112,20 +113,23 @@ class DecisionApproval(Statement):
 
 
 def build_poll(decision_id: str, decision: Decision, approvals: Mapping[str, Sequence[bytes]]) -> Poll:
-    """Build the input for counting the agents' approvals of a decision. The requester has no vote."""
+    """Build the input for counting the agents' approvals of a proposal, such as to destroy archived keys.
+
+    ``approvals`` has the DSSE envelopes by agent ID. The requester has no vote.
+    """
     purpose = {"decision_id": decision_id, "purpose": decision.purpose}
     requester_id = key_id_of_certificate(decision.requester_certificate)
     return Poll(DecisionApproval, purpose, excluded={requester_id}, envelopes=approvals)
 
 
 def dump_pages(targets: Sequence[Target]) -> list[bytes]:
-    """Serialize a decision's target keys, sorted by key ID, as JSON pages of limited size."""
+    """Serialize the keys that a proposal to the agents is about, sorted by key ID, as JSON pages of limited size."""
     sorted_targets = sorted(targets, key=lambda target: target.key_id)
     return [_Page(tuple(page)).dump() for page in _split_into_pages(sorted_targets)]
 
 
 def _split_into_pages(targets: Iterable[Target]) -> Iterator[list[Target]]:
-    """Yield the target keys in pages that respect the limits on the numbers of keys and digests."""
+    """Split the keys that a proposal to the agents is about into pages with limited numbers of keys and digests."""
     page: list[Target] = []
     digest_count = 0
     for target in targets:
@@ -140,7 +144,7 @@ def _split_into_pages(targets: Iterable[Target]) -> Iterator[list[Target]]:
 
 
 def read_page(data: bytes, digest: str) -> list[Target]:
-    """Check one JSON page of a decision against its digest, and return the target keys that it lists.
+    """Check one JSON page of a proposal's list of affected keys against its digest, and return the keys.
 
     Raises:
         RequestMismatch: The page does not match the digest.
@@ -152,7 +156,10 @@ def read_page(data: bytes, digest: str) -> list[Target]:
 
 
 def build(purpose: str, targets: Sequence[Target], reason: str, expires: str, certificate: bytes) -> Decision:
-    """Build an unsigned proposal about these archived keys, for the requester with this DER certificate."""
+    """Build an unsigned proposal for the recovery agents to vote on, such as to destroy these archived keys.
+
+    ``purpose`` names the proposed action, and ``certificate`` is the requester's DER certificate.
+    """
     check_reason(reason)
     page_digests = tuple(canonical.hash_bytes(page) for page in dump_pages(targets))
     created = times.format_time(times.now())
@@ -169,7 +176,9 @@ def build(purpose: str, targets: Sequence[Target], reason: str, expires: str, ce
 
 
 def verify(envelope: bytes, decision_id: str) -> Decision:
-    """Check that a DSSE envelope holds the decision with this ID, signed by its requester, and return the decision.
+    """Verify the ID and the requester's signature of a proposal that the recovery agents vote on, and return it.
+
+    ``envelope`` is the proposal's DSSE envelope, and ``decision_id`` its expected digest.
 
     Raises:
         RequestMismatch: The decision has another ID.
@@ -187,6 +196,6 @@ def verify(envelope: bytes, decision_id: str) -> Decision:
 
 
 def require_unexpired(decision: Decision) -> None:
-    """Raise RequestExpired if the decision has expired."""
+    """Raise RequestExpired if a proposal that the recovery agents vote on has expired."""
     if times.now() >= times.parse(decision.expires):
         raise RequestExpired(f"the decision expired at {decision.expires}: create a new one")

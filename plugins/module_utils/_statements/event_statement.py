@@ -21,7 +21,7 @@ ZEROS = "0" * 64
 
 
 def _load_keys(items: list[Any]) -> tuple[tuple[str, str], ...]:
-    """Validate the JSON member ``keys`` of an event, and return pairs of key ID and detail."""
+    """Validate the JSON member ``keys`` of a log event, and return pairs of key ID and descriptive text."""
     for item in items:
         canonical.check_fields(item, {"key_id": str, "detail": str}, "event key")
 
@@ -34,7 +34,7 @@ def _load_keys(items: list[Any]) -> tuple[tuple[str, str], ...]:
 
 
 def _dump_keys(pairs: Iterable[tuple[str, str]]) -> list[dict[str, str]]:
-    """Convert pairs of key ID and detail to the JSON member ``keys`` of an event."""
+    """Convert pairs of key ID and descriptive text to the JSON member ``keys`` of a log event."""
     return [{"key_id": key_id, "detail": detail} for key_id, detail in pairs]
 
 
@@ -67,6 +67,7 @@ class Event(Statement):
     signed_by: str = field(default="", metadata={"stored": False})
 
     def validate(self, version: int) -> None:
+        """Raise FormatError unless the log event has a positive number, an action and a known outcome."""
         if self.number < 1 or self.outcome not in OUTCOMES or not self.action:
             raise FormatError("event: number, action or outcome is not allowed")
 

@@ -38,13 +38,13 @@ _SHARE_OVERHEAD = 400
 
 
 def _load_successor(value: dict[str, Any]) -> Successor | NewGroup:
-    """Convert a handover's JSON member ``successor`` to a single agent or a new recovery group."""
+    """Parse the JSON that names who takes over key shares: a single recovery agent or a new recovery group."""
     kind = NewGroup if "agents" in value else Successor
     return get_codec(kind, 1).load(value)
 
 
 def _dump_successor(successor: Successor | NewGroup) -> dict[str, Any]:
-    """Convert a single agent or a new recovery group to a handover's JSON member ``successor``."""
+    """Convert the recovery agent or the new recovery group that takes over key shares to JSON."""
     return get_codec(type(successor), 1).dump(successor)
 
 
@@ -69,12 +69,12 @@ class HandedShare:
 
     @property
     def digest(self) -> str:
-        """The digest by which an archive record names the encrypted share."""
+        """The digest by which an archive record names the encrypted key share, without any post-quantum encryption."""
         return self.message_digest or canonical.hash_bytes(self.message)
 
     @property
     def group_ref(self) -> tuple[str, int, str]:
-        """The key ID, revision number and name of the recovery group that the share belongs to."""
+        """The key ID, archive record revision number and recovery group name that the key share belongs to."""
         return self.key_id, self.record, self.group
 
 
@@ -103,6 +103,7 @@ class Handover(Statement):
     is_layered: bool = field(default=False, compare=False, metadata={"stored": False})
 
     def choose_version(self) -> int:
+        """Return the format version: 3 for a new recovery group, 2 with post-quantum encryption, and otherwise 1."""
         if isinstance(self.successor, NewGroup):
             return 3
         if self.is_layered or any(share.message_digest for share in self.shares):
@@ -110,6 +111,7 @@ class Handover(Statement):
         return 1
 
     def validate(self, version: int) -> None:
+        """Raise FormatError if a transfer of key shares contradicts its format version, or its new group is invalid."""
         if version == 2 and not all(share.message_digest for share in self.shares):
             raise FormatError("handover: a share lacks its digest")
         if isinstance(self.successor, NewGroup) != (version == 3):
@@ -137,7 +139,10 @@ def sign_handover(
     signing_key: Any,
     recipient_id: str = "",
 ) -> list[bytes]:
-    """Sign the transfer of shares to a successor, and return the DSSE envelopes, or none if there are no shares.
+    """Sign the transfer of key shares to a new agent or recovery group, and return the DSSE envelopes.
+
+    ``agent_id`` is the ID of the replaced agent, or of the new group. ``recipient_id`` names an agent who receives the
+    shares only to compute or verify others. Without shares, there are no envelopes.
 
     The first envelope is a header without shares. The others hold the shares, in batches of limited size.
     """
@@ -155,7 +160,7 @@ def sign_handover(
 
 
 def _split_into_batches(shares: Sequence[HandedShare]) -> Iterator[list[HandedShare]]:
-    """Yield the shares in batches that are small enough for one signed statement."""
+    """Yield encrypted key shares in batches that are small enough for one signed statement."""
     batch: list[HandedShare] = []
     size = 0
     for share in shares:

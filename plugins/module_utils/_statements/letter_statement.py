@@ -121,11 +121,12 @@ class Letter(Document):
     contents: DigestOrEmpty
 
     def build_file_name(self) -> str:
-        """Return a file name without an extension, from the agent's name, the requested action and the message's ID."""
+        """Return the name of a recovery agent's task file, without an extension: agent name, action and short ID."""
         agent_name = re.sub(r"\W+", "-", self.to.name).strip("-")
         return f"{agent_name[:40]}-{self.step.name}-{self.compute_id()[:12]}"
 
     def validate(self, version: int) -> None:
+        """Raise FormatError if a task for a recovery agent has an unknown action, or not the one new agent it needs."""
         if self.step.name not in STEPS:
             raise UnknownVersion("letter: its step is unknown to this version")
         if self.step.name in ("hand_over", "repair", "take_over") and len(self.step.new_agents) != 1:
@@ -156,6 +157,7 @@ class LetterAnswer(Statement):
     signing_certificate: bytes = field(repr=False)
 
     def validate(self, version: int) -> None:
+        """Raise FormatError if a recovery agent's answer to a task has an unknown outcome or an invalid reason."""
         if self.outcome not in (DONE, DECLINED, FAILED):
             raise FormatError("answer: its outcome is unknown")
         if self.reason:
@@ -163,7 +165,9 @@ class LetterAnswer(Statement):
 
 
 def verify_answer(envelope: bytes, letter: Letter) -> LetterAnswer:
-    """Check that a DSSE envelope answers this letter and is signed by the addressed agent, and return the answer.
+    """Verify and return a recovery agent's signed answer to a letter (a message that asks them to perform a task).
+
+    The DSSE envelope must name this letter, and be signed by the agent to whom it was addressed.
 
     Raises:
         RecoveryError, FormatError: The envelope is malformed, has another signer, or answers another letter.

@@ -40,8 +40,9 @@ class Lift(Statement):
 
 
 def build_poll(key_id: str, freeze_id: str, lifts: Mapping[str, Sequence[bytes]]) -> Poll:
-    """Build the input for counting the agents' approvals to unblock a key's recovery. No agent is excluded.
+    """Build the input for counting the agents' approvals to unblock the recovery of a key.
 
-    Unlike a recovery, unfreezing has no requester.
+    ``freeze_id`` identifies the block, and ``lifts`` has the signed approvals by agent ID. No agent is excluded,
+    because unlike a recovery, this has no requester.
     """
     return Poll(Lift, {"key_id": key_id, "freeze_id": freeze_id}, excluded=(), envelopes=lifts)

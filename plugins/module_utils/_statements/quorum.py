@@ -72,7 +72,10 @@ def count_votes(
     accept: Callable[[RecordedAgent, Any], Any] = lambda _agent, statement: statement,
     report: Callable[[RecordedAgent, KeyopsError], None] = lambda _agent, _error: None,
 ) -> Tally:
-    """Count the valid signed approvals of a recovery group's agents against its threshold, by rules 1 to 5 above.
+    """Count the valid signed approvals of a recovery group's agents against its threshold.
+
+    An approval in ``poll`` counts if it verifies with the agent's certificate in the archive record (rule 1), names
+    what is being decided (rule 2), and the agent is not excluded. Each signing key has one vote.
 
     Args:
         granted: Agents who count without an envelope, such as the author of a proposal that the caller has verified.
@@ -115,13 +118,13 @@ def count_votes(
 
 
 def has_voted(agent: RecordedAgent, poll: Poll) -> bool:
-    """Return whether a recovery agent has cast a vote that counts."""
+    """Return whether ``poll`` has a valid signed approval from this recovery agent, who must not be excluded."""
     group_of_one = RecordedGroup("", 1, "", (agent,))
     return bool(count_votes(group_of_one, poll).votes)
 
 
 def would_reach_quorum(group: RecordedGroup, agents: Collection[RecordedAgent]) -> bool:
-    """Return whether the votes of these agents would reach the group's threshold."""
+    """Return whether the approvals of these agents would reach the recovery group's threshold."""
     empty_poll = Poll(Statement, purpose={}, excluded=(), envelopes={})
     return count_votes(group, empty_poll, granted=agents).has_quorum
 

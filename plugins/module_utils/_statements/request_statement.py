@@ -90,12 +90,16 @@ class RecoveryRequest(Statement):
         return self.get_destination(key_id).startswith("pkcs11:")
 
     def choose_version(self) -> int:
+        """Return the format version: 3 with an ML-KEM key, 2 with destinations for the keys, and otherwise 1."""
         if self.post_quantum_key:
             return 3
         return 2 if self.places else 1
 
     def dump(self) -> bytes:
-        """Serialize the request as canonical JSON. Version 3 needs a location, possibly empty, for every key."""
+        """Serialize the recovery request as canonical JSON.
+
+        Format version 3 needs a destination for every key, so empty ones are added if there are none.
+        """
         request = self
         if self.post_quantum_key and not self.places:
             request = replace(self, places=("",) * len(self.key_ids))
@@ -103,13 +107,14 @@ class RecoveryRequest(Statement):
 
     @classmethod
     def parse(cls, data: bytes) -> RecoveryRequest:
-        """Parse canonical JSON, and drop the empty key locations that ``dump`` adds for version 3."""
+        """Parse a recovery request from canonical JSON, dropping the empty key destinations that version 3 adds."""
         request = super().parse(data)
         if request.post_quantum_key and not any(request.places):
             return replace(request, places=())
         return request
 
     def validate(self, version: int) -> None:
+        """Raise FormatError if a recovery request's fields are invalid, or contradict each other or its version."""
         if not self.key_ids or list(self.key_ids) != sorted(set(self.key_ids)):
             raise FormatError("request: the key IDs are not sorted and unique, or there are none")
         check_displayable(self.reason, self.host)

@@ -41,7 +41,7 @@ class SigningProof(Statement):
 
 
 def prove(private_key: Any, key_id: str) -> bytes | None:
-    """Return a proof of possession, or None if the key's type has no signing usage (such as DSA or X25519).
+    """Sign a proof of possession as a DSSE envelope, or return None for a key type not used to sign (DSA, X25519).
 
     Raises:
         PossessionNotProven: The type has a signing usage, but cannot sign statements.

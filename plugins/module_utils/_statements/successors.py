@@ -27,13 +27,13 @@ class Successor:
 
     @cached_property
     def agent_id(self) -> str:
-        """The successor's agent ID: the key ID of the encryption certificate."""
+        """The new recovery agent's ID: the key ID of their encryption certificate."""
         return key_id_of_certificate(self.encryption_certificate)
 
     def matches_agent(self, agent: RecordedAgent) -> bool:
-        """Return whether an agent in an archive record has this successor's name and certificates.
+        """Return whether a recovery agent in an archive record has this new agent's name and certificates.
 
-        The record may omit the wrapping certificate.
+        The record may omit the wrapping certificate, which only keys from tokens need.
         """
         return (
             agent.name == self.name
@@ -62,16 +62,19 @@ class NewGroup:
 
     @cached_property
     def agent_id(self) -> str:
-        """The group ID, which statements use where they would otherwise have a single successor's agent ID."""
+        """The ID of the new recovery group, which signed statements use in place of a single new agent's ID."""
         return compute_group_id(self.name, self.threshold, (agent.agent_id for agent in self.agents))
 
     @cached_property
     def prover(self) -> Successor:
-        """The agent whose machine verifies the new shares."""
+        """The agent of the new recovery group whose machine verifies the group's new key shares."""
         return next(agent for agent in self.agents if agent.agent_id == self.prover_id)
 
     def matches_group(self, group: RecordedGroup) -> bool:
-        """Return whether a group in an archive record has this group's name, threshold and agents, in any order."""
+        """Return whether a recovery group in an archive record has this group's name, threshold and agents.
+
+        The order of the agents does not matter.
+        """
         if group.name != self.name or group.threshold != self.threshold or len(group.agents) != len(self.agents):
             return False
 

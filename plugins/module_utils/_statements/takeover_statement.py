@@ -39,7 +39,7 @@ class TakenShare:
 
     @property
     def group_ref(self) -> tuple[str, int, str]:
-        """The key ID, revision number and name of the recovery group that the share belongs to."""
+        """The key ID, archive record revision number and recovery group name that the key share belongs to."""
         return self.key_id, self.record, self.group
 
 
@@ -57,11 +57,15 @@ class Takeover(Statement):
     shares: tuple[TakenShare, ...]
 
     def choose_version(self) -> int:
+        """Return the format version: 2 if the received key shares are for a new recovery group, and otherwise 1."""
         return 2 if self.shares[0].share_digests else 1
 
 
 def sign_takeover(agent_id: str, predecessor_id: str, shares: Sequence[TakenShare], signing_key: Any) -> bytes:
-    """Sign a new agent's confirmation of the shares received from a predecessor, and return the DSSE envelope."""
+    """Sign a new recovery agent's confirmation that they have received key shares, and return the DSSE envelope.
+
+    ``predecessor_id`` is the ID of the agent whom they replace, or of the new recovery group that they join.
+    """
     created = times.format_time(times.now())
     return Takeover(agent_id, predecessor_id, created, tuple(shares)).sign(signing_key)
 
@@ -69,6 +73,9 @@ def sign_takeover(agent_id: str, predecessor_id: str, shares: Sequence[TakenShar
 def iter_verified_shares(
     envelopes: Iterable[bytes], certificate: bytes, agent_id: str, predecessor_id: str
 ) -> Iterator[TakenShare]:
-    """Yield the shares whose receipt from a predecessor the agent has confirmed with a valid signature."""
+    """Yield the key shares that a new recovery agent has confirmed receiving, in validly signed DSSE envelopes.
+
+    ``predecessor_id`` is the ID of the agent whom they replace, or of the new recovery group that they join.
+    """
     for takeover in Takeover.iter_verified(envelopes, certificate, agent_id=agent_id, predecessor_id=predecessor_id):
         yield from takeover.shares

@@ -81,13 +81,16 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 
 def _list_keys_to_test(params: protocol.Options) -> list[str]:
-    """Return the names of the options in which the task gives a decryption key."""
+    """Return which of the options ``encryption_key`` and ``wrapping_key`` are set, so that those keys can be tested."""
     locations = {"encryption_key": params.get("encryption_key"), "wrapping_key": params.get("wrapping_key")}
     return [option for option in _DECRYPTION_CHECKS if locations[option] is not None]
 
 
 def _issue_and_test(params: protocol.Options, missing: list[str], keys_to_test: list[str]) -> list[safe_files.NewFile]:
-    """Issue the missing certificates and test the decryption keys. Return the new files without writing them."""
+    """Issue a recovery agent's missing certificates, and test that their keys decrypt. Return the files unwritten.
+
+    ``missing`` and ``keys_to_test`` are the names of the options for these certificates and keys.
+    """
     key_options = []
     if missing:
         key_options.append("signing_key")
@@ -105,7 +108,10 @@ def _issue_and_test(params: protocol.Options, missing: list[str], keys_to_test: 
 
 
 def _build_row(path: str, is_new: bool, check_mode: bool) -> protocol.Row:
-    """Return the result row of a certificate file. It has only the certificate, though a CA's file may contain more."""
+    """Return a certificate file's entry in the module's ``results``: its path, whether it is new, and its PEM.
+
+    It has only the certificate, though a CA's file may contain more.
+    """
     if is_new and check_mode:
         return {"path": path, "changed": True, "certificate": None}
     certificate = _read_certificate_file(path, "certificate")
@@ -151,7 +157,7 @@ def _list_key_purposes(params: protocol.Options) -> list[str]:
 
 
 def _check_existing_certificates(params: protocol.Options, missing: list[str]) -> None:
-    """Raise OptionError if an existing certificate is for another key than its CSR."""
+    """Raise OptionError if an existing certificate is for another key than its CSR; skip the options in ``missing``."""
     paths = _list_paths(params)
     for purpose in _list_key_purposes(params):
         option = f"{purpose}_certificate"

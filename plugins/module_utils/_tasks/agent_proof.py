@@ -27,14 +27,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Decrypt a sample of the agent's shares and sign a proof of the result, or sign only a failed proof."""
+    """Test that a recovery agent can still decrypt a sample of their key shares, and sign the result.
+
+    In the step ``FAIL``, only sign a statement that they cannot.
+    """
     if task.step == protocol.FAIL.name:
         return _sign_failure(task)
     return _prove(task)
 
 
 def _prove(task: HostTask[protocol.Options]) -> FlowResult[protocol.SignedProof | protocol.MissingKey, protocol.Row]:
-    """Answer the challenge for the agent's encryption key, decrypt a sample of their shares, and sign the result."""
+    """Prove possession of a recovery agent's encryption key, decrypt a sample of their shares, and sign the result."""
     relay = task.read_relay(protocol.PROVE)
     with keys_of_agent.open_keys(task.params) as keys:
         if keys.agent_id not in relay["challenges"]:
@@ -68,7 +71,7 @@ def _prove(task: HostTask[protocol.Options]) -> FlowResult[protocol.SignedProof 
 
 
 def _sign_failure(task: HostTask[protocol.Options]) -> FlowResult[dict[str, str], None]:
-    """Sign a statement that the agent cannot decrypt their shares. Only the signing key is loaded for this."""
+    """Sign a statement that a recovery agent cannot decrypt their key shares. Only the signing key is loaded."""
     relay = task.read_relay(protocol.FAIL)
     signed = {}
     with personal_keys.open_keys(task.params, ["signing_key"]) as (signing_key,):
@@ -81,7 +84,10 @@ def _sign_failure(task: HostTask[protocol.Options]) -> FlowResult[dict[str, str]
 
 
 def check_own_shares(key_id: str, relayed: RecordsAndShares, keys: release.AgentKeys) -> list[protocol.Row]:
-    """Try to decrypt the agent's shares of one key, and return a result row with any problem for each share."""
+    """Try to decrypt a recovery agent's secret shares of one key, and return the outcome and any error for each.
+
+    ``relayed`` has the key's archive records and encrypted shares, as the controller sent them.
+    """
     messages = {digest: canonical.decode_base64(text) for digest, text in relayed["shares"].items()}
     rows = []
     for text in relayed["records"]:

@@ -74,7 +74,7 @@ class _CsrPlan:
 
     @property
     def needs_signing(self) -> bool:
-        """Whether a new CSR is signed."""
+        """Whether a new CSR must be signed, because no existing one has the desired content."""
         return self.content is None or self.existing_content != self.content
 
     @property
@@ -91,7 +91,7 @@ class _CsrPlan:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.WriteIfConfirmedReply, protocol.Row]:
-    """Write the CSRs of the task's keys, or return the archives that the vault must confirm first."""
+    """Write the CSRs of the task's keys, or return the keys whose archiving the controller must confirm first."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     _check_paths(task.params["keys"])
     with contextlib.ExitStack() as stack:
@@ -130,7 +130,7 @@ def _open_tokens(task: HostTask[protocol.Options], state_dir: str, stack: contex
 def _list_unconfirmed_archives(
     plans: Sequence[_CsrPlan], state_dir: str, relay: protocol.WriteIfConfirmedRequest | None
 ) -> list[protocol.UnconfirmedKey]:
-    """Return the nonsigning keys whose new CSR relies on an archive receipt that the vault has not confirmed."""
+    """Return the encryption keys that need a new CSR, but whose archiving the controller has yet to confirm."""
     confirmed = relay["confirmed"] if relay else {}
     unconfirmed: list[protocol.UnconfirmedKey] = []
     for plan in plans:
@@ -186,7 +186,7 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
 
 
 def _plan_item(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens: Any) -> _CsrPlan:
-    """Plan one key's CSR, and name the key in any error."""
+    """Check one key and its options, and return the plan for its CSR; name the key in any error."""
     try:
         return _build_plan(item, state_dir, check_mode, tokens)
     except KeyopsError as error:
@@ -228,6 +228,7 @@ def _build_plan(item: protocol.KeyItem, state_dir: str, check_mode: bool, tokens
 
 
 def _parse_mode(text: str | None) -> int | None:
+    """Parse and check a CSR's octal file mode."""
     if text is None:
         return None
     try:
@@ -268,7 +269,7 @@ def _read_existing_csr(
 
 
 def _sign_and_write_csrs(plans: Sequence[_CsrPlan]) -> dict[str, bytes]:
-    """Sign all new CSRs, then write them and adjust the other files. Return the new CSRs by path."""
+    """Sign and write the new CSRs, and set the mode and owner of those kept. Return the new CSRs by path."""
     to_sign = [plan for plan in plans if plan.needs_signing]
     csrs = {plan.path: _sign_csr(plan) for plan in to_sign}  # 2
     files = [
@@ -307,7 +308,7 @@ def _sign_csr(plan: _CsrPlan) -> bytes:
 
 
 def _build_row(plan: _CsrPlan, changed: bool, written: bytes | None) -> protocol.Row:
-    """Return the result row of one CSR. It omits a CSR with a challenge password."""
+    """Return a CSR's entry in the module's ``results``, without its PEM if it has a challenge password."""
     row: protocol.Row = {
         "key": plan.item["key"],
         "path": plan.path,

@@ -36,7 +36,7 @@ LOCK_TIMEOUT = 60.0
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Validate the task's paths, lock its outputs against other runs, and decrypt its sources."""
+    """Decrypt the messages, mailboxes and files that the task names, after validating and locking its output paths."""
     task_paths = data_paths.read_task_paths(task.params)  # 1
     if task.check_mode or task.step in (CLOSE.name, LAYER_KEY.name):  # these write nothing, or only remove a file
         return _decrypt_sources(task, task_paths)
@@ -47,7 +47,11 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _decrypt_sources(task: HostTask[protocol.Options], task_paths: data_paths.TaskPaths) -> AnyFlowResult:
-    """Decrypt the task's sources with the option ``keys``, or delegate a task with the option ``seal``."""
+    """Decrypt the task's messages, mailboxes and files with the keys in the option ``keys``.
+
+    A task with the option ``seal``, which names an output directory whose checksum list is signed, is delegated to
+    ``sealed_recovery``.
+    """
     if task_paths.sealed_directory is not None:
         # Imported lazily, so that a task that supplies its keys does not load the code that recovers archived keys.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import sealed_recovery
@@ -71,7 +75,10 @@ def _decrypt_sources(task: HostTask[protocol.Options], task_paths: data_paths.Ta
 
 
 def _list_lock_names(task: HostTask[protocol.Options], task_paths: data_paths.TaskPaths) -> list[str]:
-    """Return the names to lock: the directory to seal and its recovery request, or else the set of output paths."""
+    """Return the names of the locks that keep two runs from writing the same decrypted data.
+
+    They name the output directory in the option ``seal`` and any recovery request, or else the set of output paths.
+    """
     if task_paths.sealed_directory is None:
         output_paths = sorted(source.dest for source in task_paths.sources)
         return ["\0".join(output_paths)]

@@ -22,14 +22,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import 
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """Verify each directory of recovered data against its signed summary, and return one row per directory."""
+    """Verify that each directory of recovered data is unchanged since its checksums were signed; report on each."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     rows = [_inspect_directory(item, state_dir) for item in task.params["folders"]]
     return FlowResult(False, rows)
 
 
 def _inspect_directory(item: protocol.FolderItem, state_dir: str) -> protocol.Row:
-    """Verify one directory of recovered data against its signed summary, and return its result row."""
+    """Verify one directory of recovered data against its signed checksums, and return its entry for ``results``."""
     directory = item["folder"]
     if not directory.startswith("/"):
         raise OptionError(f"folders: {directory!r} is not an absolute path; begin it with /")
@@ -68,7 +68,7 @@ def _inspect_directory(item: protocol.FolderItem, state_dir: str) -> protocol.Ro
 
 
 def _build_unsealed_row(directory: str) -> protocol.Row:
-    """Build the result row for a directory that has no signed summary."""
+    """Build the entry in the module's ``results`` for a directory that has no signed checksums of recovered data."""
     return {
         "folder": directory,
         "sealed": False,

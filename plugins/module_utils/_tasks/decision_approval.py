@@ -43,7 +43,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_proo
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Run one step on the agent's machine: test that their shares can be decrypted, or sign their approval."""
+    """On a recovery agent's machine, test that their key shares can be decrypted, or sign their vote for a proposal.
+
+    ``task.step`` selects the action. A proposal is, for example, to destroy archived keys or old shares.
+    """
     if task.step == protocol.CHECK.name:
         return _check_layers(task)
     if task.step == protocol.DECRYPT.name:
@@ -52,7 +55,10 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _approve(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, None]:
-    """Verify the decision, and sign an approval under each of this agent's IDs that has none yet."""
+    """Verify a proposal about archived keys, and sign the recovery agent's approval of it.
+
+    An approval is signed under each of the agent's IDs in the archive records that has none yet.
+    """
     params = task.params
     relay = task.read_relay(protocol.APPROVE)
     decision = decision_statement.verify(canonical.decode_base64(relay["envelope"]), params["decision_id"])  # 1
@@ -76,7 +82,7 @@ def _approve(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveRep
 
 
 def _check_layers(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
-    """Verify that the agent's ML-KEM key decrypts the post-quantum layer of each relayed share.
+    """Verify that an agent's ML-KEM key removes the post-quantum encryption from each share that the controller sent.
 
     Raises:
         OptionError: The agent has no ML-KEM key on this machine.
@@ -96,7 +102,7 @@ def _check_layers(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
 
 
 def _decrypt_new_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.DecryptReply, protocol.ShareRow]:
-    """Verify that the agent can decrypt each relayed share.
+    """Verify that the recovery agent can decrypt each key share that the controller sent.
 
     Raises:
         OptionError: The task names no encryption key.

@@ -71,7 +71,9 @@ class Proposal:
 
 
 def read_proposal(row: Any) -> Proposal:
-    """Validate an item that a host proposes for ``keyops_keys``, and convert it to lines of YAML.
+    """Validate the ``keyops_keys`` item that a host suggests for a discovered key, and convert it to lines of YAML.
+
+    ``row`` is one entry of the host's return value ``proposals``.
 
     Raises:
         FormatError: The row is malformed.
@@ -104,9 +106,10 @@ def read_sentences(value: object) -> tuple[str, ...]:
 
 
 def format_keys(proposals: Sequence[Proposal], not_looked_at: Sequence[str]) -> str:
-    """Return a YAML document that defines ``keyops_keys``.
+    """Return a YAML document that defines the inventory variable ``keyops_keys`` for keys discovered on a host.
 
-    It lists the adopted keys, then, as comments, the keys that cannot be adopted and the paths that were not searched.
+    It lists the keys that can be managed. Comments then list the keys that cannot, and the paths that were not
+    searched, which come from the messages in ``not_looked_at``.
     """
     adopted = [proposal for proposal in proposals if not proposal.obstacles]
     not_adopted = [proposal for proposal in proposals if proposal.obstacles]
@@ -122,7 +125,7 @@ def format_keys(proposals: Sequence[Proposal], not_looked_at: Sequence[str]) -> 
 
 
 def _format_item(proposal: Proposal) -> str:
-    """Format one key as a YAML list item after its comments. A key that cannot be adopted is commented out."""
+    """Format a discovered key as a YAML list item below its comments. A key that cannot be managed is commented out."""
     comments = [f"NOT ADOPTED: {text}" for text in proposal.obstacles]
     comments += proposal.notes
 

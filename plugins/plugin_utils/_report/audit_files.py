@@ -58,7 +58,10 @@ class StoredHeads:
 
     @property
     def expected(self) -> tuple[Head, ...]:
-        """The events that the log must still contain. The head of an empty log is omitted, since it proves nothing."""
+        """The events (number and digest) that past audits saw at the end of the log, and that it must still contain.
+
+        The entry for an empty log is omitted, since it proves nothing.
+        """
         heads = list(self.lost)
         if self.last:
             heads.append(self.last)
@@ -84,7 +87,7 @@ def read_outcome(directory: str) -> Outcome | None:
 
 
 def read_heads(directory: str) -> StoredHeads:
-    """Read the event log heads (event number and digest) that past audits stored to detect a rollback.
+    """Read the number and digest of the last log event as past audits stored them, to detect a rollback of the log.
 
     Raises:
         FileError: The file is unreadable or damaged.
@@ -125,9 +128,10 @@ def read_history(directory: str) -> list[HistoryEntry]:
 
 
 def build_outcome_files(directory: str, outcome: Outcome, heads: StoredHeads | None) -> list[NewFile]:
-    """Prepare audit.json, the audit's history entry and the file of event log heads, without writing them.
+    """Prepare the files that store an audit's results, without writing them.
 
-    Without ``heads`` (an audit without a vault), the existing file of heads is left unchanged.
+    These are audit.json, the audit's entry in the history, and head.json with ``heads``: the number and digest of the
+    last log event, as audits saw it. Without ``heads`` (an audit without a vault), head.json is left unchanged.
     """
     entry = HistoryEntry(time=outcome["time"], summary=outcome["summary"])
     if "limit" in outcome:
@@ -265,7 +269,7 @@ def _differs(file: NewFile) -> bool:
 
 
 def _head_to_json(head: Head) -> LogHead:
-    """Convert an event log head (event number and digest) to its JSON form."""
+    """Convert the number and digest of the last log event to their JSON form."""
     return {"number": head.number, "digest": head.digest}
 
 
@@ -294,7 +298,7 @@ def _read_json_file(
 
 
 def _parse_json(text: str) -> Any:
-    """Parse JSON so that equal strings share one object, because rows repeat their host, path, title and remedy."""
+    """Parse JSON so that equal strings share one object, because audit findings repeat host, path, title and remedy."""
     strings = {"": ""}
 
     def read_object(members: list[tuple[str, Any]]) -> dict[str, Any]:
@@ -311,7 +315,7 @@ def _parse_json(text: str) -> Any:
 
 
 def _validate_outcome(value: Any) -> Outcome:
-    """Check the format and the summary of the parsed content of audit.json, and return the content."""
+    """Check that the parsed audit.json has the supported format and counts of findings, and return it."""
     if value["format"] != FORMAT:
         raise FormatError("unsupported format")
     value["summary"]["findings"].items()  # This raises unless the counts are a dictionary.
@@ -319,14 +323,14 @@ def _validate_outcome(value: Any) -> Outcome:
 
 
 def _parse_heads(value: Any) -> StoredHeads:
-    """Validate the parsed content of head.json, and return its event log heads."""
+    """Validate the parsed head.json, and return the numbers and digests of the last log events that audits saw."""
     last = _parse_head(value)
     missed = tuple(_parse_head(head) for head in value.get("missed", []))
     return StoredHeads(last, missed)
 
 
 def _parse_head(value: Any) -> Head:
-    """Validate the JSON form of an event log head (event number and digest), and return the head."""
+    """Validate the JSON object with the number and digest of the last log event, and return them."""
     number = value["number"]
     if not isinstance(number, int) or isinstance(number, bool) or number < 0:
         raise FormatError("not a number")

@@ -60,7 +60,7 @@ def _build_rule(kind: finding_kinds.Kind) -> SarifObject:
 
 
 def _build_result(row: FindingRow, rule_indexes: Mapping[str, int]) -> SarifObject:
-    """Build the SARIF result for one finding, with a suppression if the finding is accepted."""
+    """Build the SARIF result for one audit finding, with a suppression if the operator has accepted the finding."""
     result = {
         "ruleId": row["id"],
         "ruleIndex": rule_indexes[row["id"]],

@@ -43,7 +43,11 @@ class _RemainingObjects(TypedDict):
 
 
 def check_path(path: str, decision_id: str) -> None:
-    """Raise OptionError unless the directory is writable, and any existing file is this decision's certificate."""
+    """Raise OptionError unless the certificate of destruction for archived keys can be written to this path.
+
+    The directory must be writable. An existing file must be the certificate for the same ``decision_id``, which
+    identifies the recovery agents' vote to destroy the keys.
+    """
     if not os.access(os.path.dirname(path), os.W_OK | os.X_OK):
         raise OptionError(f"certificate: the directory of {path} is missing or not writable")
     if os.path.exists(path) and not any(each.decision_id == decision_id for each in _read_existing(path)):
@@ -53,9 +57,10 @@ def check_path(path: str, decision_id: str) -> None:
 
 
 def build(vault: Vault, path: str, decision_id: str, reason: str, rows: list[Row]) -> Destruction | None:
-    """Return an unsigned certificate of destruction for the keys in these rows whose archive is destroyed.
+    """Return an unsigned certificate of destruction: a report of the keys whose archives were destroyed.
 
-    Return None if there are no such keys, or if the certificate at ``path`` already lists exactly these keys.
+    ``rows`` has each key's state after the agents' vote ``decision_id`` was carried out. Return None if no archive is
+    destroyed, or if the certificate at ``path`` already lists exactly these keys.
     """
     key_ids = []
     keys = []
@@ -87,7 +92,10 @@ def build(vault: Vault, path: str, decision_id: str, reason: str, rows: list[Row
 
 
 def _list_remaining(vault: Vault, key_ids: list[str]) -> list[_RemainingObjects]:
-    """Return, for each destroyed key, the vault paths of its records and of the statements that contain its shares."""
+    """Return, for each destroyed key, the vault paths of the objects that remain of it.
+
+    These are its archive records, and the agents' signed statements that contain its encrypted shares.
+    """
     statement_paths = layer_coverage.find_statements_with_shares(vault, set(key_ids))
     remaining: list[_RemainingObjects] = []
     for key_id, revisions in records.read_revisions(vault, key_ids).items():

@@ -39,15 +39,19 @@ class Coverage:
     """
 
     def __init__(self, vault: Vault, ignored_paths: Set[str] = frozenset()) -> None:
+        """Index the key shares in the agents' signed statements that lack post-quantum encryption.
+
+        Statements at the vault paths in ``ignored_paths`` count as destroyed.
+        """
         self._vault = vault
         self._statement_shares = ExposedStatementShares(vault, ignored_paths)
 
     def find_unprotected_keys(
         self, records: Mapping[str, Iterable[Record]], ignored_paths: Set[str] = frozenset()
     ) -> dict[str, str]:
-        """Return, by key ID, the name of a group that has a quorum of shares stored without the post-quantum layer.
+        """Find the archived keys for which a quorum of secret shares is stored without post-quantum encryption.
 
-        Keys without such a group are left out.
+        Return, by key ID, the name of the recovery group that has these shares. Other keys are left out.
 
         Args:
             ignored_paths: Vault paths of sealed keys and shares that count as destroyed.
@@ -63,7 +67,11 @@ class Coverage:
         return exposed
 
     def _find_unprotected_group(self, revisions: list[Record], existing: frozenset[str]) -> str | None:
-        """Return the name of a group whose shares without the post-quantum layer can recover the key, or None."""
+        """Return the name of a recovery group whose shares without post-quantum encryption can recover a key, or None.
+
+        ``revisions`` are the key's archive records. ``existing`` has the vault paths of the encrypted keys that exist,
+        and of the shares that exist without post-quantum encryption.
+        """
         exposed_by_share_set: dict[tuple[str, str, tuple[str, ...]], set[str]] = {}
         for revision in revisions:
             share_paths = _list_share_paths(revision)
@@ -85,7 +93,10 @@ class Coverage:
 
 
 def _iter_object_paths(revisions_by_key: Mapping[str, list[Record]], ignored_paths: Set[str]) -> Iterator[str]:
-    """Yield the vault paths of the revisions' sealed keys, and of their shares without the post-quantum layer."""
+    """Yield the vault paths of the encrypted keys in these archive records, and of their secret shares.
+
+    A share's path is the one that it has without post-quantum encryption. ``ignored_paths`` are left out.
+    """
     for revisions in revisions_by_key.values():
         for revision in revisions:
             object_paths = set(_list_share_paths(revision).values())
@@ -94,7 +105,10 @@ def _iter_object_paths(revisions_by_key: Mapping[str, list[Record]], ignored_pat
 
 
 def _list_share_paths(revision: Record) -> dict[tuple[str, str], str]:
-    """Return, by group name and agent ID, the vault path that each share has without the post-quantum layer."""
+    """Return the vault path that each key share in an archive record has without post-quantum encryption.
+
+    The paths are indexed by the recovery group's name and the agent ID.
+    """
     share_paths = {}
     for group in revision.groups:
         for agent in group.agents:
@@ -115,6 +129,10 @@ class ExposedStatementShares:
     """
 
     def __init__(self, vault: Vault, ignored_paths: Set[str]) -> None:
+        """Read the agents' signed statements, and index the key shares in them that lack post-quantum encryption.
+
+        Statements at the vault paths in ``ignored_paths`` count as destroyed.
+        """
         #: The key ID, agent ID and group name of each exposed share.
         self._released: set[tuple[str, str, str]] = set()
         #: The digests of the exposed shares that their receiving agents keep.
@@ -134,13 +152,16 @@ class ExposedStatementShares:
                     self._add_approval(subject_id, signer_id, Approval.read_unverified(envelope))
 
     def _add_approval(self, key_id: str, signer_id: str, approval: Approval) -> None:
-        """Index the shares without the post-quantum layer in the approval of a recovery."""
+        """Index the key shares that lack post-quantum encryption in an agent's approval of a key recovery."""
         for share in approval.shares:
             if not share.message_digest:
                 self._released.add((key_id, signer_id, share.group))
 
     def _add_handover(self, to_id: str, signer_id: str, handover: Handover) -> None:
-        """Index the shares without the post-quantum layer in a handover or release."""
+        """Index the key shares that lack post-quantum encryption in a signed transfer between recovery agents.
+
+        ``signer_id`` is the ID of the sending agent, and ``to_id`` that of the receiving agent.
+        """
         # A release contains the signer's own share; a release to a new group's prover also has those of other agents.
         owner_id = signer_id if handover.recipient_id else handover.agent_id
         for share in handover.shares:
@@ -162,7 +183,7 @@ class ExposedStatementShares:
                 agent_ids.add(to_id)
 
     def find_exposed(self, revision: Record, group: RecordedGroup) -> set[str]:
-        """Return an identifier for each share of a group that some statement contains without the post-quantum layer.
+        """Identify a recovery group's key shares that an agent's signed statement has without post-quantum encryption.
 
         The identifier is the digest of the share's values, or a serial number if the share's agent is unknown.
         """
@@ -179,16 +200,20 @@ class ExposedStatementShares:
         return exposed
 
     def has_exposed_resharing(self, revision: Record, group: RecordedGroup) -> bool:
-        """Return whether a resharing of this group, even an unfinished one, has a quorum of unprotected shares.
+        """Return whether a quorum of new key shares was sent without post-quantum encryption to replace this group.
 
-        A share is unprotected if it was handed over without the post-quantum layer.
+        New shares are created when a recovery group gets other agents or another threshold. Such a change counts even
+        if it is unfinished.
         """
         resharings = self._resharings.get((revision.key_id, revision.number, group.name), {})
         return any(len(agent_ids) >= threshold for agent_ids, threshold in resharings.values())
 
 
 def find_statements_with_shares(vault: Vault, key_ids: Set[str]) -> dict[str, list[str]]:
-    """Return, by key ID, the vault paths of the approvals, handovers and releases that contain any of its shares."""
+    """Return, by key ID, the vault paths of the agents' signed statements that contain encrypted shares of the key.
+
+    These are approvals of recoveries, and transfers of shares between recovery agents.
+    """
     statement_paths: dict[str, list[str]] = {}
     for path, envelope in _walk_statements(vault, frozenset()):
         kind, subject_id = path.split("/")[1:3]
@@ -203,14 +228,17 @@ def find_statements_with_shares(vault: Vault, key_ids: Set[str]) -> dict[str, li
 
 
 def _walk_statements(vault: Vault, ignored_paths: Set[str]) -> Iterator[tuple[str, bytes]]:
-    """Yield the vault path and envelope of each statement by an agent that may contain encrypted shares."""
+    """Yield the vault path and DSSE envelope of each signed statement by an agent that may contain key shares."""
     all_paths = paging.walk_paths(vault, "approvals/")
     selected = (path for path in all_paths if _may_contain_shares(path) and path not in ignored_paths)
     return paging.read_each(vault, selected, 100)
 
 
 def _may_contain_shares(path: str) -> bool:
-    """Return whether a path below ``approvals/`` has the form of a handover, a release or a recovery approval."""
+    """Return whether a vault path below ``approvals/`` looks like that of a statement with encrypted key shares.
+
+    Such statements are approvals of recoveries, and transfers of shares between recovery agents.
+    """
     parts = path.split("/")
     if len(parts) != 5:
         return False

@@ -41,7 +41,10 @@ class ObsoleteArchive:
     replacement: Record = field(repr=False)
 
     def list_old_agents(self) -> list[tuple[str, RecordedAgent]]:
-        """Return each recovery agent of the archive's revisions in use, with the name of their group."""
+        """Return the recovery agents of this obsolete copy of a key, each with the name of their recovery group.
+
+        Agents who appear only in superseded revisions of the archive record are left out.
+        """
         agents = []
         for revision in self.in_use:
             for group in revision.groups:
@@ -53,7 +56,10 @@ class ObsoleteArchive:
 def find(
     valid: Sequence[Record], in_use: Sequence[Record], missing: Set[str], roster: Roster
 ) -> Iterator[ObsoleteArchive]:
-    """Yield each sealed copy of one key whose agents have lost their quorum, if another copy can be recovered.
+    """Yield each archived copy of one key whose agents have lost their quorum, if another copy can be recovered.
+
+    ``valid`` has all valid revisions of the key's archive record, and ``in_use`` those that are not superseded.
+    ``roster`` has the recovery agents in the inventory.
 
     Args:
         missing: The vault paths of the key's sealed keys and shares that are absent or damaged.
@@ -73,7 +79,7 @@ def find(
 
 
 def has_lost_quorum(revision: Record, roster: Roster) -> bool:
-    """Return whether so many agents of one of the revision's groups are lost that the others are no quorum."""
+    """Return whether so many agents are reported as lost that a recovery group in this archive record has no quorum."""
     for group in revision.groups:
         remaining = [agent for agent in group.agents if not roster.is_reported_lost(group.name, agent)]
         if not would_reach_quorum(group, remaining):
@@ -82,12 +88,16 @@ def has_lost_quorum(revision: Record, roster: Roster) -> bool:
 
 
 def list_current_agents(group: RecordedGroup, roster: Roster) -> list[RecordedAgent]:
-    """Return the agents of a recorded group who are in the inventory and can approve."""
+    """Return the agents of an archive record's recovery group who are still in the inventory and are not lost."""
     return [agent for agent in group.agents if roster.find(agent) and not roster.is_lost(group.name, agent)]
 
 
 def _is_usable_replacement(revision: Record, missing: Set[str], roster: Roster) -> bool:
-    """Return whether current agents can recover a revision in each group, with at least the inventory's threshold."""
+    """Return whether a key's archive record is usable enough to make an older archived copy of the key unnecessary.
+
+    Each of its recovery groups must have at least the inventory's threshold, and a quorum of current agents with intact
+    shares. ``missing`` has the vault paths of the encrypted keys and shares that are absent or damaged.
+    """
     if paths.sealed_key(revision.sealed_key) in missing:
         return False
     for group in revision.groups:

@@ -65,6 +65,7 @@ class OldShares:
     def __init__(
         self, vault: Vault, decision_id: str, decision: Decision, recovery_groups: Sequence[Mapping[str, Any]]
     ) -> None:
+        """Prepare to select the old key shares whose destruction the recovery agents have voted on in ``decision``."""
         self.destroyed_paths: set[str] = set()
         self.successors_without_proof: set[str] = set()
         self.successors_without_approval: set[str] = set()
@@ -83,7 +84,10 @@ class OldShares:
         self._unconfirmed_digests: set[str] = set()
 
     def walk(self) -> Iterator[Batch]:
-        """Yield the objects to destroy: the shares for each page of keys, and then the handover statements.
+        """Yield batches of vault objects whose destruction the recovery agents have approved.
+
+        The old key shares come first, in one batch for each page of keys. The last batch has the signed statements that
+        transferred shares between agents and are no longer needed.
 
         The caller must destroy each batch before it requests the next one.
         """
@@ -97,12 +101,15 @@ class OldShares:
         yield statements
 
     def _mark_destroyed(self, batch: Batch) -> None:
-        """Remember the batch's objects as destroyed, and its keys as changed."""
+        """Remember a batch of vault objects as destroyed, and the archived keys that they belong to as changed."""
         self.destroyed_paths.update(batch.paths)
         self._changed.update(batch.key_ids)
 
     def build_result(self) -> Result:
-        """Return a result row for each key, and who must act for the remaining shares. Call this after ``walk``."""
+        """Return the task's result: whether each key's old shares are destroyed, and which agents must still act.
+
+        Call this after ``walk`` has yielded the objects to destroy.
+        """
         coverage = layer_coverage.Coverage(self._vault, self.destroyed_paths)
         rows: list[Row] = []
         for page in decisions.read_targets(self._vault, self._decision):
@@ -121,7 +128,7 @@ class OldShares:
         return {"changed": any(row["changed"] for row in rows), "results": rows, "warnings": self._list_warnings()}
 
     def _list_warnings(self) -> list[str]:
-        """Return warnings about the successors because of whom old shares are kept."""
+        """Return warnings that former agents' key shares are kept because their successors have yet to act."""
         warnings = []
         for name in sorted(self.successors_without_proof):
             warnings.append(
@@ -135,7 +142,10 @@ class OldShares:
         return warnings
 
     def _find_shares(self, page: Sequence[Target]) -> Batch:
-        """Return the shares of these keys that may be destroyed, and remember who has approved and who is replaced."""
+        """Return the old secret shares of these keys whose destruction the recovery agents have approved.
+
+        Also remember which agents have yet to approve, and which have been replaced by successors.
+        """
         valid, in_use = current_revisions.read_valid_and_current(self._vault, [target.key_id for target in page])
         poll = decisions.read_poll(self._vault, self._decision_id, self._decision, in_use)
         approved = {key_id: revisions for key_id, revisions in in_use.items() if decisions.is_decided(poll, revisions)}
@@ -168,7 +178,7 @@ class OldShares:
         return Batch(unlayered.keys(), set(unlayered.values()), "shares without their post-quantum layer")
 
     def _find_unneeded_statements(self) -> Batch:
-        """Return the handover and release statements that contain no share that is still needed."""
+        """Return the signed transfers of key shares between recovery agents in which no share is still needed."""
         statements = share_statements.read(self._vault, self._is_retiring)
         needed_key_ids: set[str] = set()
         for statement in statements.values():
@@ -188,7 +198,11 @@ class OldShares:
         return Batch(paths_to_destroy, key_ids, description)
 
     def _build_rows(self, page: Sequence[Target], coverage: layer_coverage.Coverage) -> list[Row]:
-        """Return a result row for each key, which states whether the decision was approved and has reached its goal."""
+        """Return each key's entry in the task's ``results``: whether its old shares are destroyed, or not yet approved.
+
+        If the purpose is to destroy the shares that lack post-quantum encryption, ``coverage`` finds the keys that
+        still have a quorum of those.
+        """
         valid, in_use = current_revisions.read_valid_and_current(self._vault, [target.key_id for target in page])
         if self._is_retiring:
             goal = "retired"
@@ -210,7 +224,10 @@ class OldShares:
         return rows
 
     def _find_keys_with_replaced_shares(self, valid: ValidRevisions, in_use: ValidRevisions) -> set[str]:
-        """Return the IDs of the keys for which a former agent's replaced share remains in the vault."""
+        """Return the IDs of the keys for which a former agent's secret share is still stored although it is replaced.
+
+        ``valid`` has all valid revisions of the keys' archive records, and ``in_use`` those that are not superseded.
+        """
         replaced = self._replaced.find(valid, in_use)
         remaining = self._vault.exists(stored_shares.include_layered_paths(replaced)) - self.destroyed_paths
         key_ids = set()
@@ -222,9 +239,10 @@ class OldShares:
     def _find_unlayered_duplicates(
         self, approved: Mapping[str, Iterable[Record]], poll: Poll, named_digests: Set[str]
     ) -> dict[str, str]:
-        """Return the vault path and key ID of each approving agent's share that also exists with a post-quantum layer.
+        """Find the key shares that can be destroyed because they are also stored with post-quantum encryption.
 
-        Only the shares that the decision names are considered.
+        Return their key IDs by vault path. Only shares in ``named_digests`` are considered, and only if their own agent
+        has approved the destruction in ``poll``.
         """
         key_id_by_path = {}
         for key_id, revisions in approved.items():
@@ -236,9 +254,10 @@ class OldShares:
         }
 
     def _find_unconfirmed_digests(self, approved: ValidRevisions, poll: Poll, named_digests: Set[str]) -> set[str]:
-        """Return the digests of shares that their agents have not confirmed, and that have no copy in ``shares/``.
+        """Return the digests of key shares that are stored only with post-quantum encryption, and are untested.
 
-        A handover statement may hold the only usable copy of such a share, and must be kept.
+        A share is tested if it is in ``named_digests`` and its agent has approved in ``poll``. Otherwise the signed
+        statement that transferred it to the agent may hold its only usable copy, and must be kept.
         """
         unconfirmed = set()
         for revisions in approved.values():
@@ -251,9 +270,11 @@ class OldShares:
     def _find_replaced(
         self, valid: ValidRevisions, approved: ValidRevisions, poll: Poll, named_digests: Set[str]
     ) -> dict[str, str]:
-        """Return the vault path and key ID of each former agent's share that may be destroyed, even if it already is.
+        """Return, by vault path, the key ID of each former agent's share that may be destroyed, even if it already is.
 
-        For the other replaced shares that the decision names, remember which successors must still act.
+        The share must be in ``named_digests``. Enough of the agent's successors must have approved in ``poll``, and
+        have recently proven that they can decrypt shares. For the other replaced shares in ``named_digests``, remember
+        which successors must still act.
         """
         replaced = {}
         successors: set[RecordedAgent] = set()
@@ -284,7 +305,7 @@ class OldShares:
         return key_id_by_path
 
     def _find_agents_without_proof(self, successors: Set[RecordedAgent]) -> set[RecordedAgent]:
-        """Return the successors who are reported as lost, or have not recently proven that they can decrypt shares."""
+        """Return the new agents who are reported lost, or have not recently proven that they can decrypt shares."""
         certificates = {agent.agent_id: agent.signing_certificate for agent in successors}
         proofs = agent_proofs.read(self._vault, certificates)
         for listed in read_roster(self._vault, self._recovery_groups).agents:
@@ -299,10 +320,14 @@ class OldShares:
 
 
 def _has_confirmed_share(agent: RecordedAgent, poll: Poll, named_digests: Set[str]) -> bool:
-    """Return whether the decision names the agent's share and has their approval, which implies they decrypted it."""
+    """Return whether a recovery agent has shown that they can decrypt their key share, by approving a proposal.
+
+    The share must be among the proposal's ``named_digests``, because the agent's machine decrypts those before it
+    signs. ``poll`` has the signed approvals.
+    """
     return agent.share in named_digests and has_voted(agent, poll)
 
 
 def _list_key_ids(members: Iterable[share_statements.MemberRef]) -> set[str]:
-    """Return the key IDs in these references to recorded agents."""
+    """Return the key IDs from tuples of key ID, record revision number, recovery group name and agent ID."""
     return {key_id for key_id, _number, _group_name, _agent_id in members}

@@ -36,17 +36,20 @@ class ShareSuccessors:
     needed: int
 
     def are_enough(self, eligible: Set[RecordedAgent]) -> bool:
-        """Return whether the required number of these successors is among the eligible agents."""
+        """Return whether enough of the agents whose key shares replace an old share are in ``eligible``."""
         return sum(agent in eligible for agent in self.agents) >= self.needed
 
 
 def have_enough_successors(successor_sets: Iterable[ShareSuccessors], eligible: Set[RecordedAgent]) -> bool:
-    """Return whether enough of an old share's successors are eligible in every revision in use."""
+    """Return whether enough of the recovery agents whose key shares replace an old share are in ``eligible``.
+
+    This must be true for each of ``successor_sets``, which has one entry per current revision of the archive record.
+    """
     return all(successors.are_enough(eligible) for successors in successor_sets)
 
 
 def collect_successors(successor_sets: Iterable[ShareSuccessors]) -> set[RecordedAgent]:
-    """Return the successors of an old share from all revisions in use."""
+    """Return all recovery agents whose key shares replace an old share in any current archive record."""
     agents: set[RecordedAgent] = set()
     for successors in successor_sets:
         agents.update(successors.agents)
@@ -61,7 +64,10 @@ class ReplacedShares:
         self._accepted_cache: dict[tuple[str, str, bytes], frozenset[tuple[str, str]]] = {}
 
     def find(self, valid: Mapping[str, Sequence[Record]], in_use: ValidRevisions) -> dict[str, list[ShareSuccessors]]:
-        """Return, by the path of each replaced share below ``shares/``, its successors in each revision in use.
+        """Find the key shares of former recovery agents that new agents' shares have replaced.
+
+        Return, by each old share's path below ``shares/``, these new agents in each current revision of the key's
+        archive record.
 
         Args:
             valid: All valid revisions of some keys.
@@ -75,7 +81,10 @@ class ReplacedShares:
     def _find_for_key(
         self, key_id: str, valid: Sequence[Record], in_use: Sequence[Record]
     ) -> dict[str, list[ShareSuccessors]]:
-        """Return the successors of each replaced share of one key, by the share's vault path."""
+        """Return, by the vault path of each former agent's share of one key, the agents whose shares replace it.
+
+        ``valid`` has all valid revisions of the key's archive record, and ``in_use`` those that are not superseded.
+        """
         shares_in_use = {agent.share for agent in records.list_agents(in_use)}
         predecessor_ids = _list_predecessor_ids(valid)
         replaced = {}
@@ -97,7 +106,10 @@ class ReplacedShares:
     def _find_successors(
         self, key_id: str, old: RecordedAgent, group: RecordedGroup, predecessor_ids: Iterable[str]
     ) -> ShareSuccessors:
-        """Return the agents of a current group who have accepted the shares that replace an old agent's share."""
+        """Return the agents of a current recovery group who have accepted key shares that replace the ``old`` agent's.
+
+        ``predecessor_ids`` has the IDs of the agents and recovery groups that their signed confirmations may refer to.
+        """
         candidates: Sequence[RecordedAgent] = [
             agent for agent in group.agents if agent.share_digest == old.share_digest
         ]
@@ -109,14 +121,20 @@ class ReplacedShares:
         return ShareSuccessors(successors, needed)
 
     def _has_accepted_share(self, key_id: str, successor: RecordedAgent, predecessor_ids: Iterable[str]) -> bool:
-        """Return whether the successor has signed a takeover of their recorded share from one of these predecessors."""
+        """Return whether a new recovery agent has signed a confirmation that they received their share of this key.
+
+        The confirmation must refer to one of the agents or recovery groups in ``predecessor_ids``.
+        """
         for predecessor_id in predecessor_ids:
             if (key_id, successor.share) in self._read_accepted_shares(predecessor_id, successor):
                 return True
         return False
 
     def _read_accepted_shares(self, predecessor_id: str, successor: RecordedAgent) -> frozenset[tuple[str, str]]:
-        """Return the key ID and digest of each share that the successor accepted from an agent, or in a new group."""
+        """Return the key ID and digest of each key share whose receipt a new recovery agent has confirmed.
+
+        ``predecessor_id`` is the ID of the agent whom they replace, or of the new recovery group that they join.
+        """
         cache_key = (predecessor_id, successor.agent_id, successor.signing_certificate)
         if cache_key not in self._accepted_cache:
             shares = handovers.walk_accepted_shares(
@@ -127,7 +145,11 @@ class ReplacedShares:
 
 
 def _find_current_groups(revision: Record, old_group: RecordedGroup, in_use: Iterable[Record]) -> list[RecordedGroup]:
-    """Return the groups in use that have the same sealed key, name and key-encryption key as a superseded group."""
+    """Return the recovery groups in the current archive records ``in_use`` that continue a superseded group.
+
+    They protect the same encrypted copy of the key as ``revision``, and have the old group's name and key-encryption
+    key.
+    """
     groups = []
     for current in in_use:
         if current.sealed_key != revision.sealed_key:
@@ -139,7 +161,10 @@ def _find_current_groups(revision: Record, old_group: RecordedGroup, in_use: Ite
 
 
 def _list_predecessor_ids(revisions: Iterable[Record]) -> set[str]:
-    """Return the IDs of all agents and groups in these revisions, each of which a takeover may name as predecessor."""
+    """Return the IDs of all recovery agents and recovery groups in these archive records.
+
+    A new agent's signed confirmation of received key shares may refer to any of them.
+    """
     predecessor_ids: set[str] = set()
     for revision in revisions:
         for group in revision.groups:
@@ -156,6 +181,11 @@ class DecisionShares:
     """
 
     def __init__(self, vault: Vault, purpose: str = "protect") -> None:
+        """Prepare to select the old key shares for a proposal to destroy them.
+
+        The purpose ``protect`` selects shares that lack post-quantum encryption, and ``retire`` selects the replaced
+        shares of former agents.
+        """
         self._vault = vault
         self._is_retiring = purpose == "retire"
         self._replaced = ReplacedShares(vault)
@@ -169,13 +199,18 @@ class DecisionShares:
         self._has_shares_to_destroy = False
 
     def would_destroy_anything(self) -> bool:
-        """Return whether the decision would destroy any share or handover of the keys that were passed to ``find``."""
+        """Return whether there is anything to destroy for the keys that were passed to ``find``.
+
+        That is an old key share, or a signed transfer of shares between agents that is no longer needed.
+        """
         return self._has_shares_to_destroy or any(
             statement.members <= self._replaced_members for statement in self._statements
         )
 
     def find(self, valid: ValidRevisions, in_use: ValidRevisions) -> dict[str, tuple[str, ...]]:
-        """Return, by key ID, the digests of the shares to destroy and of their replacements, which a decision names.
+        """Return, by key ID, the digests of the old key shares to destroy and of the shares that replace them.
+
+        The proposal on which the recovery agents vote lists these digests.
 
         Args:
             valid: All valid revisions of the keys.
@@ -213,9 +248,9 @@ class DecisionShares:
         return digests
 
     def _find_duplicates(self, key_ids: Iterable[str], in_use: ValidRevisions) -> dict[str, set[str]]:
-        """Return, by key ID, the paths of current shares that are stored both with and without the post-quantum layer.
+        """Return, by key ID, the paths of current key shares that exist both with and without post-quantum encryption.
 
-        The sets are empty for the purpose ``retire``, which destroys no current share.
+        The sets are empty if only former agents' shares are to be destroyed (the purpose ``retire``).
         """
         paths_by_key = {key_id: list_share_paths(revisions) for key_id, revisions in in_use.items()}
         candidates: set[str] = set()
@@ -229,7 +264,10 @@ class DecisionShares:
         return {key_id: set(paths_by_key.get(key_id, frozenset()) & duplicates) for key_id in key_ids}
 
     def _list_shares_with_statements(self, revisions: Iterable[Record]) -> set[str]:
-        """Return the share paths of the agents for whose replacement a handover or release still contains shares."""
+        """Return the vault paths of former agents' key shares whose transfer to a successor is still stored.
+
+        A transfer counts if one of its signed statements in the vault contains encrypted shares.
+        """
         share_paths = set()
         for revision in revisions:
             for agent in share_statements.iter_referenced_agents(revision, self._members_in_statements):
@@ -240,7 +278,10 @@ class DecisionShares:
 def find_successors_with_shares(
     vault: Vault, successors: Set[RecordedAgent], allow_unlayered: bool
 ) -> set[RecordedAgent]:
-    """Return the successors whose shares are stored with the post-quantum layer or, if allowed, without it."""
+    """Return the new recovery agents whose key shares are stored in the vault with post-quantum encryption.
+
+    With ``allow_unlayered``, shares without post-quantum encryption count too.
+    """
     share_paths = [get_share_path(agent) for agent in successors]
     find_shares = stored_shares.find if allow_unlayered else stored_shares.find_layered
     stored = find_shares(vault, share_paths)
@@ -248,15 +289,15 @@ def find_successors_with_shares(
 
 
 def list_share_paths(revisions: Iterable[Record]) -> frozenset[str]:
-    """Return the vault paths that the shares of these revisions have without the post-quantum layer."""
+    """Return the vault paths that the key shares in these archive records have without post-quantum encryption."""
     return frozenset(get_share_path(agent) for agent in list_agents(revisions))
 
 
 def get_share_path(agent: RecordedAgent) -> str:
-    """Return the vault path that the agent's share has without the post-quantum layer."""
+    """Return the vault path that a recovery agent's key share has without post-quantum encryption."""
     return paths.share(agent.agent_id, agent.share)
 
 
 def get_share_digest(path: str) -> str:
-    """Return the digest of an encrypted share, which is the last component of its vault path."""
+    """Return the digest of an encrypted key share, which is the last component of its vault path."""
     return path.rsplit("/", 1)[1]

@@ -42,7 +42,10 @@ class WaitingPeriod:
 
     @property
     def end(self) -> datetime.datetime | None:
-        """The time at which the waiting period expires. Any number of objections doubles the period once."""
+        """The time at which the wait before destroying obsolete key shares ends, or None without a start time.
+
+        If any recovery agent has objected, the period is doubled, but only once.
+        """
         if self.start is None:
             return None
         if self.objection is None:
@@ -51,12 +54,12 @@ class WaitingPeriod:
 
     @property
     def is_over(self) -> bool:
-        """Whether the waiting period has expired."""
+        """Whether the waiting period before obsolete key shares may be destroyed has expired."""
         return self.end is not None and self.end <= times.now()
 
 
 def read(vault: Vault, decision_id: str) -> WaitingPeriod:
-    """Return the state of the waiting period before a decision to destroy obsolete shares takes effect."""
+    """Return the state of the waiting period before the agents' vote to destroy obsolete key shares takes effect."""
     wait_path = paths.retirement_wait(decision_id)
     objection_path = paths.retirement_objection(decision_id)
     objects = vault.read([wait_path, objection_path])
@@ -81,17 +84,22 @@ def _read_start(content: bytes) -> datetime.datetime | None:
 
 
 def start(vault: Vault, decision_id: str) -> None:
-    """Start the waiting period of a decision to destroy obsolete shares, unless it has already started."""
+    """Start the waiting period before a vote to destroy obsolete key shares applies, unless it has already started."""
     vault.create({paths.retirement_wait(decision_id): notes.dump(_WAIT_FORMAT)})
 
 
 def add_objection(vault: Vault, decision_id: str, agent: str, reason: str) -> None:
-    """Store an agent's objection, which extends the decision's waiting period. Only the first objection is kept."""
+    """Store a recovery agent's objection to destroying obsolete key shares, which extends the waiting period.
+
+    Only the first objection is kept.
+    """
     vault.create({paths.retirement_objection(decision_id): notes.dump(_OBJECTION_FORMAT, agent=agent, reason=reason)})
 
 
 def close_others(vault: Vault, decision_ids: Collection[str | None]) -> bool:
-    """Close the started waiting periods of all decisions except these, and return whether any was closed.
+    """End the waiting periods of all proposals to destroy obsolete key shares, except those in ``decision_ids``.
+
+    These proposals can then no longer be carried out. Return whether any period was ended.
 
     A waiting period must not continue unnoticed after the old agents are back in the inventory.
     """
@@ -110,5 +118,5 @@ def close_others(vault: Vault, decision_ids: Collection[str | None]) -> bool:
 
 
 def is_closed(vault: Vault, decision_id: str) -> bool:
-    """Return whether a decision to destroy obsolete shares has been carried out or cancelled."""
+    """Return whether a proposal to destroy obsolete key shares has been carried out or cancelled."""
     return bool(vault.exists([paths.closed_retirement(decision_id)]))

@@ -78,12 +78,16 @@ class RevisionRetirement:
 
     @property
     def is_verified(self) -> bool:
-        """Whether a quorum of the new agents has decrypted their shares and approved the decision."""
+        """Whether a quorum of the new agents has decrypted their key shares and approved destroying the old ones."""
         return self.decision_id is not None and not self.verifiers
 
     @property
     def is_due(self) -> bool:
-        """Whether the obsolete shares may be destroyed now."""
+        """Whether the obsolete key shares may be destroyed now.
+
+        The new agents must have approved. In addition, the waiting period must be over, or the remaining old agents
+        must all have approved without any objection.
+        """
         if not self.is_verified:
             return False
         return self.wait.is_over or (self.is_unanimous and self.wait.objection is None)
@@ -94,7 +98,7 @@ class RevisionRetirement:
         return self.is_verified and self.wait.end is not None and not self.is_due
 
     def list_former_names(self, roster: Roster) -> list[str]:
-        """Return the names of the old agents who are lost, or no longer in the inventory."""
+        """Return the names of the agents with obsolete key shares who are lost, or no longer in the inventory."""
         names = set()
         for archive in self.archives:
             for group_name, agent in archive.list_old_agents():
@@ -103,7 +107,9 @@ class RevisionRetirement:
         return sorted(names)
 
     def build_targets(self) -> list[Target]:
-        """Return what the decision names for each key: the obsolete sealed keys, and the shares that replace them.
+        """Return each key's entry for the proposal to destroy obsolete key shares.
+
+        An entry has the digests of the key's obsolete encrypted copies, and of the shares of its new copy.
 
         The number of legal holds is given as 0. Holds do not apply, because the keys stay archived.
         """
@@ -132,9 +138,10 @@ class _OpenDecision:
 
 
 def read(vault: Vault, archives: Sequence[ObsoleteArchive], roster: Roster) -> list[RevisionRetirement]:
-    """Assign each obsolete archive to the oldest open decision to destroy it, and return each decision's progress.
+    """Return the state of each proposal to destroy the secret shares of these obsolete copies of archived keys.
 
-    Archives without such a decision are returned last, grouped by their agents and without a decision ID.
+    Each copy is assigned to the oldest open proposal that covers it. Copies without one are returned last, grouped by
+    their recovery agents and without a ``decision_id``.
     """
     if not archives:
         return []
@@ -163,7 +170,10 @@ def read(vault: Vault, archives: Sequence[ObsoleteArchive], roster: Roster) -> l
 def _find_covering_decision(
     open_decisions: Iterable[_OpenDecision], archive: ObsoleteArchive, roster: Roster
 ) -> _OpenDecision | None:
-    """Return the first decision that names the obsolete archive and enough of its replacement shares, or None."""
+    """Return the first open proposal to destroy the shares of this obsolete copy of a key, or None.
+
+    The proposal must also list a quorum of current agents' shares of the key's new copy.
+    """
     for decision in open_decisions:
         if _covers(decision, archive, roster):
             return decision
@@ -171,7 +181,7 @@ def _find_covering_decision(
 
 
 def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
-    """Return the decisions to destroy obsolete shares that are neither expired nor closed, oldest first."""
+    """Return the proposals to destroy obsolete key shares that are neither expired nor closed, oldest first."""
     found = []
     for path, content in paging.walk_objects(vault, "decisions/"):
         decision_id = path.partition("/")[2]
@@ -190,7 +200,10 @@ def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
 
 
 def _covers(decision: _OpenDecision, archive: ObsoleteArchive, roster: Roster) -> bool:
-    """Return whether a decision names the obsolete sealed key, and a quorum of current agents' shares in each group."""
+    """Return whether a proposal to destroy obsolete key shares applies to this obsolete copy of a key.
+
+    It must list that copy and, in each recovery group of the key's new copy, the shares of a quorum of current agents.
+    """
     named = decision.named_digests.get(archive.key_id, frozenset())
     if archive.sealed_key not in named:
         return False
@@ -203,14 +216,14 @@ def _covers(decision: _OpenDecision, archive: ObsoleteArchive, roster: Roster) -
 def _list_agents_with_named_shares(
     group: RecordedGroup, named_digests: Set[str], roster: Roster
 ) -> list[RecordedAgent]:
-    """Return the group's current agents whose shares are among the digests that a decision names."""
+    """Return a recovery group's current agents whose encrypted key shares have one of these digests."""
     return [agent for agent in list_current_agents(group, roster) if agent.share in named_digests]
 
 
 def _read_progress(
     vault: Vault, decision: _OpenDecision, archives: Sequence[ObsoleteArchive], roster: Roster
 ) -> RevisionRetirement:
-    """Read the approvals and the waiting period of a decision to destroy these archives, and return its progress."""
+    """Return who must still approve a proposal to destroy obsolete key shares, and the state of its waiting period."""
     revisions: list[Record] = []
     old_revisions: list[Record] = []
     for archive in archives:
@@ -247,7 +260,7 @@ def _read_progress(
 
 
 def _is_unanimous(revision: Record, poll: Poll, roster: Roster) -> bool:
-    """Return whether all of a revision's agents who are not reported as lost, and at least one, have approved."""
+    """Return whether all agents in an archive record who are not reported as lost, and at least one, have approved."""
     remaining = []
     for group in revision.groups:
         for agent in group.agents:
@@ -257,7 +270,7 @@ def _is_unanimous(revision: Record, poll: Poll, roster: Roster) -> bool:
 
 
 def list_revisions(retirement: RevisionRetirement) -> list[Record]:
-    """Return the record revisions whose shares the decision destroys."""
+    """Return the archive record revisions whose obsolete key shares are to be destroyed."""
     revisions: list[Record] = []
     for archive in retirement.archives:
         revisions.extend(archive.revisions)
@@ -265,9 +278,9 @@ def list_revisions(retirement: RevisionRetirement) -> list[Record]:
 
 
 def find_objects_to_destroy(vault: Vault, retirement: RevisionRetirement, all_revisions: Iterable[Record]) -> list[str]:
-    """Return the vault paths of the obsolete shares, and of the handover statements that have only copies of them.
+    """Return the vault paths of the obsolete key shares, and of the transfers between agents that have no others.
 
-    A share that any other revision refers to is left out.
+    A share is left out if any other archive record in ``all_revisions`` refers to it.
     """
     retiring = list_revisions(retirement)
     numbers = {(revision.key_id, revision.number) for revision in retiring}

@@ -41,9 +41,9 @@ class HandoverSummary:
 
 
 def read(vault: Vault, with_layer: bool) -> dict[str, HandoverSummary]:
-    """Return, by vault path, a summary of each handover or release that contains shares without a post-quantum layer.
+    """Summarize, by vault path, the signed transfers of key shares between agents that lack post-quantum encryption.
 
-    Shares of retired revisions are left out, because they are no longer needed.
+    Shares of archive record revisions that are marked as retired are left out, because they are no longer needed.
 
     Args:
         with_layer: Whether to include statements whose shares all have the post-quantum layer.
@@ -63,7 +63,11 @@ def read(vault: Vault, with_layer: bool) -> dict[str, HandoverSummary]:
 
 
 def list_obsolete(vault: Vault, retiring: Iterable[Record]) -> list[str]:
-    """Return the paths of the handovers and releases whose shares all belong to these revisions or to retired ones."""
+    """Return the vault paths of the signed transfers of key shares between agents that become unnecessary.
+
+    These contain shares of the archive record revisions in ``retiring``, whose shares are being destroyed, and
+    otherwise only shares of revisions that are already marked as retired.
+    """
     retiring_revisions = {(revision.key_id, revision.number) for revision in retiring}
     other_revisions_by_path = {}
     all_other_revisions: set[tuple[str, int]] = set()
@@ -78,12 +82,12 @@ def list_obsolete(vault: Vault, retiring: Iterable[Record]) -> list[str]:
 
 
 def _list_revisions(statement: HandoverSummary) -> set[tuple[str, int]]:
-    """Return the key ID and revision number of each share in a statement."""
+    """Return the key ID and archive record revision number of each key share in a transfer between agents."""
     return {(key_id, number) for key_id, number, _group_name, _agent_id in statement.members}
 
 
 def _read_all(vault: Vault, with_layer: bool) -> dict[str, HandoverSummary]:
-    """Summarize the handovers and releases that contain shares, by vault path, including those of retired revisions.
+    """Summarize, by vault path, the signed transfers of key shares between agents, even of shares no longer needed.
 
     Args:
         with_layer: Whether to include statements whose shares all have the post-quantum layer.
@@ -100,7 +104,10 @@ def _read_all(vault: Vault, with_layer: bool) -> dict[str, HandoverSummary]:
 
 
 def _summarize(handover: Handover) -> HandoverSummary:
-    """Return whom a handover's shares replace, and the digests of those that are kept without a post-quantum layer."""
+    """Summarize a signed transfer of key shares: which agents or recovery groups are being replaced.
+
+    The summary also has the digests of the shares that the receiver keeps and that lack post-quantum encryption.
+    """
     replaced_id = _WHOLE_GROUP if isinstance(handover.successor, NewGroup) else handover.agent_id
     members = set()
     copies = set()
@@ -112,7 +119,9 @@ def _summarize(handover: Handover) -> HandoverSummary:
 
 
 def iter_replaced_members(revision: Record, replaced_paths: Set[str]) -> Iterator[MemberRef]:
-    """Yield a reference to each agent of a revision whose share was replaced, and to each group where all were.
+    """Yield a reference to each recovery agent in an archive record whose key share was replaced.
+
+    A recovery group in which all shares were replaced gets a reference too, with an empty agent ID.
 
     Args:
         replaced_paths: The vault paths of the replaced shares.
@@ -126,7 +135,10 @@ def iter_replaced_members(revision: Record, replaced_paths: Set[str]) -> Iterato
 
 
 def iter_referenced_agents(revision: Record, members: Set[MemberRef]) -> Iterator[RecordedAgent]:
-    """Yield the agents of a revision to whom ``members`` refers, individually or through their whole group."""
+    """Yield the recovery agents in an archive record whom ``members`` lists, individually or as a whole group.
+
+    Each member is a tuple of key ID, revision number, group name and agent ID; an empty agent ID means the whole group.
+    """
     for group in revision.groups:
         has_whole_group = (revision.key_id, revision.number, group.name, _WHOLE_GROUP) in members
         for agent in group.agents:

@@ -31,7 +31,7 @@ _PAGE_SIZE = 200
 
 
 def build_objects(reasons: Mapping[str, str]) -> dict[str, bytes]:
-    """Return, by path, the vault objects that record evidence of signing; ``reasons`` is by key ID."""
+    """Return, by path, the vault objects that record evidence that archived keys sign; ``reasons`` is by key ID."""
     objects = {}
     for key_id, reason in reasons.items():
         objects[paths.alarm(key_id)] = notes.dump(_FORMAT, key_id=key_id, reason=reason[:_MAX_REASON_LENGTH])
@@ -39,7 +39,7 @@ def build_objects(reasons: Mapping[str, str]) -> dict[str, bytes]:
 
 
 def add(vault: Vault, reasons: Mapping[str, str]) -> bool:
-    """Store an alarm (evidence of signing) for each key ID that has none yet, and return whether any was new."""
+    """Store an alarm (evidence that an archived key signs) for each key ID without one; return whether any was new."""
     objects = build_objects(reasons)
     existing = vault.exists(objects)
     new_objects = {path: content for path, content in objects.items() if path not in existing}
@@ -50,7 +50,7 @@ def add(vault: Vault, reasons: Mapping[str, str]) -> bool:
 
 
 def read(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
-    """Return, by key ID, the reason of the first alarm (evidence of signing) of each given key that has one."""
+    """Return, by key ID, the reason of each given key's first alarm: evidence that the archived key signs."""
     key_ids_by_path = {paths.alarm(key_id): key_id for key_id in key_ids}
     reasons = {}
     for path, content in vault.read(key_ids_by_path).items():
@@ -61,7 +61,7 @@ def read(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
 
 
 def add_logged(vault: Vault, reasons: Mapping[str, str]) -> bool:
-    """Store the event log's alarms (evidence of signing) as vault objects, and return whether any was new.
+    """Store the event log's alarms (evidence that archived keys sign) as vault objects; return whether any was new.
 
     A marker object then shows readers that they need not search the log.
     """
@@ -71,9 +71,9 @@ def add_logged(vault: Vault, reasons: Mapping[str, str]) -> bool:
 
 
 def read_with_log(vault: Vault, key_ids: Collection[str]) -> dict[str, str]:
-    """Return, by key ID, the reason of each given key's alarm (evidence of signing), including merely logged alarms.
+    """Return, by key ID, the reason of each given key's alarm: evidence that the archived key signs.
 
-    The event log is searched only until the playbook agents has stored its alarms as vault objects.
+    The event log is searched too, but only until the playbook ``agents`` has stored its alarms as vault objects.
     """
     stored = read(vault, [*key_ids, _COMPLETE_MARKER_ID])
     if _COMPLETE_MARKER_ID in stored:
@@ -97,9 +97,9 @@ def may_be_alarm(content: bytes) -> bool:
 
 
 def read_all(vault: Vault) -> dict[str, str]:
-    """Return, by key ID, the reasons of all alarms (evidence of signing).
+    """Return, by key ID, the reasons of all alarms: evidence that an archived key signs.
 
-    On a vault server, this needs the credential of the duty auditor or migrator.
+    On a vault server, this needs a credential with the permissions of an auditor or migrator.
     """
     alarm_paths = paging.walk_paths(vault, paths.alarm(""))
     key_ids = (path.rpartition("/")[2] for path in alarm_paths)
@@ -107,7 +107,7 @@ def read_all(vault: Vault) -> dict[str, str]:
 
 
 def find_in_events(events: Iterable[Event]) -> dict[str, str]:
-    """Return, by key ID, the reason of the first event that reports evidence of signing.
+    """Return, by key ID, the reason of the first log event that reports evidence that an archived key signs.
 
     Release 1.0.0 stored alarms only as events.
     """
@@ -122,7 +122,7 @@ def find_in_events(events: Iterable[Event]) -> dict[str, str]:
 
 
 def list_warnings(reasons: Mapping[str, str]) -> list[str]:
-    """Return a warning for each archived key with evidence of signing; ``reasons`` is by key ID."""
+    """Return a warning for each archived encryption key that appears to sign too; ``reasons`` is by key ID."""
     return [
         f"ALARM: there is evidence that the archived key {key_id[:16]}... signs ({reason}). Anyone who recovers it "
         "could forge its owner's signatures"

@@ -53,7 +53,10 @@ class HostState:
         return self.state not in ("", REBUILT)
 
     def voids_request(self, created: str) -> bool:
-        """Return whether the host's compromise or retirement invalidates a recovery request created at this time."""
+        """Return whether the host's compromise or retirement invalidates a recovery request created at this time.
+
+        Requests from before the host was rebuilt stay invalid.
+        """
         return self.is_out_of_service or created <= self.created
 
 

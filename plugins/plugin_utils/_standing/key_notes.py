@@ -124,7 +124,10 @@ def build_replacement_path(key_id: str, host: str) -> str:
 
 
 def add_replacements(vault: Vault, host: str, rows: Iterable[key_rotation.Row]) -> None:
-    """Record in the vault which keys a rotation has replaced on a host. Each row must have the old and new key ID."""
+    """Record in the vault which keys a rotation has replaced on a host.
+
+    ``rows`` are the rotation's results, each of which must have the old and the new key ID.
+    """
     objects = {}
     for row in rows:
         old_key_id = str(row["old_key_id"])

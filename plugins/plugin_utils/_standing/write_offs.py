@@ -26,7 +26,7 @@ _FORMAT = "keyops-write-off/1"
 
 
 def add(vault: Vault, keys: Mapping[str, Sequence[Record]], reason: str) -> None:
-    """Record that archived keys are given up as unrecoverable; an empty reason cancels their write-offs.
+    """Record that archived keys are given up as unrecoverable; an empty reason withdraws that statement.
 
     Args:
         keys: The valid revisions of the archive records, by key ID.
@@ -58,7 +58,10 @@ def _encode_write_off(key_id: str, reason: str, _number: int) -> bytes:
 
 
 def _build_path(keys: Mapping[str, Sequence[Record]], key_id: str, number: int) -> str:
-    """Return the vault path of a numbered write-off, which includes the digest of the latest archived copy."""
+    """Return the vault path of the nth statement that a key is given up as unrecoverable.
+
+    The path includes the digest of the key's latest archived copy, taken from its archive records in ``keys``.
+    """
     revisions = keys[key_id]
     sealed_key = revisions[-1].sealed_key if revisions else "0"
     return paths.write_off(key_id, sealed_key, number)

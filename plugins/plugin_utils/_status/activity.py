@@ -81,12 +81,15 @@ class Activity:
 
 
 def read_events(vault: Vault, key_ids: Collection[str] = ()) -> list[Event]:
-    """Read at least the events with one of ``ACTIONS`` and the alarms. If key IDs are given, read all events."""
+    """Read the log events that the status report needs, and possibly others. If key IDs are given, read all events.
+
+    It needs the events with one of ``ACTIONS``, such as recoveries, and those with evidence that an archived key signs.
+    """
     return list(event_statement.parse_all(_walk_event_contents(vault, include_all=bool(key_ids))))
 
 
 def _walk_event_contents(vault: Vault, include_all: bool) -> Iterator[bytes]:
-    """Yield the bytes of all events, or only of the events that the status may need."""
+    """Yield the bytes of all log events, or only of those that the status report may need."""
     # JSON members are sorted, so an unsigned event begins with its action. Parsing all events would double the time.
     action_prefixes = [f'{{"action":"{action}"'.encode() for action in ACTIONS]
     prefixes = (_SIGNED_PREFIX, *action_prefixes)
@@ -96,7 +99,11 @@ def _walk_event_contents(vault: Vault, include_all: bool) -> Iterator[bytes]:
 
 
 def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:
-    """Return the open recovery requests and decisions, the escrow deposits without a receipt, and the last drill."""
+    """Return the unfinished work in a vault, and the last recovery drill, for the status report.
+
+    Unfinished are open recovery requests, open proposals that the agents vote on, and copies of the archive whose
+    receipt an escrow agency has not confirmed.
+    """
     now = times.format_time(times.now())
     completed = _find_completion_times(events)
     request_rows: list[RequestRow] = []
@@ -130,7 +137,10 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
 
 
 def _walk_request_and_decision_paths(vault: Vault) -> Iterator[str]:
-    """Yield the vault paths of recovery requests and decisions, skipping the letters that are stored among them."""
+    """Yield the vault paths of recovery requests and of proposals that the agents vote on.
+
+    The task messages to recovery agents that are stored among them are skipped.
+    """
     for prefix in ("requests/", "decisions/"):
         for path in paging.walk_paths(vault, prefix):
             if not path.startswith(_LETTER_PREFIXES):
@@ -147,7 +157,7 @@ def _is_request_blocked(vault: Vault, envelope: bytes) -> bool:
 
 
 def _find_completion_times(events: Iterable[Event]) -> dict[str, dict[str, str]]:
-    """Return when each recovery request or decision was first carried out, by its ID and then by key ID."""
+    """Return when each recovery request or approved proposal was first carried out, by its ID and then by key ID."""
     completed: dict[str, dict[str, str]] = {}
     for event in events:
         if event.action not in ACTIONS or event.outcome != "success":
@@ -164,7 +174,10 @@ def _find_completion_times(events: Iterable[Event]) -> dict[str, dict[str, str]]
 
 
 def _find_deposits_without_receipt(survey: Survey, events: Iterable[Event]) -> dict[str, str]:
-    """Return, by current escrow group, the time of its last deposit if the group has sent no receipt for it."""
+    """Find the current escrow groups that have not confirmed receiving the last copy of the archive made for them.
+
+    Return the time of that copy by group name.
+    """
     last_deposits = {}
     for event in events:
         if event.action != "deposit":
@@ -184,16 +197,17 @@ def _find_deposits_without_receipt(survey: Survey, events: Iterable[Event]) -> d
 
 
 def _describe_drill(request: RecoveryRequest, completed: str) -> DrillRow:
-    """Return the status row of a recovery drill, with its duration from the request to the time ``completed``."""
+    """Describe a test recovery for the status report, with its duration from the request to the time ``completed``."""
     duration = times.parse(completed) - times.parse(request.created)
     seconds = max(int(duration.total_seconds()), 0)
     return {"host": request.host, "completed": completed, "seconds": seconds}
 
 
 def _list_remaining_keys(survey: Survey, key_ids: Iterable[str], completed: Collection[str]) -> list[Recoverability]:
-    """Return the archived keys for which a recovery request or decision has yet to be carried out.
+    """Return the archived keys for which a recovery request or a proposal to the agents has yet to be carried out.
 
-    Keys that are destroyed, approved for destruction or written off are omitted.
+    The key IDs in ``completed`` are omitted, as are keys that are destroyed, approved for destruction or given up as
+    unrecoverable.
     """
     remaining = []
     for key_id in key_ids:
@@ -208,7 +222,10 @@ def _list_remaining_keys(survey: Survey, key_ids: Iterable[str], completed: Coll
 def _describe_request(
     vault: Vault, survey: Survey, request_id: str, request: RecoveryRequest, completed: Collection[str]
 ) -> Iterator[RequestRow]:
-    """Yield the status row of a recovery request, or nothing if none of its keys remains to be recovered."""
+    """Yield a recovery request's entry for the status report, or nothing if none of its keys remains to be recovered.
+
+    ``completed`` has the IDs of the keys that are already recovered.
+    """
     remaining = _list_remaining_keys(survey, request.key_ids, completed)
     if not remaining:
         return
@@ -247,7 +264,10 @@ def _read_approvals(vault: Vault, request_id: str) -> dict[str, dict[str, list[b
 def _describe_decision(
     vault: Vault, survey: Survey, decision_id: str, decision: Decision, completed: Collection[str]
 ) -> Iterator[DecisionRow]:
-    """Yield the status row of a quorum's decision, or nothing if no key remains for which to carry it out."""
+    """Yield the status report's entry for a proposal that the agents vote on, such as to destroy archived keys.
+
+    Yield nothing if no key remains for which to carry it out. ``completed`` has the IDs of the keys that are done.
+    """
     hold_counts = {}
     for page in decisions.read_targets(vault, decision):
         for target in page:
@@ -300,6 +320,7 @@ class _ApprovalProgress:
     """
 
     def __init__(self, roster: Roster) -> None:
+        """Start with no approvals counted. ``roster`` has the recovery agents in the inventory."""
         self._roster = roster
         self._approved: set[str] = set()
         self._awaited: set[str] = set()
@@ -307,7 +328,7 @@ class _ApprovalProgress:
         self._is_possible = True
 
     def count(self, revisions: Iterable[Record], poll: Poll) -> None:
-        """Count the approvals for one key, for which a quorum of any recovery group in ``revisions`` is sufficient.
+        """Count the approvals for one key, for which a quorum of any recovery group in these archive records suffices.
 
         The awaited agents are taken from the group that is closest to its quorum.
         """
@@ -331,7 +352,7 @@ class _ApprovalProgress:
             self._awaited.update(closest.awaited)
 
     def describe(self) -> VoteSummary:
-        """Return the progress towards a quorum, as members of a status row."""
+        """Return who has approved, who is awaited, how many approvals are missing, and whether a quorum is possible."""
         return {
             "approved": sorted(self._approved),
             "awaited": sorted(self._awaited),

@@ -95,7 +95,7 @@ class Route:
 
     @property
     def margin(self) -> int:
-        """The number of agents that can be lost without losing the quorum; negative if there is no quorum."""
+        """The number of agents that the recovery group can lose without losing its quorum; negative if it has none."""
         return len(self.holders) - self.group.threshold
 
     @property
@@ -105,7 +105,11 @@ class Route:
 
     @property
     def risks(self) -> tuple[str, ...]:
-        """The risks to the quorum: ``NO_MARGIN`` if no agent is spare, ``UNPROVEN`` if too few have a current proof."""
+        """The risks to a recovery group's quorum.
+
+        ``NO_MARGIN`` means that no agent is spare. ``UNPROVEN`` means that too few agents have recently proven that
+        they can decrypt their key shares.
+        """
         risks = []
         if self.margin <= 0:
             risks.append(NO_MARGIN)
@@ -140,7 +144,7 @@ class Recoverability:
 
     @property
     def needs_attention(self) -> bool:
-        """Whether the key is unrecoverable although it was neither destroyed nor written off."""
+        """Whether the key is unrecoverable although it was neither destroyed nor given up by an operator."""
         return not (self.is_recoverable or self.key.is_destroyed or self.is_written_off)
 
     @property
@@ -150,7 +154,10 @@ class Recoverability:
 
 
 def assess(key: ArchivedKey, roster: Roster, deposits: Sequence[Deposit] = ()) -> Recoverability:
-    """Evaluate whether the current recovery agents can recover an archived key, and its state in escrow deposits."""
+    """Evaluate whether the recovery agents in the inventory (``roster``) can recover an archived key.
+
+    The result also has the key's state in ``deposits``, the copies of the archive that escrow agencies hold.
+    """
     if key.is_destroyed:
         return Recoverability(key, DESTROYED, (), (), {})
     if key.destruction_decision_id:
@@ -179,7 +186,9 @@ def assess(key: ArchivedKey, roster: Roster, deposits: Sequence[Deposit] = ()) -
 
 
 def is_beyond_recovery(key: ArchivedKey, roster: Roster) -> bool:
-    """Return whether an archived key would stay unrecoverable even after unfreezing it and handing over shares.
+    """Return whether an archived key would stay unrecoverable even with all available help.
+
+    That is, even if any block on its recovery were lifted, and former agents transferred their shares to current ones.
 
     A key that is destroyed or approved for destruction does not count.
     """
@@ -189,7 +198,10 @@ def is_beyond_recovery(key: ArchivedKey, roster: Roster) -> bool:
 
 
 def _list_routes(key: ArchivedKey, roster: Roster) -> Iterator[Route]:
-    """Yield the available agents and shares of each recovery group, in each revision whose sealed key is intact."""
+    """Yield each possible way to recover an archived key: a recovery group with its available agents and shares.
+
+    All revisions of the key's archive record are considered, if their encrypted copy of the key is intact.
+    """
     for revision in key.revisions:
         if paths.sealed_key(revision.sealed_key) in key.missing:
             continue
@@ -231,7 +243,11 @@ def _rank_route(route: Route) -> tuple[int, ...]:
 
 
 def _find_obstacle(key: ArchivedKey, routes: Sequence[Route], usable: Sequence[Route]) -> str | None:
-    """Return why a key is not recoverable, or None. ``usable`` are the ``routes`` that are not frozen, best first."""
+    """Return why an archived key is not recoverable, or None.
+
+    ``routes`` has the recovery groups that hold its shares. ``usable`` has those for which recovery is not blocked, the
+    most reliable first.
+    """
     if usable and usable[0].margin >= 0:
         return None
     if all(route.stored_share_count < route.group.threshold for route in routes):
@@ -240,7 +256,7 @@ def _find_obstacle(key: ArchivedKey, routes: Sequence[Route], usable: Sequence[R
 
 
 def _evaluate_deposit_state(deposit: Deposit, routes: Sequence[Route], roster: Roster) -> str:
-    """Return whether a key is current, outdated, unusable or absent in an escrow deposit.
+    """Return whether a key is current, outdated, unusable or absent in an escrow agency's copy of the archive.
 
     Args:
         routes: The ways in which the escrow group can recover the key, oldest revision first.

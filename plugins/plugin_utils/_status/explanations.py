@@ -91,7 +91,7 @@ def _explain_missing_quorum(route: Route, key: ArchivedKey, roster: Roster) -> C
 
 
 def _explain_absence(group_name: str, recorded: RecordedAgent, key: ArchivedKey, roster: Roster) -> str:
-    """Return why an agent in a key's record cannot approve its recovery, or an empty string if the agent can."""
+    """Return why a recovery agent in a key's archive record cannot approve its recovery, or "" if the agent can."""
     agent = roster.find(recorded)
     if agent is None:
         if roster.is_lost(group_name, recorded):
@@ -108,14 +108,17 @@ def _explain_absence(group_name: str, recorded: RecordedAgent, key: ArchivedKey,
 
 
 def explain_handover(former: Iterable[str]) -> str:
-    """Return the instruction for transferring the shares of these former agents to the current agents."""
+    """Return the instruction for transferring the key shares of these former recovery agents to the current ones."""
     return (
         f"Run the playbook agents, which asks {', '.join(former)} to hand over their shares (docs/reference/agents.md)."
     )
 
 
 def explain_risk(route: Route, risk: str) -> str:
-    """Explain a risk to a key's best recovery group: it has no spare agent, or too few agents with a current proof."""
+    """Explain a risk to the recovery group that is best able to recover a key.
+
+    Either it has no spare agent, or too few agents have recently proven that they can decrypt their key shares.
+    """
     group = route.group
     if risk == assessment.NO_MARGIN:
         return f"group {group.name} cannot lose any of {', '.join(agent.name for agent in route.holders)}"
@@ -123,7 +126,10 @@ def explain_risk(route: Route, risk: str) -> str:
 
 
 def explain_deposit(key_counts: Mapping[str, int]) -> str:
-    """Describe what an escrow deposit lacks, given the number of keys in each state. Return "" if it is current."""
+    """Describe what an escrow agency's copy of the archive lacks, or return "" if it is up to date.
+
+    ``key_counts`` has the number of keys that are unusable, outdated or absent in that copy, by state.
+    """
     parts = []
     for state, description in _DEPOSIT_STATES.items():
         if key_counts.get(state):

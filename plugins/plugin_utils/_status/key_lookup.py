@@ -103,7 +103,7 @@ def _matches_digits(key: ArchivedKey, certificates: Sequence[CertificateRow], di
 
 
 def describe_certificates(key: ArchivedKey) -> list[CertificateRow]:
-    """Return a result row for each distinct certificate in the revisions of an archived key."""
+    """Return the subject, serial, e-mail addresses, expiry and thumbprints of each certificate of an archived key."""
     rows: dict[bytes, CertificateRow] = {}
     for revision in key.revisions:
         for der in revision.certificates:
@@ -113,7 +113,7 @@ def describe_certificates(key: ArchivedKey) -> list[CertificateRow]:
 
 
 def _describe_certificate(der: bytes) -> CertificateRow:
-    """Return the result row of a certificate. If it cannot be parsed, the row has only its thumbprints."""
+    """Return a certificate's subject, serial, e-mail addresses, expiry and thumbprints; only the last if unparsable."""
     sha1 = hashlib.sha1(der, usedforsecurity=False).hexdigest()
     sha256 = hashlib.sha256(der).hexdigest()
     try:
@@ -139,7 +139,9 @@ def _describe_certificate(der: bytes) -> CertificateRow:
 
 
 def describe_key(assessed: Recoverability, roster: Roster, hosts: Collection[str], alarms: Mapping[str, str]) -> KeyRow:
-    """Return the result row of an archived key, with the agents of the recovery group that is best able to recover it.
+    """Describe an archived key for the task's result: its owner, its location, and whether it can be recovered.
+
+    The listed agents are those of the recovery group that is best able to recover it.
 
     Args:
         hosts: All hosts in the inventory.
@@ -192,7 +194,7 @@ def describe_key(assessed: Recoverability, roster: Roster, hosts: Collection[str
 
 
 def list_histories(key_ids: Iterable[str], events: Iterable[Event]) -> dict[str, list[HistoryRow]]:
-    """Return, by key ID, a result row for each event that names the key."""
+    """Return, by key ID, the number, time, action, outcome, actor and details of each log event that names the key."""
     histories: dict[str, list[HistoryRow]] = {key_id: [] for key_id in key_ids}
     for event in events:
         for key_id, detail in event.keys:

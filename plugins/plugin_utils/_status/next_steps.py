@@ -102,7 +102,11 @@ def _recommend_for_alarms(status: Status) -> Iterator[_Step]:
 
 
 def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:
-    """Recommend retiring former agents who still form a quorum, with a command only if that is possible now."""
+    """Recommend destroying the key shares of former agents who still form a quorum.
+
+    A command is included only if that is possible now. ``waiting`` has the IDs of the keys whose old shares will be
+    destroyed after a waiting period.
+    """
     for row in status["retirements"]:
         if row["not_before"]:
             names = ", ".join(row["former_agents"])
@@ -138,7 +142,7 @@ def _recommend_for_requests(status: Status) -> Iterator[_Step]:
 
 
 def _recommend_for_decisions(status: Status) -> Iterator[_Step]:
-    """Recommend the next action for each open quorum decision that can still be carried out."""
+    """Recommend the next action for each open proposal to the recovery agents that can still be carried out."""
     for row in status["decisions"]:
         if not row["possible"]:
             continue
@@ -153,16 +157,20 @@ def _recommend_for_decisions(status: Status) -> Iterator[_Step]:
 
 
 def _format_review_instruction(row: OpenRow, kind: str) -> str:
-    """Return the instruction to have the awaited agents review a recovery request or decision.
+    """Return the instruction to have the awaited agents review a recovery request or a proposal that they vote on.
 
-    Agents must get its authentication code from the requester, because any holder of a credential can store a request.
+    ``kind`` is "request" or "decision". Agents must get its authentication code from the requester, because any holder
+    of a credential can store a request.
     """
     agents = f"{row['needed']} of {', '.join(row['awaited'])}"
     return f"Have {agents} review {kind} {row['id'][:8]}, with the code that the requester gives them."
 
 
 def _recommend_for_agents(status: Status) -> Iterator[_Step]:
-    """Recommend replacing lost agents, collecting overdue proofs and replies, and renewing agents' certificates."""
+    """Recommend actions about recovery agents: replace lost ones, and renew certificates that expire soon.
+
+    Also recommend collecting overdue proofs that their keys work, and their replies to open tasks.
+    """
     agents = status["agents"]
     renewal_limit = times.format_time(times.parse(status["time"]) + _RENEWAL_PERIOD)
 
@@ -186,7 +194,7 @@ def _recommend_for_agents(status: Status) -> Iterator[_Step]:
 
 
 def _recommend_for_deposits(status: Status) -> Iterator[_Step]:
-    """Recommend collecting the missing receipts of escrow deposits, and replacing deposits that are not current."""
+    """Recommend actions for the copies of the archive at escrow agencies: collect receipts, or replace stale copies."""
     for row in status["deposits"]:
         if row["awaiting_receipt"]:
             yield _Step(

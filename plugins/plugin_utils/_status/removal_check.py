@@ -53,7 +53,7 @@ _MAX_REFUSALS_SHOWN = 10
 def confirm(
     vault: Vault | None, recovery_groups: Sequence[Mapping[str, Any]], removals: Sequence[Removal]
 ) -> dict[str, str]:
-    """Confirm that keys to be removed from a host are recoverable, and return their sealed keys' digests by key ID.
+    """Confirm that keys to be removed from a host are recoverable; return their archived copies' digests by key ID.
 
     The host passes the result to ``key_removal.authorize``.
 
@@ -122,7 +122,10 @@ def _find_stale_vault_error(vault: Vault) -> KeyopsError | None:
 
 
 def _find_destroyed(vault: Vault, marked: frozenset[str]) -> frozenset[str]:
-    """Return which of the keys that are marked as destroyed really are destroyed, or are approved for destruction."""
+    """Return which of the keys with a destruction marker in the vault really are destroyed, or approved for that.
+
+    All of them are returned if the credential may not read the agents' approvals.
+    """
     try:
         destroyed = destroyed_archives.find(vault, marked)
         return destroyed.union(decisions.find_approved_for_destruction(vault, marked))
@@ -134,12 +137,13 @@ class _RosterCache:
     """A cache of the current recovery agents of each archived key, which reads each distinct set of agents once."""
 
     def __init__(self, vault: Vault, recovery_groups: Sequence[Mapping[str, Any]]) -> None:
+        """Start an empty cache of recovery agents. If ``recovery_groups`` is empty, they come from archive records."""
         self._vault = vault
         self._recovery_groups = recovery_groups
         self._known: dict[frozenset[tuple[str, bytes]], Roster] = {}
 
     def read(self, key: ArchivedKey) -> Roster:
-        """Return the agents of the task's recovery groups or, if it has none, of the key's latest revision."""
+        """Return the agents of the task's recovery groups or, if it has none, of the key's latest archive record."""
         recorded_agents = set()
         if not self._recovery_groups:
             for group in key.revisions[-1].groups:
@@ -153,7 +157,7 @@ class _RosterCache:
 
 
 def _find_archive_refusal(removal: Removal, archives: ConfirmedArchives, is_destroyed: bool) -> KeyopsError | None:
-    """Return an error if the archive of a key to be removed is destroyed, frozen or incomplete, or else None."""
+    """Return an error if the archive of a key to be removed is destroyed, blocked or incomplete, or else None."""
     if is_destroyed:
         cause = "the vault has no recoverable archive of it: its agents decided to destroy that"
         return _build_refusal(NotArchivedRefused, removal, cause, f"To remove this copy too, {_WAIVER_ADVICE}")

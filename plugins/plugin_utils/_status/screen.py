@@ -79,6 +79,7 @@ def list_sections(status: Status) -> list[Section]:
 
 
 def _format_key_counts(counts: KeyCounts) -> str:
+    """Return a line with the numbers of archived keys that are recoverable, at risk, given up or destroyed."""
     text = "{recoverable} recoverable ({at_risk} of them at risk), {not_recoverable} not recoverable".format(**counts)
     for name in ("written_off", "destroyed"):
         if counts.get(name):
@@ -157,7 +158,10 @@ def _describe_key(row: Row) -> list[Section]:
 
 
 def _format_share_holders(row: Row) -> str | None:
-    """Return a line with a key's threshold and the agents who can approve, or None if it has no recovery group."""
+    """Return a line with the agents who can approve a key's recovery and the threshold.
+
+    Return None if the key has no recovery group.
+    """
     if not row["group"]:
         return None
 
@@ -213,14 +217,17 @@ def _truncate(lines: Sequence[str], limit: int = _MAX_ROWS) -> list[str]:
 
 
 def _format_omitted_count(rows: Sized, shown: int) -> list[str]:
-    """Return a line that states how many rows are not shown, or no line if all are shown."""
+    """Return a line that states how many entries of a list are not shown, or no line if all are shown."""
     if len(rows) <= shown:
         return []
     return [f"({len(rows) - shown} more; keyops_status_file lists all)"]
 
 
 def _format_tally(rows: Sequence[TallyRow], pattern: str) -> list[str]:
-    """Format the first rows of key counts with a pattern that may contain {keys}, {text} and {examples}."""
+    """Format the first few entries of a count of keys by cause, one line each, and state how many are omitted.
+
+    ``pattern`` may contain {keys} (the number of keys), {text} (the cause) and {examples} (some of the keys).
+    """
     lines = []
     for row in rows:
         examples = ", ".join(row["examples"])
@@ -231,7 +238,7 @@ def _format_tally(rows: Sequence[TallyRow], pattern: str) -> list[str]:
 
 
 def _format_agent(row: AgentRow, now: str) -> str:
-    """Return a line with a recovery agent's groups, last proof, certificate expiry and number of keys."""
+    """Return a line with a recovery agent's groups, last decryption test, certificate expiry and number of keys."""
     if row["state"] == "unproven" and not row["last_proof"]:
         proof = "no proof yet"
     else:
@@ -247,7 +254,7 @@ def _format_agent(row: AgentRow, now: str) -> str:
 
 
 def _format_approval_progress(row: OpenRow, subject: str, held: int = 0) -> str:
-    """Return a line with the progress of an open recovery request or decision.
+    """Return a line that shows who has approved a recovery request or a proposal to the agents, and who is awaited.
 
     Args:
         subject: The host of the request or the purpose of the decision, with a preposition.
@@ -271,12 +278,12 @@ def _format_approval_progress(row: OpenRow, subject: str, held: int = 0) -> str:
 
 
 def _format_decision(row: DecisionRow) -> str:
-    """Return a line with the progress of a decision that awaits a quorum or has yet to be carried out."""
+    """Return a line with the approvals of an open proposal to the recovery agents, such as to destroy archived keys."""
     return _format_approval_progress(row, f"to {row['purpose']}", row.get("held", 0))
 
 
 def _format_retirement(row: RetirementRow) -> str:
-    """Return a line that states when the old record revisions of former agents will be retired."""
+    """Return a line that states when the obsolete key shares of former agents will be destroyed, and any objection."""
     when = f"after {row['not_before']}" if row["not_before"] else "by the playbook agents"
     names = ", ".join(row["former_agents"])
     line = f"{format_key_count(row['key_count'])}: the revision of {names} is to be retired {when}"
@@ -286,7 +293,7 @@ def _format_retirement(row: RetirementRow) -> str:
 
 
 def _format_deposit(row: DepositRow) -> str:
-    """Return a line that states which deposit an escrow group has, and whether a receipt is outstanding."""
+    """Return a line that states which copy of the archive an escrow agency has, and whether a receipt is missing."""
     parts = []
     if row["received"]:
         state = explain_deposit(row["counts"]) or "current"

@@ -115,7 +115,7 @@ def _pair_with_hold_reasons(keys: Iterable[Recoverability]) -> Iterator[tuple[st
 
 
 def read_alarms(vault: Vault, survey: Survey, events: Iterable[Event]) -> dict[str, str]:
-    """Return, by key ID, the recorded evidence of signing (the alarm) for keys that are still archived."""
+    """Return, by key ID, the recorded evidence that an encryption key also signs, for keys that are still archived."""
     all_reasons = dict(alarms.find_in_events(events))
     all_reasons.update(alarms.read_all(vault))
 
@@ -127,7 +127,7 @@ def read_alarms(vault: Vault, survey: Survey, events: Iterable[Event]) -> dict[s
 
 
 def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> RetirementRow:
-    """Return the status row of a pending retirement of old record revisions."""
+    """Return the status report's entry for a pending destruction of former agents' obsolete key shares."""
     end = retirement.wait.end if retirement.is_waiting else None
     return {
         "id": retirement.decision_id,
@@ -139,7 +139,11 @@ def _describe_retirement(retirement: RevisionRetirement, roster: Roster) -> Reti
 
 
 def _describe_letters(vault: Vault, waiting: Iterable[RevisionRetirement]) -> list[LetterRow]:
-    """Return a status row for each open letter to an agent. Letters about the ``waiting`` retirements are optional."""
+    """Return the status report's entry for each unanswered task message (letter) to a recovery agent.
+
+    A message is marked as optional if it is about one of ``waiting``: the destructions of obsolete key shares that only
+    a waiting period still delays.
+    """
     decision_ids = {retirement.decision_id for retirement in waiting}
     rows: list[LetterRow] = []
     for sent in mailbox.read_outstanding(vault):
@@ -175,7 +179,10 @@ def _collect_holder_ids(assessed: Recoverability) -> set[str]:
 
 
 def _count_keys_by_state(archived: Sequence[Recoverability], total: int) -> KeyCounts:
-    """Count the keys in each state. ``total`` includes the destroyed keys, which ``archived`` omits."""
+    """Count the keys that are recoverable, at risk, unrecoverable, given up or destroyed.
+
+    ``total`` includes the destroyed keys, which ``archived`` omits.
+    """
     return {
         "recoverable": sum(item.is_recoverable for item in archived),
         "at_risk": sum(bool(item.risks) for item in archived),
@@ -186,7 +193,10 @@ def _count_keys_by_state(archived: Sequence[Recoverability], total: int) -> KeyC
 
 
 def _tally_keys(pairs: Iterable[tuple[str, Recoverability]]) -> list[TallyRow]:
-    """Group keys by their text, and return each text with its number of keys and some examples, most frequent first."""
+    """Group pairs of a text (such as a cause) and a key by their text, most frequent first.
+
+    Return each text with its number of keys, and the names of a few of them.
+    """
     rows: dict[str, TallyRow] = {}
     for text, assessed in pairs:
         if text not in rows:
@@ -199,7 +209,7 @@ def _tally_keys(pairs: Iterable[tuple[str, Recoverability]]) -> list[TallyRow]:
 
 
 def _describe_agent(agent: Agent, key_count: int) -> AgentRow:
-    """Return the status row of a recovery agent who can approve the recovery of ``key_count`` keys."""
+    """Return the status report's entry for a recovery agent who can approve the recovery of ``key_count`` keys."""
     if agent.can_approve:
         state = "proven" if agent.is_proven else "unproven"
     else:
@@ -216,7 +226,10 @@ def _describe_agent(agent: Agent, key_count: int) -> AgentRow:
 
 
 def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRow]:
-    """Yield a status row for each escrow group that has a deposit, with or without a receipt."""
+    """Yield the status report's entry for each escrow group for which a copy of the archive was made.
+
+    This includes copies whose receipt the group has not confirmed.
+    """
     received = {deposit.group: deposit.created for deposit in survey.deposits}
     for group in sorted(received.keys() | activity.unreceipted.keys()):
         states = Counter(assessed.deposits.get(group) for assessed in survey.keys.values())
@@ -229,7 +242,7 @@ def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRo
 
 
 def _describe_invalid_objects(survey: Survey, activity: Activity) -> Iterator[str]:
-    """Yield one message about the invalid records, recovery requests and decisions in the vault, if there are any."""
+    """Yield one message about the invalid archive records, recovery requests and proposals in the vault, if any."""
     paths = [problem.path for problem in survey.invalid]
     paths += [problem.path for problem in survey.hidden]
     paths += activity.invalid

@@ -101,7 +101,7 @@ def _resolve_renamed_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Col
 
 
 def find_obsolete(vault: Vault, survey: Survey) -> list[ObsoleteArchive]:
-    """Return the old archives whose recovery group has lost its quorum, for keys that have been archived again."""
+    """Return the old archived copies whose recovery group has lost its quorum, for keys that were archived again."""
     rearchived = {}
     for key_id, assessed in survey.keys.items():
         revisions = assessed.key.revisions
@@ -121,6 +121,10 @@ class _ArchiveReader:
     """One pass over all archive records, which also collects the invalid objects among them."""
 
     def __init__(self, vault: Vault) -> None:
+        """Prepare to read all archive records, by listing the keys that may have a special state.
+
+        These states are a block on recovery, a legal hold, destruction, and being given up as unrecoverable.
+        """
         self._vault = vault
         self._filter_frozen = self._build_key_filter("freezes/")
         self._filter_held = self._build_key_filter("holds/")
@@ -152,13 +156,20 @@ class _ArchiveReader:
     def _collect_problems(
         self, key: ArchivedKey, series: Sequence[records.RevisionOrProblem], names: list[str]
     ) -> None:
-        """Collect the invalid and unreachable objects of a key that has fewer valid revisions than record objects."""
+        """Remember the objects among a key's archive records that are invalid, or that readers never reach.
+
+        ``series`` has the records or errors that were read in sequence, and ``names`` all listed record objects.
+        """
         if len(key.revisions) < len(names):
             self.invalid += [item for item in series if not isinstance(item, Record)]
             self.hidden += records.find_path_problems(names, len(series))
 
     def _read_key_states(self, entries: Mapping[str, Sequence[records.RevisionOrProblem]]) -> Iterator[ArchivedKey]:
-        """Yield each key with its valid revisions, missing objects, freeze, holds, destruction state and write-off."""
+        """Yield the state of each archived key, given its archive records or their errors by key ID.
+
+        The state has the valid records, the missing vault objects, any block on recovery, the legal holds, and whether
+        the key is destroyed or given up as unrecoverable.
+        """
         revisions = {}
         parts = {}
         for key_id, series in entries.items():
@@ -198,10 +209,10 @@ class _ArchiveReader:
             return {}  # a server with the policies of an earlier release has no holds
 
     def _find_intact(self, parts: frozenset[str]) -> frozenset[str]:
-        """Return which of these paths of sealed keys and shares exist and, in an SQLite vault, match their digests.
+        """Return which of these paths of encrypted keys and shares exist and, in an SQLite vault, match their digests.
 
-        A file does not detect damage by itself, and a server does not let an auditor read ciphertext. A share with a
-        post-quantum layer can be verified only by its agent.
+        A file does not detect damage by itself, and a server does not let an auditor read ciphertext. A share with
+        post-quantum encryption can be verified only by its agent.
         """
         if not self._vault.address.startswith("sqlite "):
             return stored_shares.find(self._vault, parts)

@@ -39,6 +39,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     with open_account(task.params["acme"]) as account:
 
         def revoke(certificate: x509.Certificate) -> Outcome:
+            """Revoke one certificate if the ACME server may have issued it, or predict the outcome in check mode."""
             account.server.restart_timeout()
             if not _may_be_issued_by_server(account, certificate):
                 return Outcome("unknown")

@@ -42,7 +42,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _prove(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Send the agent a challenge and a sample of their shares, verify the answer, and store the signed proof."""
+    """Test that a recovery agent can still decrypt a sample of their key shares, and store their signed result.
+
+    The agent must also answer a challenge to prove possession of their encryption key.
+    """
     name = task.params["agent"]
     size = task.params["sample"]
     if size < 1:
@@ -111,7 +114,10 @@ def _is_key_loss(error: HostFailed) -> bool:
 
 
 def _record_failure(task: ControllerTask[protocol.Options], request: protocol.FailRequest) -> str:
-    """Store a failed proof of share decryption if the signing key still works, and return advice for the agent."""
+    """Store a signed statement that an agent cannot decrypt their key shares, and return advice for the agent.
+
+    Nothing is stored if the signing key is unusable too.
+    """
     try:
         signed = task.call(protocol.FAIL, request).relay
     except HostFailed:
@@ -132,12 +138,12 @@ def _record_failure(task: ControllerTask[protocol.Options], request: protocol.Fa
 
 
 def _store_proof(vault: Vault, agent_id: str, proof: str) -> None:
-    """Append a signed proof statement, given in base64, to the agent's proofs in the vault."""
+    """Append a recovery agent's signed result of a share decryption test, given in base64, to those in the vault."""
     numbered.add(vault, paths.proof, {agent_id: lambda _number: canonical.decode_base64(proof)})
 
 
 def _read_sampled_shares(vault: Vault, sample: _Sample, name: str) -> dict[str, RecordsAndShares]:
-    """Return the sampled records and the agent's encrypted shares of them, by key ID."""
+    """Return, by key ID, the sampled archive records and the encrypted key shares of the agent with this name."""
     revisions_by_key: ValidRevisions = {}
     for revision in sample.list_revisions():
         revisions_by_key.setdefault(revision.key_id, []).append(revision)
@@ -156,6 +162,7 @@ class _Sample:
     """
 
     def __init__(self, size: int) -> None:
+        """Start an empty random sample of at most ``size`` archive records."""
         self.share_count = 0
         self.agents: dict[tuple[str, bytes], RecordedAgent] = {}
         self._size = size
@@ -163,7 +170,10 @@ class _Sample:
         self._newest: dict[tuple[str, bool], Record] = {}
 
     def offer(self, revision: Record, own_entries: list[RecordedAgent]) -> None:
-        """Consider a revision for the sample. Reservoir sampling gives all the same chance, with bounded memory."""
+        """Consider an archive record for the random sample; ``own_entries`` are the tested agent's entries in it.
+
+        Reservoir sampling gives all records the same chance, with bounded memory.
+        """
         self.share_count += 1
         if len(self._drawn) < self._size:
             self._drawn.append(revision)
@@ -180,7 +190,10 @@ class _Sample:
                 self._newest[kind] = revision
 
     def list_revisions(self) -> list[Record]:
-        """Return the sampled revisions: the latest for file and token keys, then random ones up to the sample size."""
+        """Return the sampled archive records: the latest for file and token keys, then random ones.
+
+        There are at most as many as the sample size.
+        """
         shuffled = secrets.SystemRandom().sample(self._drawn, len(self._drawn))
         distinct = list(dict.fromkeys([*self._newest.values(), *shuffled]))
         return distinct[: self._size]
@@ -194,7 +207,7 @@ class _Sample:
 
 
 def _draw_sample(vault: Vault, name: str, size: int) -> _Sample:
-    """Draw a random sample of the revisions in use that list this agent, or raise AgentUnknown if there are none."""
+    """Draw a random sample of the current archive records that list this agent; raise AgentUnknown if none do."""
     sample = _Sample(size)
     names: set[str] = set()
     for _valid, in_use in current_revisions.iterate_valid_and_current(vault):

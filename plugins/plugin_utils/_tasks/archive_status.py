@@ -78,7 +78,10 @@ def _describe_matches(
     events: Sequence[Event],
     alarms: Mapping[str, str],
 ) -> list[protocol.Row]:
-    """Return a result row, including certificates and event history, for each archived key that a search found."""
+    """Describe each archived key that a search found for the task's ``results``, with its certificates and log events.
+
+    ``alarms`` has, by key ID, any evidence that the key signs.
+    """
     key_ids = [match.key.key_id for match in matches]
     histories = key_lookup.list_histories(key_ids, events)
 

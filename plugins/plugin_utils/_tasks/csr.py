@@ -51,14 +51,19 @@ def run(
 
 
 def _is_prediction_final(predicted: HostReply[None, protocol.Row]) -> bool:
-    """Return whether a real run would give the same reply as check mode, which only warns where a real run fails."""
+    """Return whether the host's check mode reply makes a real run unnecessary: it has no changes and no warnings.
+
+    Warnings count because check mode only warns where a real run fails.
+    """
     return not (predicted.changed or predicted.warnings)
 
 
 def _write_csrs(
     task: ControllerTask[protocol.Options], confirmed: Mapping[str, str] | None
 ) -> HostReply[None, protocol.Row] | HostReply[protocol.WriteIfConfirmedReply | None, protocol.Row]:
-    """Have the host write the CSRs once the vault has confirmed the archives of their nonsigning keys.
+    """Have the host write the CSRs once the vault has confirmed that their encryption keys are archived.
+
+    ``confirmed`` has, by key ID, the digests of the archived copies that need no further confirmation.
 
     Raises:
         NotArchivedRefused: An archive is missing; the refusal is logged in the vault. Check mode only warns.

@@ -67,7 +67,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _apply_on_failure(task: ControllerTask[protocol.Options], result: TaskResult) -> TaskResult:
-    """Return the result, marked as failed if an item was not decrypted and the option ``on_failure`` is ``fail``."""
+    """Return the task's result, marked as failed if any data was not decrypted and ``on_failure`` is ``fail``."""
     rows: list[protocol.Row] = result["results"]
     failed = sum(row["failed"] for row in rows)
     if not failed or task.params["on_failure"] != "fail":
@@ -80,7 +80,7 @@ def _apply_on_failure(task: ControllerTask[protocol.Options], result: TaskResult
 
 
 def _describe_first_failure(rows: list[protocol.Row]) -> str:
-    """Return the location and error message of the first item that was not decrypted. There must be one."""
+    """Return the location and error of the first message or file that was not decrypted. There must be one."""
     row = next(row for row in rows if row["failures"])
     source = row["src"]
     failure = row["failures"][0]
@@ -93,7 +93,8 @@ def _describe_first_failure(rows: list[protocol.Row]) -> str:
 def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], request_id: str) -> TaskResult:
     """Have the host decrypt its data with the keys of a recovery request, log the event, and close the request.
 
-    The host receives the archive records, sealed keys and approvals. Its result is returned with added warnings.
+    The host receives the archive records, encrypted keys and agents' approvals. Its result is returned with added
+    warnings.
     """
     request_id = check_id(request_id, "request_id")
     with task.log.refusals_recorded("recover_data", []):
@@ -129,9 +130,9 @@ def _decrypt_with_recovery_request(task: ControllerTask[protocol.Options], reque
 
 
 def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptReply) -> list[str]:
-    """Compare the digest of the host's signed summary with the event log, and return any warnings.
+    """Check the digest of the host's signed report of decrypted data (summary.json) against the event log.
 
-    There is a warning if the recovery request is closed, but the log has no event for the summary.
+    Return a warning if the recovery request is closed, but the log has no event for that summary.
 
     Raises:
         StateError: The newest event of this recovery request names another summary, or the log has no event for a
@@ -160,7 +161,7 @@ def _compare_with_log(vault: Vault, request_id: str, outcome: protocol.DecryptRe
 
 
 def _find_summary_in_log(vault: Vault, request_id: str) -> str | None:
-    """Return the summary digest in the newest data recovery event of a recovery request, or None if there is none.
+    """Return the logged digest of the signed report (summary.json) of a request's latest data recovery, or None.
 
     The log is searched backwards, and only as far as the event that created the request.
     """

@@ -41,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Approve a decision about archived keys as one agent."""
+    """Approve, as one recovery agent, a proposal to destroy archived keys or old shares, or to release a legal hold."""
     # Read first, so that an error here cannot fail a completed approval.
     vault_warnings = task.vault.credential_warnings()
     decision_id = check_id(task.params["decision_id"], "decision_id")
@@ -59,6 +59,7 @@ class DecisionSummary:
     """
 
     def __init__(self, agent_name: str) -> None:
+        """Start an empty summary of the keys that a proposal affects, for the approving agent with this name."""
         self._agent_name = agent_name
         self.signer_ids: dict[str, str] = {}
         self.agent_names: set[str] = set()
@@ -67,7 +68,9 @@ class DecisionSummary:
         self._former_agents: Counter[str] = Counter()
 
     def add_targets(self, vault: Vault, page: Sequence[Target], purpose: str) -> ValidRevisions:
-        """Check some of the decision's target keys against the vault, count them, and return their current revisions.
+        """Check some of the keys that a proposal affects against the vault, and count them for the agent's review.
+
+        Return the current revisions of their archive records, by key ID.
 
         Raises:
             RecordMismatch: The archive records contradict the decision.
@@ -96,7 +99,7 @@ class DecisionSummary:
         return current
 
     def describe_scope(self) -> protocol.DecisionScope:
-        """Return the number of affected keys: in total, and by key owner, legal hold and former agent."""
+        """Return the number of keys that a proposal affects: in total and by key owner, legal hold and former agent."""
         holds = sorted(self._holds.items())
         former = sorted(self._former_agents.items())
         owners = sorted(self._owners.items())
@@ -109,7 +112,7 @@ class DecisionSummary:
 
 
 def _approve(task: ControllerTask[protocol.Options], decision_id: str) -> TaskResult:
-    """Check the decision's target keys, have the agent's approvals signed, and store them in the vault."""
+    """Check the keys that a proposal affects, have the agent sign their approval, and store it in the vault."""
     envelope = decisions.read_envelope(task.vault, decision_id)
     decision = decisions.read(task.vault, decision_id)
 
@@ -152,7 +155,7 @@ def _approve(task: ControllerTask[protocol.Options], decision_id: str) -> TaskRe
 
 
 def _collect_digests(page: Iterable[Target]) -> set[str]:
-    """Return the digests of all shares and sealed keys that a decision lists for these target keys."""
+    """Return the digests of all key shares and encrypted keys that a proposal lists for these archived keys."""
     digests: set[str] = set()
     for target in page:
         digests.update(target.sealed_keys)
@@ -160,7 +163,7 @@ def _collect_digests(page: Iterable[Target]) -> set[str]:
 
 
 def _read_first_approvals(vault: Vault, decision_id: str, agent_ids: Iterable[str]) -> dict[str, list[str]]:
-    """Return the first stored approval of a decision under each of these agent IDs, in base64 and unverified."""
+    """Return, by agent ID, each agent's first stored approval of a proposal, in base64 and unverified."""
     approval_paths = [paths.decision_approval(decision_id, agent_id, 1) for agent_id in agent_ids]
     approvals = {}
     for path, content in vault.read(approval_paths).items():
@@ -170,7 +173,7 @@ def _read_first_approvals(vault: Vault, decision_id: str, agent_ids: Iterable[st
 
 
 def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:
-    """Return the ID, owner, host and location of a key that the decision covers, sanitized for display."""
+    """Return the ID, owner, host and location of a key that a proposal affects, sanitized for display."""
     return {
         "key_id": target.key_id,
         "key_owner": escape_controls(target.key_owner),
@@ -180,7 +183,9 @@ def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:
 
 
 def _count_keys_by_former_agent(page: Iterable[Target], valid: ValidRevisions, current: ValidRevisions) -> Counter[str]:
-    """Count the keys of which the decision destroys a former agent's share, by the agent's name.
+    """Count, by a former agent's name, the keys of which a proposal would destroy that agent's secret share.
+
+    ``valid`` has all valid revisions of the keys' archive records, and ``current`` those that are not superseded.
 
     Raises:
         RecordMismatch: The decision lists something that is not a share of its key, so the agent could not know what
@@ -201,7 +206,9 @@ def _count_keys_by_former_agent(page: Iterable[Target], valid: ValidRevisions, c
 
 
 def _count_keys_by_retiring_agent(page: Iterable[Target], valid: ValidRevisions) -> Counter[str]:
-    """Count the keys of which each agent loses a share when the decision retires old revisions, by the agent's name.
+    """Count, by agent name, the keys whose obsolete archived copy has a share of that agent that is to be destroyed.
+
+    ``page`` has the keys that the proposal lists, and ``valid`` all valid revisions of their archive records.
 
     Raises:
         RecordMismatch: The decision lists something that is neither a sealed key nor a share of its key.
@@ -222,7 +229,7 @@ def _count_keys_by_retiring_agent(page: Iterable[Target], valid: ValidRevisions)
 
 
 def _decrypt_new_shares(task: ControllerTask[protocol.Options], page: Sequence[Target]) -> set[str]:
-    """Have the agent's machine decrypt each of their shares that the decision lists.
+    """Have a recovery agent's machine decrypt each of their key shares that a proposal lists for these keys.
 
     Returns:
         The agent IDs under which the agent must not sign, because their listed shares are for another encryption key.
@@ -250,7 +257,7 @@ def _decrypt_new_shares(task: ControllerTask[protocol.Options], page: Sequence[T
 
 
 def _map_shares_to_agent_names(revisions: Iterable[Record]) -> dict[str, str]:
-    """Return the name of each share's agent, by the share's digest."""
+    """Return, by the digest of each encrypted key share in these archive records, the name of its recovery agent."""
     return {agent.share: agent.name for agent in records.list_agents(revisions)}
 
 
@@ -260,7 +267,9 @@ def _check_layers(
     listed_digests: Set[str],
     purpose: str,
 ) -> None:
-    """Have the agent's machine decrypt the post-quantum layer of each of their shares that the decision lists.
+    """Have a recovery agent's machine test that it can remove the post-quantum encryption from their key shares.
+
+    Only the shares in the ``current`` archive records that the proposal lists in ``listed_digests`` are tested.
 
     Raises:
         HostFailed: A layer cannot be decrypted.
@@ -295,7 +304,7 @@ def _check_layers(
 
 
 def _list_agents(revisions: Mapping[str, Iterable[Record]]) -> Iterator[tuple[str, RecordedAgent]]:
-    """Yield each agent in the revisions of each key, together with the key ID."""
+    """Yield each recovery agent in the archive records of each key, together with the key ID."""
     for key_id, series in revisions.items():
         for agent in records.list_agents(series):
             yield key_id, agent
