@@ -54,10 +54,10 @@ class _ProblemRow(TypedDict, total=False):
 
 
 def read_letter(files: Sequence[str], signed: dict[str, bytes]) -> tuple[Letter, Vault]:
-    """Read a letter from its files, and return it with an in-memory vault of the objects that it carries.
+    """Read a letter (a task sent to a recovery agent) from its files; return it and a vault of the objects it carries.
 
     Args:
-        signed: Receives the statements that the agent later creates in that vault, by path.
+        signed: Receives the statements that the agent later signs and stores in that in-memory vault, by path.
     """
     try:
         message = _read_message(files)
@@ -70,7 +70,7 @@ def read_letter(files: Sequence[str], signed: dict[str, bytes]) -> tuple[Letter,
 
 
 def _read_message(files: Sequence[str]) -> armour.Message:
-    """Reassemble a letter from the armoured parts in these files."""
+    """Reassemble a letter (a task sent to a recovery agent) from the ASCII-armoured parts in these files."""
     parts = []
     for path in files:
         parts.extend(armour.read_parts(armour.LETTER, path))
@@ -99,10 +99,12 @@ def connect_to_vault(path: Path) -> Vault:
 
 
 def perform_step(vault: Vault, question: Question, options: AgentOptions, on_rows: Callable[[int], None]) -> TaskResult:
-    """Run the module that performs a letter's step, with both of its sides in this process, and return its result.
+    """Do what a recovery agent was asked to, by running the Ansible module that ``question`` names; return its result.
+
+    The module's controller code and host code both run in this process.
 
     Args:
-        on_rows: Is called after each call to the host side, with the number of shares that this call has handled.
+        on_rows: Is called after each call to the host code, with the number of key shares that this call has handled.
     """
     controller_side = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{question.module}")
     host_side = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{question.module}")
@@ -111,6 +113,10 @@ def perform_step(vault: Vault, question: Question, options: AgentOptions, on_row
     def call_host_side(
         step: str | None, relay: object = None, predicting: bool = False, **option_overrides: object
     ) -> AnyHostReply:
+        """Run one step of the module's host code in this process, and return its reply or raise HostFailed.
+
+        ``relay`` is the data that the controller code passes to that step, and ``predicting`` selects check mode.
+        """
         try:
             outcome = host_side.run(HostTask({**params, **option_overrides}, predicting, step, relay))
         except KeyopsError as error:
@@ -126,7 +132,7 @@ def perform_step(vault: Vault, question: Question, options: AgentOptions, on_row
 
 
 def explain_failure(result: TaskResult) -> str:
-    """Describe what a module's result reports as failed or left undone. Return "" if the letter's step is complete."""
+    """Describe what a module's result reports as failed or left undone of a recovery agent's task, or return ""."""
     rows: Sequence[_ProblemRow] = result.get("results", ())
     if result.get("failed"):
         problems = _collect_problems(rows)
@@ -140,7 +146,7 @@ def explain_failure(result: TaskResult) -> str:
 
 
 def _collect_problems(rows: Sequence[_ProblemRow]) -> list[str]:
-    """Return the non-empty problem messages in a module's result rows."""
+    """Return the non-empty messages in the members ``problem`` and ``problems`` of a module's ``results``."""
     problems = []
     for row in rows:
         problem = row.get("problem")
@@ -153,11 +159,12 @@ def _collect_problems(rows: Sequence[_ProblemRow]) -> list[str]:
 def sign_answer(
     agent_dir: AgentDirectory, key: Any, letter: Letter, outcome: str, reason: str, signed: Mapping[str, bytes]
 ) -> bytes:
-    """Sign the agent's answer to a letter, and return its envelope.
+    """Sign a recovery agent's answer to a letter (a task sent to the agent), and return it as a DSSE envelope.
 
     Args:
-        reason: The explanation for the officer. It is reduced to one printable line of at most 500 characters.
-        signed: By path, the statements that the reply carries. The answer contains their digest.
+        outcome: Whether the task was done, has failed or was declined.
+        reason: The explanation for the letter's sender. It is reduced to one printable line of at most 500 characters.
+        signed: By path, the signed statements that are sent back with the answer, which contains their digest.
     """
     one_line = " ".join(reason.split())
     short_reason = names.escape_controls(one_line)[:500].strip()

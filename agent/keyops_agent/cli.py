@@ -69,6 +69,7 @@ class _Commands(click.Group):
     """A command group that disables core dumps, and reports expected errors without a traceback."""
 
     def invoke(self, ctx: click.Context) -> object:
+        """Run the chosen command with core dumps disabled, and report expected errors without a traceback."""
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
         try:
             return super().invoke(ctx)
@@ -83,7 +84,10 @@ def main() -> None:
 
 
 def _list_directories(chosen: Path | None) -> list[AgentDirectory]:
-    """Return the agent's key directories, after finishing or discarding any interrupted change of a passphrase."""
+    """Return the recovery agent's key directories: the one in ``chosen``, or else all below ``~/keyops``.
+
+    Any interrupted change of a passphrase in them is first finished or discarded.
+    """
     directories = directory.list_agent_directories(chosen)
     for agent_dir in directories:
         was_finished = passphrases.finish_pending_change(agent_dir)
@@ -163,19 +167,21 @@ def show_letter(letter: tuple[str, ...], chosen: Path | None, login: Path | None
 
 
 def _print_letter(vault: Vault, letter: Letter) -> None:
-    """Print everything that a letter asks the agent to agree to, without shortening any list."""
+    """Print everything that a letter (a task sent to a recovery agent) asks for, without shortening any list."""
     _print_heading(letter)
     question = read_question(vault, letter)
     dialogue.print_in_full(listings.expand(question.lines))
 
 
 def _print_heading(letter: Letter) -> None:
-    """Print a letter's date and addressee."""
+    """Print the date and the addressee of a letter (a task sent to a recovery agent)."""
     print_lines(f"Letter of {letter.created[:10]} for {letter.to.name}.")
 
 
 def _print_summary(agent_dir: AgentDirectory, lines: Sequence[listings.Line], letter_arguments: Sequence[str]) -> None:
-    """Print a summary of what a letter asks and, if anything is omitted, the command that lists it all.
+    """Print a summary of what a letter (a task sent to a recovery agent) asks for.
+
+    If anything is omitted, also print the command that lists it all.
 
     Args:
         letter_arguments: The command-line arguments that select the letter.
@@ -188,12 +194,15 @@ def _print_summary(agent_dir: AgentDirectory, lines: Sequence[listings.Line], le
 
 
 def _is_letter_id(argument: str) -> bool:
-    """Return whether a command-line argument is the 12-digit ID of a letter, and not the name of an existing file."""
+    """Return whether an argument is the ID of a letter (a task sent to a recovery agent), and not an existing file.
+
+    An ID has 12 hexadecimal digits.
+    """
     return re.fullmatch("[0-9a-f]{12}", argument) is not None and not os.path.exists(argument)
 
 
 def _find_addressee(directories: list[AgentDirectory], letter: Letter) -> AgentDirectory:
-    """Return the agent directory with the keys that the letter is addressed to, or raise AgentUnknown."""
+    """Return the key directory of the recovery agent to whom a task (``letter``) is sent, or raise AgentUnknown."""
     for agent_dir in directories:
         if agent_dir.key_ids == (letter.to.agent_id, letter.to.signer_id):
             return agent_dir
@@ -205,7 +214,7 @@ def _find_addressee(directories: list[AgentDirectory], letter: Letter) -> AgentD
 
 
 def _list_waiting_letters(agent_dir: AgentDirectory, vault: Vault) -> list[mailbox.SentLetter]:
-    """Return the unanswered letters for this agent on a vault server."""
+    """Return the letters (tasks sent to a recovery agent) on a vault server that this agent has not answered."""
     own_ids = agent_dir.key_ids
     waiting = []
     for sent in mailbox.read_outstanding(vault):
@@ -216,7 +225,10 @@ def _list_waiting_letters(agent_dir: AgentDirectory, vault: Vault) -> list[mailb
 
 
 def _find_letter(agent_dir: AgentDirectory, vault: Vault, letter_id: str) -> Letter:
-    """Return the agent's unanswered letter on a vault server whose ID begins with these 12 digits."""
+    """Return the unanswered letter (a task sent to this recovery agent) whose ID begins with these 12 digits.
+
+    Raise ObjectNotFound if the vault server has none.
+    """
     for sent in _list_waiting_letters(agent_dir, vault):
         if sent.letter_id[:12] == letter_id:
             return sent.letter
@@ -224,10 +236,10 @@ def _find_letter(agent_dir: AgentDirectory, vault: Vault, letter_id: str) -> Let
 
 
 def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, options: _AnswerOptions) -> str:
-    """Answer the letter in these files, and write the reply into the directory ``output``.
+    """Let a recovery agent perform or decline the task in these letter files, and write the reply into ``output``.
 
     Returns:
-        A description of what the letter's step has left undone, or "" if there is nothing.
+        A description of what remains undone of the task, or "" if there is nothing.
     """
     signed: dict[str, bytes] = {}
     letter, vault = answering.read_letter(files, signed)
@@ -252,10 +264,12 @@ def _answer_file(directories: list[AgentDirectory], files: list[str], output: Pa
 def _answer_on_server(
     agent_dir: AgentDirectory, vault: Vault, letter_id: str, login: Path | None, options: _AnswerOptions
 ) -> str:
-    """Answer a letter on the vault server. Without a letter ID or ``--decline``, list the waiting letters instead.
+    """Let a recovery agent perform or decline a task (a "letter") on the vault server, and store the reply there.
+
+    Without a letter ID or ``--decline``, list the waiting letters instead. ``login`` is the file given as ``--vault``.
 
     Returns:
-        A description of what the letter's step has left undone, or "" if there is nothing.
+        A description of what remains undone of the task, or "" if there is nothing.
     """
     if not letter_id and options["decline"] is None:
         _print_waiting_letters(agent_dir, vault)
@@ -273,7 +287,7 @@ def _answer_on_server(
 
 
 def _print_waiting_letters(agent_dir: AgentDirectory, vault: Vault) -> None:
-    """Print the ID and purpose of each unanswered letter for this agent on a vault server."""
+    """Print the ID and purpose of each unanswered letter (a task sent to this recovery agent) on a vault server."""
     waiting = _list_waiting_letters(agent_dir, vault)
     if not waiting:
         print_lines("No letter is waiting for you.")
@@ -293,15 +307,19 @@ def _answer_interactively(
     decline: str | None,
     allow_file: bool,
 ) -> tuple[bytes, str]:
-    """Show a letter to the agent, ask for its codes and the agent's passphrase, and perform or decline its step.
+    """Show a letter (a task sent to a recovery agent) to the agent, and perform or decline the task.
+
+    The agent is prompted for the passphrase or PIN and, unless declining, for the confirmation codes that others have
+    read out by telephone.
 
     Args:
         letter_arguments: The command-line arguments that select the letter.
-        signed: The dictionary in which the vault of a letter file collects the statements that the step creates.
+        signed: The dictionary in which the vault of a letter file collects the statements that the agent signs.
         decline: The agent's reason for declining, or None to agree.
+        allow_file: Whether a key from a hardware token may be recovered into a file.
 
     Returns:
-        The signed answer, and a description of what the step has left undone ("" if there is nothing).
+        The signed answer, and a description of what remains undone of the task ("" if there is nothing).
     """
     _print_heading(letter)
     with KeyRing() as ring:
@@ -481,7 +499,7 @@ def check(chosen: Path | None) -> None:
 
 
 def _print_agent_code(agent_dir: AgentDirectory) -> None:
-    """Print the code with which other agents confirm this agent's public keys by telephone."""
+    """Print the 48-digit fingerprint with which other recovery agents confirm this agent's keys by telephone."""
     agent_id, signer_id = agent_dir.key_ids
     digest = spoken_code.hash_agent(agent_id, signer_id)
     print_lines(f"Your code, for agents who call you: {spoken_code.format_code(digest)}")

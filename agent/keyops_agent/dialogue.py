@@ -87,9 +87,9 @@ def ask(question: str, is_secret: bool = False) -> str:
 
 
 def require_code(caller: str, digest: str) -> None:
-    """Prompt for the code that a caller has read out, and raise RequestMismatch unless it matches this digest.
+    """Prompt for the 48-digit confirmation code that the person ``caller`` has read out, and check it against a digest.
 
-    Only a typing error may be corrected. A well-formed code that does not match fails at once.
+    Only a typing error may be corrected. A well-formed code that does not match raises RequestMismatch at once.
     """
     for _try in range(_MAX_ATTEMPTS):
         try:
@@ -160,9 +160,9 @@ def ask_verified_passphrase(agent_dir: AgentDirectory) -> str | None:
 
 
 def unlock_keys(agent_dir: AgentDirectory, ring: KeyRing) -> UnlockedKeyOptions:
-    """Prompt for the agent's PIN and passphrase, and return the module options for the agent's keys.
+    """Prompt for the recovery agent's PIN and passphrase, and return the module options for the agent's keys.
 
-    The signing key and all keys on a smart card are loaded into the key ring at once.
+    The signing key and all keys on a smart card are loaded at once into ``ring``, which keeps them for later calls.
     """
     pin = ask_pin(agent_dir)
     preloaded_options = []
@@ -183,11 +183,12 @@ def unlock_keys(agent_dir: AgentDirectory, ring: KeyRing) -> UnlockedKeyOptions:
 
 @contextmanager
 def show_progress() -> Iterator[Callable[[int], None]]:
-    """Show a progress line on the terminal during the block, and yield a function that adds to its count of shares."""
+    """Show a progress line on the terminal during the block; yield a function that counts processed key shares."""
     total = 0
     is_terminal = sys.stderr.isatty()
 
     def add(count: int) -> None:
+        """Add to the number of processed key shares, and redraw the progress line if there is a terminal."""
         nonlocal total
         total += count
         if is_terminal:

@@ -55,11 +55,11 @@ class AgentDirectory:
         return agent_id, signer_id
 
     def get_file_path(self, kind: str, extension: str) -> str:
-        """Return the path of the certificate or CSR for one kind of key, such as ``signing.pem``."""
+        """Return the path of the agent's certificate or CSR for one kind of key, such as ``signing.pem``."""
         return str(self.path / f"{KEY_KINDS[kind]}.{extension}")
 
     def read_certificate(self, kind: str) -> bytes:
-        """Return the agent's certificate for one kind of key in DER, even if it has expired."""
+        """Return the agent's DER certificate for one kind of key, such as ``signing``, even if it has expired."""
         path = self.get_file_path(kind, "pem")
         return agent_certificate.read_certificate(safe_files.read_file(path), path, None, load_key=False)
 

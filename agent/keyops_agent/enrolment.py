@@ -60,11 +60,11 @@ class _PostQuantumOptions(post_quantum_protocol.Options):
 def generate_keys(
     agent_dir: AgentDirectory, options: AgentKeyOptions, algorithms: Mapping[str, str], findings: Sequence[str]
 ) -> None:
-    """Generate the agent's missing keys and their CSRs, except for the post-quantum key. Existing keys are kept.
+    """Generate a recovery agent's missing keys and their CSRs, except for the post-quantum key. Existing keys are kept.
 
     Args:
-        algorithms: The algorithm for each kind of key.
-        findings: The weaknesses of a smart card that the agent accepts for the signing key.
+        algorithms: The algorithm for each kind of key: ``encryption``, ``signing`` and ``wrapping``.
+        findings: The names of the smart card's security tests that the signing key is allowed to fail.
     """
     safe_files.create_private_directory(str(agent_dir.path))
 
@@ -95,7 +95,10 @@ def generate_keys(
 def _build_key_item(
     agent_dir: AgentDirectory, kind: str, options: AgentKeyOptions, algorithm: str, findings: Sequence[str]
 ) -> key_protocol.KeyItem:
-    """Build the item with which the module private_key generates one of the agent's keys."""
+    """Build the entry of the option ``keys`` with which the module private_key generates one of an agent's keys.
+
+    ``findings`` names the smart card's security tests that the signing key is allowed to fail.
+    """
     options_by_name: Mapping[str, Any] = options  # the option names depend on the kind of key
     item = cast(key_protocol.KeyItem, fill_defaults(_options.NEW_KEYS["keys"]["options"], {}))
     item["key"] = agent_dir.keys[kind]
@@ -122,7 +125,7 @@ def _build_key_item(
 
 
 def _build_csr_item(agent_dir: AgentDirectory, kind: str, key_item: key_protocol.KeyItem) -> csr_protocol.KeyItem:
-    """Build the item with which the module csr writes the CSR for one of the agent's keys."""
+    """Build the entry of the option ``keys`` with which the module csr writes the CSR for one of an agent's keys."""
     spec: Any = _options.CSR_KEYS["keys"]["options"]
     item = cast(csr_protocol.KeyItem, fill_defaults(spec, {}))
     item["key"] = key_item["key"]
@@ -210,7 +213,7 @@ def renew(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int) -> 
 
 
 def write_public_file(agent_dir: AgentDirectory) -> Path:
-    """Write the agent's name and certificates to ``agent.yml``, for the officer's inventory, and return its path."""
+    """Write the recovery agent's name and certificates to ``agent.yml``, for the Ansible inventory; return its path."""
     text = yaml.safe_dump({"name": agent_dir.name}, allow_unicode=True)
     for kind in agent_dir.keys:
         certificate = pem.write("CERTIFICATE", agent_dir.read_certificate(kind)).decode()

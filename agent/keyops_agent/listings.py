@@ -43,7 +43,10 @@ class Summary:
 
 
 def summarize(lines: Iterable[Line]) -> Summary:
-    """Shorten the text of a letter to one line of limited length for each string and each list."""
+    """Shorten the description of a recovery agent's task to one line of limited length for each string and each list.
+
+    The result also says whether anything was omitted.
+    """
     texts: list[str] = []
     is_cut = False
     for line in lines:
@@ -64,7 +67,7 @@ def summarize(lines: Iterable[Line]) -> Summary:
 
 
 def expand(lines: Iterable[Line]) -> Iterator[str]:
-    """Yield the complete text of a letter, with one line for each entry of a list."""
+    """Yield the complete description of a recovery agent's task, with one line for each entry of a list."""
     for line in lines:
         if isinstance(line, str):
             yield line

@@ -50,7 +50,10 @@ def change(agent_dir: AgentDirectory, old: str | None, new: str) -> None:
 
 
 def finish_pending_change(agent_dir: AgentDirectory) -> bool:
-    """Finish a committed change of the passphrase, or discard an uncommitted one. Return whether one was finished."""
+    """Finish or discard a pending change of the passphrase of an agent's key files; return whether one was finished.
+
+    It is finished if a marker file shows that all re-encrypted key files were written, and discarded otherwise.
+    """
     marker = agent_dir.path / _COMMIT_MARKER
     with _locked(agent_dir):
         is_committed = marker.exists()

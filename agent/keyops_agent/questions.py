@@ -90,7 +90,10 @@ class Question:
 
 
 def read_question(vault: Vault, letter: Letter) -> Question:
-    """Return the text to show for a letter, the codes that confirm it, and the module that performs its step.
+    """Prepare a letter (a task sent to a recovery agent) for the agent's consent.
+
+    Return the text to show, the confirmation codes that the agent must get by telephone, and the Ansible module that
+    performs the task.
 
     Raises:
         KeyopsError: The letter cannot be answered.
@@ -100,7 +103,7 @@ def read_question(vault: Vault, letter: Letter) -> Question:
 
 
 def _describe_key(revision: Record) -> str:
-    """Return a key's location and the start of its ID, which distinguishes keys that have had the same location."""
+    """Return an archived key's host, location and shortened ID. The ID distinguishes keys with the same location."""
     return f"{revision.host}:{revision.place} ({revision.key_id[:16]})"
 
 
@@ -111,13 +114,13 @@ def _describe_requester(certificate: bytes) -> str:
 
 
 def _list_alarms(vault: Vault, key_ids: Iterable[str]) -> Listing:
-    """Return a warning that lists the given keys for which the vault has evidence of signing."""
+    """Return a warning that lists those of the given archived keys that the vault suspects of being used to sign."""
     entries = [f"key {key_id[:16]} ({reason})" for key_id, reason in alarms.read(vault, key_ids).items()]
     return Listing("ALARM: there is evidence that these keys sign, so recovering them could allow forgery:", entries)
 
 
 def _build_recovery_question(vault: Vault, step: Step, _own_id: str) -> Question:
-    """Build the question that asks an agent to approve a recovery request."""
+    """Build the prompt that asks a recovery agent to approve a host's request to recover archived keys."""
     request = stored_requests.read_verified(vault, step.subject_id)
     request_statement.require_current(request, times.now())
     revisions_by_key = records.read_valid(vault, request.key_ids)
@@ -144,7 +147,7 @@ def _build_recovery_question(vault: Vault, step: Step, _own_id: str) -> Question
 
 
 def _build_decision_question(vault: Vault, step: Step, _own_id: str) -> Question:
-    """Build the question that asks an agent to approve destroying archived keys or shares, or releasing holds."""
+    """Build the prompt that asks a recovery agent to approve destroying archives or shares, or ending legal holds."""
     decision = decisions.read(vault, step.subject_id)
     collector = decision_approval.DecisionSummary("")
     decision_statement.require_unexpired(decision)
@@ -191,7 +194,7 @@ def _build_decision_question(vault: Vault, step: Step, _own_id: str) -> Question
 
 
 def _build_unfreeze_question(vault: Vault, step: Step, _own_id: str) -> Question:
-    """Build the question that asks an agent to approve unfreezing a key, so that it can be recovered again."""
+    """Build the prompt that asks a recovery agent to approve lifting the block on an archived key's recovery."""
     contents = freezes.read_contents(vault, [step.key_id])[step.key_id]
     reasons = []
     for number, content in enumerate(contents, 1):
@@ -211,7 +214,7 @@ def _build_unfreeze_question(vault: Vault, step: Step, _own_id: str) -> Question
 
 
 def _build_proof_question(_vault: Vault, _step: Step, _own_id: str) -> Question:
-    """Build the question that asks an agent to prove that they can still decrypt their shares."""
+    """Build the prompt that asks a recovery agent to prove that they can still decrypt their key shares."""
     lines = [
         "The officer asks you to prove that your keys still work.",
         "This machine draws a sample of your shares, decrypts it, and signs the count. No share leaves it.",
@@ -227,6 +230,7 @@ class _AffectedGroups:
     """
 
     def __init__(self, vault: Vault, agent_id: str, group_name: str = "") -> None:
+        """Find and describe the recovery groups in use that include this agent or have this name, and their keys."""
         self._agents: dict[str, RecordedAgent] = {}
         latest_revisions: dict[str, Record] = {}
         group_descriptions = set()
@@ -256,7 +260,10 @@ class _AffectedGroups:
 
 
 def _list_agent_codes(agents: Iterable[RecordedAgent | Successor], own_id: str) -> list[tuple[str, str]]:
-    """Return the name of each of these agents except the answering one, with the digest that their code must match."""
+    """Return the name and the public key fingerprint of each of these recovery agents, except the one with ``own_id``.
+
+    Each of them must confirm that fingerprint to the answering agent, by reading it out as a numeric code.
+    """
     codes = []
     for agent in agents:
         if agent.agent_id != own_id:
@@ -266,13 +273,20 @@ def _list_agent_codes(agents: Iterable[RecordedAgent | Successor], own_id: str) 
 
 
 def _build_quorum_warning(agent: RecordedAgent | Successor, own_id: str) -> str:
-    """Return the warning that this agent's machine will temporarily hold a quorum of shares."""
+    """Return the warning that this agent's machine will temporarily hold enough secret shares to decrypt the keys.
+
+    ``own_id`` is the ID of the recovery agent who reads the warning.
+    """
     machine = "THIS machine" if agent.agent_id == own_id else f"{agent.name}'s machine"
     return f"WARNING: during its step, {machine} has enough shares to decrypt every one of these keys."
 
 
 def _build_succession_question(vault: Vault, step: Step, own_id: str) -> Question:
-    """Build the question that asks an agent to hand over shares, take them over, or help restore a lost agent's."""
+    """Build the prompt that asks the recovery agent ``own_id`` to take part in replacing an agent.
+
+    Depending on ``step``, the agent passes their key shares to a successor, accepts shares as the successor, or helps
+    to restore the shares of an agent who is lost.
+    """
     successor_option = step.new_agents[0].as_option()
     predecessor_id = own_id if step.name == "hand_over" else step.subject_id
     successor = parse_successor(successor_option)
@@ -317,7 +331,10 @@ def _build_succession_question(vault: Vault, step: Step, own_id: str) -> Questio
 
 
 def _build_resharing_question(vault: Vault, step: Step, own_id: str) -> Question:
-    """Build the question that asks an agent to help reshare a recovery group's keys, or to accept the new shares."""
+    """Build the prompt that asks the recovery agent ``own_id`` to take part in changing a recovery group.
+
+    Depending on ``step``, the agent helps to create key shares for the new members or threshold, or accepts new shares.
+    """
     group_option = GroupOption(
         name=step.group,
         threshold=step.threshold,

@@ -50,19 +50,20 @@ class CallbackModule(CallbackBase):
     CALLBACK_NEEDS_ENABLED = True
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
+        """Initialize the Ansible callback with empty statistics."""
         super().__init__(*arguments, **options)
         self._statistics = Statistics()
 
     def v2_runner_on_ok(self, result: Any) -> None:
-        """Count a task that succeeded on a host."""
+        """Add the result of a task that succeeded on a host to the key archiving statistics."""
         self._count_task_result(result)
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
-        """Count a task that failed on a host."""
+        """Add the result of a task that failed on a host to the key archiving statistics."""
         self._count_task_result(result, {"failed": True})  # callbacks get results without it
 
     def v2_runner_on_unreachable(self, result: Any) -> None:
-        """Count a task whose host was unreachable."""
+        """Add the result of a task whose host was unreachable to the key archiving statistics."""
         self._count_task_result(result, {"unreachable": True})
 
     def v2_playbook_on_stats(self, stats: Any) -> None:
@@ -71,6 +72,10 @@ class CallbackModule(CallbackBase):
         self._write_statistics()
 
     def _count_task_result(self, result: Any, status: dict[str, Any] | None = None) -> None:
+        """Add a task's result to the key archiving statistics if it is relevant, and then rewrite their file.
+
+        ``status`` has the flag ``failed`` or ``unreachable`` to add to the result.
+        """
         task, fields, returned = unpack_callback_result(result)
         outcome = {**returned, **(status or {})}
         action = getattr(task, "resolved_action", None) or task.action
@@ -78,6 +83,7 @@ class CallbackModule(CallbackBase):
             self._write_statistics()
 
     def _write_statistics(self) -> None:
+        """Write the statistics to the file that the option ``path`` names, if it is set."""
         path = self.get_option("path")
         if path:
             self._statistics.write(Path(path))

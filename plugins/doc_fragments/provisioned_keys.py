@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.doc_fragments import (
 
 
 def _rename_option(fragment: type, name: str) -> str:
-    """The fragment with ``name`` in place of the option ``keys``, which may be left out."""
+    """Return a doc fragment's YAML with its option ``keys`` renamed to ``name`` and made optional."""
     text = str(fragment.DOCUMENTATION).replace("\n  keys:", f"\n  {name}:", 1).replace("O(keys", f"O({name}")
     return text.replace("\n    required: true\n    suboptions:", "\n    default: []\n    suboptions:", 1)
 

@@ -139,7 +139,7 @@ options:
 
 
 def _describe(name: str, text: str, required: bool) -> str:
-    """The same suboptions under another name."""
+    """Return the YAML documentation of an option with the suboptions of ``vault``; ``text`` is its description."""
     suboptions = ModuleDocFragment.DOCUMENTATION.partition("    suboptions:\n")[2].replace("O(vault.", f"O({name}.")
     return (
         f"  {name}:\n    description: {text}\n    type: dict\n    required: {required}\n    suboptions:\n{suboptions}"

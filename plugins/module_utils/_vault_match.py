@@ -28,7 +28,10 @@ MAX_HEADS = 1000
 
 
 def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]) -> AnyFlowResult:
-    """Run a module's host side, unless the controller requests a vault check and the receipts name another vault."""
+    """Run ``flow``, a module's code on the host, unless this host's keys were archived in another vault.
+
+    That is checked only if the controller asks. On a mismatch, return the log events that the archive receipts name.
+    """
     if task.step != STEP:
         return flow(task)
     request = task.read_relay(MATCH_VAULT)
@@ -40,9 +43,9 @@ def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[A
 
 
 def list_unmatched_heads(state_dir_option: str | None, archives: Mapping[str, Sequence[str]]) -> list[tuple[int, str]]:
-    """Return the event log heads (number, digest) in this host's receipts, oldest first.
+    """Return the vault log events (number, digest) that this host's archive receipts name, oldest first.
 
-    The list is empty if a receipt matches ``archives``, which maps key IDs to the digests of the vault's sealed keys.
+    The list is empty if a receipt matches ``archives``: by key ID, the digests of the vault's encrypted keys.
     """
     state_dir = _receipts.choose_state_dir(state_dir_option)
     if any(_has_receipt(state_dir, key_id, sealed_keys) for key_id, sealed_keys in archives.items()):
@@ -55,7 +58,7 @@ def list_unmatched_heads(state_dir_option: str | None, archives: Mapping[str, Se
 
 
 def _has_receipt(state_dir: str, key_id: str, sealed_keys: Sequence[str]) -> bool:
-    """Return whether this host has a valid receipt for the key that names one of these sealed key digests."""
+    """Return whether this host's archive receipt for the key names one of these digests of encrypted keys."""
     try:
         receipt = _receipts.read_receipt(state_dir, key_id)
     except StateError:  # a damaged receipt matches nothing; the flow that needs it reports it

@@ -42,7 +42,7 @@ except ImportError as error:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
-    """Issue and record a certificate for each CSR, and refresh the CRL if that is due."""
+    """Issue a certificate for each CSR with a CA key on this host, record it, and refresh the CRL if that is due."""
     params = task.params
     if not 1 <= params["days"] <= 36500:
         raise OptionError("days: it must be 1 to 36500")
@@ -80,7 +80,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, IssuedRow]:
 
 
 def _check_records(records: Records, params: protocol.Options) -> list[str]:
-    """Return a warning if the CA's record directory is not writable, or raise FileError if the task relies on it."""
+    """Check that the CA can write the directory in which it records issued and revoked certificates.
+
+    If it cannot, return a warning, or raise FileError if the option ``records`` or ``crl_url`` is set.
+    """
     try:
         records.check_writable()
     except FileError as error:
@@ -117,7 +120,10 @@ def _prepare_certificates(
 
 
 def _build_row(certificate: x509.Certificate | None, ca: CertificateAuthority) -> IssuedRow:
-    """Return the result for one CSR: the certificate and its chain, without the root, which verifiers already have."""
+    """Return the module's result entry for one CSR: the certificate with its chain, and the CA certificate, in PEM.
+
+    The chain omits the root, which verifiers already have. ``certificate`` is None if nothing was signed.
+    """
     intermediates = [issuer for issuer in ca.chain if issuer.issuer != issuer.subject]
     issued = None
     if certificate:

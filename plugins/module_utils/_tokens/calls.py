@@ -68,7 +68,10 @@ def can_copy_objects(path: str) -> bool:
 
 
 def can_set_attributes(path: str) -> bool:
-    """Return whether the library implements C_SetAttributeValue. The test works as in ``can_copy_objects``."""
+    """Return whether the library implements C_SetAttributeValue. The call has no session, so nothing is changed.
+
+    This process must have initialized the library.
+    """
     zero = ctypes.c_ulong(0)
     return _call_library_function(path, _SET_ATTRIBUTE, zero, zero, None, zero) != _NOT_SUPPORTED
 

@@ -117,6 +117,7 @@ def _load_key(key: RequestedKey, logins: _Logins, stack: contextlib.ExitStack) -
 
 
 def _read_pin(key: RequestedKey) -> str:
+    """Return the PIN from the option or the URI's pin-source; raise OptionError unless exactly one is given."""
     if key.pin is not None and key.uri.pin_file is not None:
         raise OptionError(f"{key.option}_pin is given although the URI has a pin-source; give one of them")
     if key.uri.pin_file:
@@ -183,6 +184,7 @@ class _Key:
     on_token = True
 
     def __init__(self, label: str, public_key: Any, handle: Any, login: dict[str, str]) -> None:
+        """Wrap a private key on a token. ``login`` holds the PIN if the key requires it at every use."""
         self._label = label
         self._public_key = public_key
         self._handle = handle
@@ -256,7 +258,7 @@ class _RsaKey(_Key):
         return self._try_mechanisms("decrypting", unpad_on_token, unpad_in_process)
 
     def sign(self, data: bytes, padding: Any, algorithm: Any) -> bytes:
-        """Sign with PKCS#1 v1.5 (certificates), or with RSASSA-PSS, SHA-256 and a 32-byte salt (statements)."""
+        """Sign on the token with PKCS#1 v1.5 if ``padding`` is that; otherwise with PSS, SHA-256 and a 32-byte salt."""
         if padding.name == "EMSA-PKCS1-v1_5":
             return signing.sign(self._handle, "rsa-", algorithm.name, data, self._login)
         parameters = (Mechanism.SHA256, MGF.SHA256, 32)

@@ -67,7 +67,7 @@ def _set_attribute(handle: Any, name: str, value: bool) -> None:
 
 
 def _is_refused(operation: Callable[[], Any], *other_refusals: str) -> bool:
-    """Run the operation and return whether the token refused it."""
+    """Return whether the token refuses the operation as forbidden, or with an error named in ``other_refusals``."""
     try:
         operation()
     except PKCS11Error as error:

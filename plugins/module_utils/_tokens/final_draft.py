@@ -22,10 +22,12 @@ class FinalDraft(CardDraft):
     """A new key pair that is generated with its final label and ID."""
 
     def __init__(self, session: Any, new: NewKey) -> None:
+        """Generate a key pair on the token with its final label and ID. The ID is random unless one is given."""
         object_id = new.object_id or os.urandom(20)
         super().__init__(session, replace(new, object_id=object_id))
 
     def _generate_pair(self, overrides: dict[str, Any]) -> tuple[Any, Any]:
+        """Generate a key pair with its final label and ID, and return the public and private handles."""
         overrides = {**overrides, "LABEL": self.new.label, "ID": self.new.object_id}
         try:
             return super()._generate_pair(overrides)

@@ -95,7 +95,7 @@ def write(session: Any, imported: KeyToImport) -> TokenObject:
 
 
 def remove(session: Any, key: TokenObject) -> None:
-    """Undo an import: destroy the private key, and then every other object with its ID."""
+    """Destroy an imported private key on the token, and then every other object with its ID."""
     same_id = {Attribute.TOKEN: True, Attribute.ID: bytes.fromhex(key.object_id)}
     key.handle.destroy()
     for other in list(session.get_objects(same_id)):

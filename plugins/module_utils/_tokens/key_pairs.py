@@ -133,7 +133,9 @@ class Draft:
     _INITIAL_OVERRIDES: ClassVar[dict[str, bool]] = {"TOKEN": False, "MODIFIABLE": True}
 
     def __init__(self, session: Any, new: NewKey, signs: bool = False) -> None:
-        """Generate the key pair in a writable session in which the user is logged in.
+        """Generate a provisional key pair in a writable, logged-in session; ``keep`` makes it permanent.
+
+        With ``signs``, an encryption key can sign its own CSR until then.
 
         Raises:
             AlgorithmError: The token cannot generate such a key.
@@ -156,9 +158,11 @@ class Draft:
         self.object_id = new.object_id or bytes.fromhex(self.key_id)[:20]
 
     def _generate_pair(self, overrides: dict[str, Any]) -> tuple[Any, Any]:
+        """Generate a key pair with these attribute overrides, and return the public and private handles."""
         return _generate_for_usage(self._session, self.new, self.signs, overrides)
 
     def _find_public_handle(self) -> Any:
+        """Return the handle of the new public key."""
         return self._to_discard[0]
 
     def _read_public_key(self) -> bytes:
@@ -168,7 +172,7 @@ class Draft:
         return public.public_key
 
     def discard(self) -> None:
-        """Destroy the new key objects, except those that ``keep`` has stored."""
+        """Destroy the new key objects, except those already stored permanently on the token."""
         while self._to_discard:
             handle = self._to_discard.pop()
             self._destroy(handle)
@@ -198,7 +202,7 @@ class Draft:
         return pair
 
     def _store(self) -> Pair:
-        """Copy both session objects to the token, the public key first, and check the private key's attributes."""
+        """Copy the new key pair from the session to the token, public key first, and check its attributes."""
         if self.signs:
             self.private[Attribute.SIGN] = False
             self._public[Attribute.VERIFY] = False
@@ -268,7 +272,10 @@ class CardDraft(Draft):
 
 
 def _generate_for_usage(session: Any, new: NewKey, signs: bool, overrides: dict[str, Any]) -> tuple[Any, Any]:
-    """Generate a pair with its usage's attributes and these overrides, and return the public and private handles."""
+    """Generate a pair with its usage's attributes and these overrides, and return the public and private handles.
+
+    With ``signs``, an encryption key can also sign, for its own CSR.
+    """
     attributes = {getattr(Attribute, name): value for name, value in overrides.items()}
     private = templates.build_private_template(new.usage, new.extractable, signs, new.unwraps)
     private.update(attributes)
@@ -278,6 +285,7 @@ def _generate_for_usage(session: Any, new: NewKey, signs: bool, overrides: dict[
         public[Attribute.VERIFY] = True  # Some tokens test a new pair by signing and verifying.
 
     def generate(omitted: tuple[str, ...]) -> tuple[Any, Any]:
+        """Generate the key pair without the attributes named in ``omitted``."""
         return _generate_from_templates(
             session, new, templates.omit_attributes(public, omitted), templates.omit_attributes(private, omitted)
         )
@@ -336,7 +344,7 @@ def destroy_object(item: TokenObject) -> None:
 
 
 def mark_removed(item: TokenObject) -> None:
-    """Relabel an object before it is destroyed. A certificate also gets a new ID, because cards refuse duplicates."""
+    """Label an object as removed before it is destroyed. A certificate also gets a new ID: cards refuse duplicates."""
     with contextlib.suppress(PKCS11Error):  # An unmodifiable object keeps its label, and is destroyed in one step.
         if item.label != REMOVED:
             item.handle[Attribute.LABEL] = REMOVED

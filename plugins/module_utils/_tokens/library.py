@@ -202,7 +202,7 @@ def describe_import_error(error: Exception) -> str:
 
 
 def has_one_cause(error: Exception) -> bool:
-    """Return whether a PKCS#11 error has the same cause for every operation."""
+    """Return whether a PKCS#11 error names its cause: insufficient login, unsupported function, or full token."""
     return get_error_name(error) in _CAUSES
 
 
@@ -268,6 +268,7 @@ def find(library: Any, uri_parts: dict[str, str | None]) -> tuple[TokenFacts, An
 
 
 def _explain_missing_token(criteria: dict[str, str], labels: list[str]) -> str:
+    """Return the message that no token matches ``criteria``, with the ``labels`` of the tokens present."""
     description = ", ".join(f"{name} {value!r}" for name, value in criteria.items())
     if not labels:
         return (

@@ -110,7 +110,7 @@ class TokenObject:
 
     @property
     def key_id(self) -> str | None:
-        """The key ID (docs/formats.md), if the public key is known."""
+        """The SHA-256 of the DER SubjectPublicKeyInfo in hex, if the public key is known."""
         return hashlib.sha256(self.public_key).hexdigest() if self.public_key else None
 
 
@@ -187,7 +187,7 @@ def require_consistent_key(key: TokenObject) -> None:
 
 
 def _attach_public_key(private: TokenObject, public_objects: list[TokenObject]) -> TokenObject:
-    """Return the private key with its public key and any mismatch, given all public key objects with its ID."""
+    """Return the private key with its public key filled in from the objects with its ID, noting any mismatch."""
     public_key = private.public_key
     if not public_key:
         public_keys = [public.public_key for public in public_objects if public.public_key]

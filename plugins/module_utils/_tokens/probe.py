@@ -104,7 +104,7 @@ def expose_all_operations(key: Any) -> Any:
 
 
 def _run_test(name: str, test: Callable[[_TestKeys], str], keys: _TestKeys) -> Finding:
-    """Run one test, which returns how the token enforced the restriction or raises ``_NotEnforced``."""
+    """Run one test of a key restriction, and return whether the token enforces it: holds, fails or unknown."""
     try:
         return Finding(name, HOLDS, test(keys))
     except _NotEnforced as failure:
@@ -199,6 +199,7 @@ class _TestKeys:
         )
 
     def _generate_rsa_key(self, uses: int, **attributes: bool) -> Any:
+        """Generate an RSA test key with the capability flags ``uses``, and return the private key."""
         template = {getattr(Attribute, name.upper()): value for name, value in attributes.items()}
         return self._generate(
             "generating an RSA key",
@@ -212,12 +213,13 @@ class _ExistingKey(_TestKeys):
     """One existing key that replaces the test keys."""
 
     def __init__(self, key: Any) -> None:
+        """Use an existing private key in place of generated test keys."""
         super().__init__(None)  # No key is generated, so no session is needed.
         self.signing = key  # type: ignore[misc]
         self.decrypting = key  # type: ignore[misc]
 
     def provide_ec_key(self, uses: int) -> Any:
-        """Return the existing key."""
+        """Return the existing key under test instead of generating an EC key; ``uses`` is ignored."""
         return self.signing
 
 
@@ -284,6 +286,7 @@ def _test_usage_cannot_be_changed(keys: _TestKeys) -> str:
 
 
 def _test_copies_keep_usage(keys: _TestKeys) -> str:
+    """Check that a copy of a signing key cannot decrypt, and return how the token prevents it."""
     try:
         copy = keys.signing.copy({Attribute.DECRYPT: True})
     except PKCS11Error as error:

@@ -70,7 +70,10 @@ def _build_cache_key(library: str, facts: TokenFacts) -> dict[str, object]:
 
 
 def _read_cache(path: str, cache_key: dict[str, object]) -> list[Finding] | None:
-    """Return the cached test results, or None if the file is missing, outdated or invalid."""
+    """Return the cached results of testing which key attributes a token enforces.
+
+    Return None if the file is missing or invalid, or was written for other tests or another ``cache_key``.
+    """
     existing = safe_files.read_existing(path)
     if existing is None:
         return None

@@ -65,7 +65,10 @@ def find_obstacle(private: TokenObject, can_copy: bool) -> str | None:
 
 
 def rename(session: Any, token_label: str, can_copy: bool, spec: RenameSpec) -> None:
-    """Give a key pair its new label, and leave no copy under the old one.
+    """Give a key pair on a token its new label, and leave no copy under the old one.
+
+    If the token can copy objects (``can_copy``), the pair is duplicated under the new label and the original is
+    destroyed. Otherwise the label is changed in place.
 
     Raises:
         TokenError, NotWrappable: The token refuses. The key still has its old label.

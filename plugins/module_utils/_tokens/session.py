@@ -132,6 +132,7 @@ def refuse_last_try(facts: TokenFacts, user_type: str) -> None:
 
 
 def _explain_wrong_pin(before: TokenFacts, token: Any, user_type: str) -> str:
+    """Return the message for a rejected PIN, with what the token now reports about the remaining tries."""
     # The failed login has changed the flags, so read them again.
     flags = get_token_facts(token.slot.get_token()).flags
     prefix = _FLAG_PREFIXES[user_type]

@@ -47,8 +47,8 @@ def sign(
     Args:
         handle: The python-pkcs11 private key.
         algorithm: The key's algorithm name, such as ``rsa-2048``.
-        hash_name: As in ``profiles.Content``; None for Ed25519.
-        login: The result of ``build_pin_arguments``.
+        hash_name: Such as ``sha256``; None for Ed25519.
+        login: The PIN argument, if the key requires it at every use.
 
     Raises:
         TokenError: The token refuses to sign with this key.

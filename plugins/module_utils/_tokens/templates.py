@@ -42,7 +42,7 @@ def build_private_template(usage: str, extractable: bool, signs: bool = False, u
     """Return all attributes of a private key of this usage, except its label, ID, type and value.
 
     Args:
-        signs: Set SIGN, for a session object that signs until it is copied (docs/reference/tokens.md).
+        signs: Set SIGN, so that a new encryption key can sign its own CSR (docs/reference/tokens.md).
         unwraps: Set UNWRAP. The public key never gets WRAP: together with DECRYPT, that would reveal the token's keys
             in plaintext.
     """
@@ -78,9 +78,9 @@ def find_faults(
     """Return how a private key's attributes differ from those that its usage requires.
 
     Args:
-        attributes: As in ``TokenObject``, in lower case.
-        extractable: None accepts either value. A signing key must never be extractable.
-        unwraps: None accepts either value.
+        attributes: The key's boolean PKCS#11 attributes, by lower-case name.
+        extractable: The required value, or None for either. A signing key must never be extractable.
+        unwraps: The required value of UNWRAP, or None for either.
         sealed: Whether the key must be unmodifiable.
     """
     private_uses, _public_uses = _USES[usage]
@@ -106,7 +106,10 @@ def find_faults(
 def check(
     key: TokenObject, usage: str, extractable: bool | None = None, unwraps: bool = False, sealed: bool = True
 ) -> None:
-    """Raise TokenMisbehaved unless a private key, as read back from the token, has the attributes of its usage."""
+    """Raise TokenMisbehaved unless a private key, as read back from the token, has the attributes of its usage.
+
+    ``extractable`` (None for either) and ``unwraps`` are the required values; ``sealed`` means unmodifiable.
+    """
     problems = find_faults(key.attributes, usage, extractable, unwraps, sealed)
     if problems:
         raise TokenMisbehaved(

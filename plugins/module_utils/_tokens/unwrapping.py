@@ -101,7 +101,9 @@ class Envelope:
 
 
 def generate_ephemeral_key(session: Any, nonce: str, expires: str) -> tuple[bytes, str]:
-    """Generate the ephemeral RSA key of a recovery request on the token.
+    """Generate on the token the temporary RSA key pair through which archived keys are recovered into it.
+
+    The pair belongs to one recovery request, and its private key can only unwrap.
 
     Args:
         session: A writable session in which the user is logged in.
@@ -120,6 +122,7 @@ def generate_ephemeral_key(session: Any, nonce: str, expires: str) -> tuple[byte
     public.update({"PRIVATE": False, "MODIFIABLE": False})
 
     def generate(omitted: tuple[str, ...]) -> Any:
+        """Generate the RSA key pair on the token, without the attributes named in ``omitted``."""
         return session.generate_keypair(
             KeyType.RSA,
             _EPHEMERAL_KEY_BITS,
@@ -147,7 +150,10 @@ def generate_ephemeral_key(session: Any, nonce: str, expires: str) -> tuple[byte
 
 
 def _check_ephemeral_key(handles: tuple[Any, Any]) -> tuple[bytes, str]:
-    """Check a new ephemeral key's attributes, and return its public key and an OAEP hash with which it unwraps."""
+    """Check that a new temporary RSA key can only unwrap; return its public key and an OAEP hash that works with it.
+
+    ``handles`` are those of the public and the private key. Raise TokenError if a check fails.
+    """
     public_handle, private_handle = handles
     public = objects.read(public_handle)
     private = objects.read(private_handle, public.public_key)
@@ -172,7 +178,7 @@ def _check_ephemeral_key(handles: tuple[Any, Any]) -> tuple[bytes, str]:
 
 
 def find_ephemeral_key(token_objects: Iterable[TokenObject], public_key: bytes) -> TokenObject:
-    """Return the ephemeral private key of a recovery request, given its public key.
+    """Return the token's temporary private key for unwrapping recovered keys, given its public key.
 
     Raises:
         StateError: The token does not have the key.
@@ -189,7 +195,7 @@ def find_ephemeral_key(token_objects: Iterable[TokenObject], public_key: bytes) 
 def remove_ephemeral_keys(
     token_objects: Collection[TokenObject], now: datetime.datetime, public_key: bytes | None = None
 ) -> None:
-    """Destroy the ephemeral keys of recovery requests that have expired, are incomplete, or have this public key.
+    """Destroy recovery requests' temporary key pairs that have expired, are incomplete, or have this public key.
 
     Raises:
         TokenError: The token refuses.
@@ -306,6 +312,7 @@ def _unwrap(session_key: Any, envelope: Envelope, new: NewKey, store: bool) -> A
     for mechanism in wrapping.list_unwrap_mechanisms(envelope.wrapping):
 
         def unwrap(omitted: tuple[str, ...], mechanism: Any = mechanism) -> Any:
+            """Unwrap the private key with one mechanism, without the template attributes named in ``omitted``."""
             return session_key.unwrap_key(
                 ObjectClass.PRIVATE_KEY,
                 key_type,

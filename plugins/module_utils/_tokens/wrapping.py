@@ -116,7 +116,7 @@ class Wrapper:
         raise self._build_not_wrappable_error(f"cannot wrap a key with RSA-OAEP ({', '.join(failures)})")
 
     def compute_cmac(self, session_key: Any, statement: bytes) -> str:
-        """Return the AES-CMAC of the statement under the session key, in hex, or raise NotWrappable."""
+        """Return the AES-CMAC of these bytes under the session key, in hex, or raise NotWrappable."""
         try:
             return bytes(session_key.sign(statement, mechanism=Mechanism.AES_CMAC)).hex()
         except PKCS11Error as error:

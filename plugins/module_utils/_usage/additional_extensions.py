@@ -76,7 +76,7 @@ def check_oid(oid: str) -> None:
 
 
 def _read_extension(option: ExtensionOption) -> Extension:
-    """Validate and parse one item of the option ``extensions``."""
+    """Parse a CSR extension (an OID and a hex DER value) from the option ``extensions``, or raise OptionError."""
     check_oid(option["oid"])
     try:
         value = bytes.fromhex(re.sub(r"^\s*DER:|[\s:]", "", option["value"]))

@@ -163,7 +163,8 @@ def build_desired_content(
 def omit_derived_emails(content: Content, item: NameOptions) -> Content:
     """Return the CSR content without the alternative names that were derived from email addresses in the subject.
 
-    Releases up to 0a87812 created such CSRs. A token may hold one and be unable to sign another.
+    Releases of this collection up to commit 0a87812 created CSRs without them. A token may hold such a CSR and be
+    unable to sign another.
     """
     if item["subject_alt_name"] or _SERVER_AUTH in content.purposes:
         return content
@@ -252,12 +253,12 @@ def read(data: bytes) -> Content | None:
 
 
 def is_valid(csr: x509.CertificateSigningRequest) -> bool:
-    """Return whether a CSR is signed by its key, or is a valid unsigned CSR for encryption (unsigned_csr.py)."""
+    """Return whether a CSR is signed by its key, or is a valid unsigned CSR (id-alg-noSignature) for encryption."""
     return unsigned_csr.is_unsigned(csr) or csr.is_signature_valid
 
 
 def extract_content(csr: x509.CertificateSigningRequest) -> Content:
-    """Return the content of a CSR without verifying its signature.
+    """Return the key ID, subject, extensions, hash and challenge password of a CSR, without verifying its signature.
 
     Raises:
         ValueError, UnsupportedAlgorithm: The CSR contains something that ``Content`` cannot represent.
@@ -294,7 +295,10 @@ def extract_content(csr: x509.CertificateSigningRequest) -> Content:
 
 
 def _read_hash_name(csr: x509.CertificateSigningRequest) -> str | None:
-    """Return a CSR's signature hash. An unsigned CSR gets its key's default, so that both forms compare equal."""
+    """Return the name of a CSR's signature hash, or None for Ed25519 and Ed448.
+
+    An unsigned CSR (id-alg-noSignature) gets its key type's default hash, so that it compares equal to a signed one.
+    """
     if unsigned_csr.is_unsigned(csr):
         key_format = serialization.PublicFormat.SubjectPublicKeyInfo
         public_key = csr.public_key().public_bytes(serialization.Encoding.DER, key_format)
@@ -315,7 +319,7 @@ def _read_additional_extensions(
 
 
 def list_alt_names(signed: Any) -> tuple[str, ...]:
-    """Return the sorted subject alternative names of a certificate or CSR, in the syntax of the option."""
+    """Return the sorted subject alternative names of a certificate or CSR, in the form ``DNS:example.com``."""
     alt_names = []
     for extension in signed.extensions:
         if extension.oid.dotted_string == _SUBJECT_ALT_NAME:

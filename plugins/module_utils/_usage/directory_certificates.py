@@ -97,6 +97,7 @@ def search(
     check_directories(existing, "search")
 
     def is_skipped(directory: str, name: str) -> bool:
+        """Return whether the search omits this file, because the caller reads it itself."""
         return os.path.join(directory, name) in skipped
 
     collector = _Collector({os.path.realpath(directory) for directory in key_directories}, known_pkcs12_digests)
@@ -135,6 +136,12 @@ class _Collector:
     """Collects the certificates and problems of one search."""
 
     def __init__(self, own: Iterable[str], opened: frozenset[str]) -> None:
+        """Start an empty collection of the certificates and problems that a directory search finds.
+
+        Args:
+            own: The real paths of the directories that contain the private keys.
+            opened: The SHA-256 of encrypted PKCS#12 files whose certificates the caller already knows.
+        """
         self.key_directories = frozenset(own)
         self._known_digests = opened
         self._certificates: list[CertificateFacts] = []
@@ -145,7 +152,10 @@ class _Collector:
         self._seconds_left = float(_MAX_SECONDS)
 
     def build_findings(self) -> Findings:
-        """Return the search result, sorted by path where a message may quote the first item."""
+        """Return the certificates found, the messages about skipped files, and the unreadable possible certificates.
+
+        The first and the last are sorted by path, because an error message may quote their first entry.
+        """
         certificates = sorted(self._certificates, key=lambda facts: facts.source)
         problems = list(dict.fromkeys(self._problems))
         obstacles = sorted(dict.fromkeys(self._unreadable), key=lambda obstacle: obstacle.text)
@@ -180,7 +190,10 @@ class _Collector:
             )
 
     def report(self, problems: list[str], directory: str, remedy: str | None) -> None:
-        """Record problems. Those with a remedy block archiving if they are in a key's directory."""
+        """Record messages about files in a directory that could not be searched for certificates.
+
+        With a ``remedy`` (advice for the user), they also prevent archiving the keys in that directory.
+        """
         self._problems += problems
         if remedy and directory in self.key_directories:
             for text in problems:
@@ -207,7 +220,10 @@ class _Collector:
                 self._encrypted.append(_EncryptedFile(file.directory, file.path, digest, outline))
 
     def report_encrypted_files(self, exported: Iterable[str]) -> None:
-        """Report the encrypted PKCS#12 files that may hide a certificate. Call this after all files are read."""
+        """Report the encrypted PKCS#12 files that may hide an unknown certificate. Call this after all files are read.
+
+        ``exported`` has the SHA-256 of the files that this host exported itself, which are not reported.
+        """
         if not self._encrypted:
             return
         exported_digests = frozenset(exported)
@@ -234,6 +250,7 @@ def _parse_certificates(
 
 
 def _truncate_problems(problems: list[str]) -> tuple[str, ...]:
+    """Return the first ``_MAX_PROBLEMS`` messages, followed by a count of the rest if there are more."""
     more = len(problems) - _MAX_PROBLEMS
     if more <= 0:
         return tuple(problems)

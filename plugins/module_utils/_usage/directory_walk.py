@@ -69,7 +69,7 @@ class File:
 
     @property
     def is_truncated(self) -> bool:
-        """Whether the file is larger than the part that was read."""
+        """Whether the file is larger than the size limit, so that only its beginning was read."""
         return self.status.st_size > MAX_SIZE
 
 
@@ -146,7 +146,9 @@ class Walk:
         self.complete = True
 
     def run(self, flat: Iterable[str] = (), deep: Iterable[str] = ()) -> Iterator[WalkItem]:
-        """Walk the directories. A missing directory counts as empty.
+        """Yield the directories' relevant files, reports of unreadable paths, and counts of skipped links and mounts.
+
+        A missing directory counts as empty.
 
         Args:
             flat: Directories to read without their subdirectories.
@@ -186,7 +188,7 @@ class Walk:
         return self.files < self._limits.max_files and time.monotonic() < self._limits.deadline
 
     def _stop_at_limit(self, directory: str, text: str) -> Unreadable:
-        """Mark the walk as incomplete, and return a report of the limit that was reached."""
+        """Mark the directory walk as incomplete, and return ``text`` as a report that names the file or time limit."""
         self.complete = False
         reason = (
             self._limits.max_files_message if self.files >= self._limits.max_files else self._limits.deadline_message
@@ -194,7 +196,10 @@ class Walk:
         return Unreadable(directory, f"{text}, {reason}", True)
 
     def _walk_directory(self, path: str, identity: _Identity, queue: _Queue | None) -> Iterator[WalkItem]:
-        """Yield the files of one directory, and add its subdirectories to the queue if there is one."""
+        """Yield the files of one directory, and add its subdirectories to the queue if there is one.
+
+        ``identity`` is the device and inode that the directory must still have. Read errors are yielded too.
+        """
         was_read = identity in self._visited_directories
         if was_read and (queue is None or self._visited_directories[identity]):
             return
@@ -226,7 +231,10 @@ class Walk:
     def _walk_entries(
         self, path: str, dir_fd: int, device: int, queue: _Queue | None, was_read: bool
     ) -> Iterator[WalkItem]:
-        """Yield the files of an open directory unless they were read before, and queue its subdirectories."""
+        """Yield the files of an open directory, unless ``was_read``, and add its subdirectories to the queue, if any.
+
+        Read errors are yielded too, and finally a summary with the numbers of skipped links and mount points.
+        """
         fully_read = True
         has_files = False
         links = 0
@@ -276,7 +284,10 @@ class Walk:
             yield DirectorySummary(path, fully_read, links, mount_points)
 
     def _queue_subdirectory(self, parent: str, entry: os.DirEntry[str], device: int, queue: _Queue) -> bool:
-        """Queue a subdirectory. Return True if it is skipped for being on another, non-kernel file system."""
+        """Queue a subdirectory for the walk. Return True only if it is skipped as a mount point to be reported.
+
+        ``device`` is that of the parent. Kernel file systems, such as /proc, are skipped without a report.
+        """
         path = os.path.join(parent, entry.name)
         one_file_system = self._limits.one_file_system
         if one_file_system and self._device_by_mount_point.get(path, device) != device:
@@ -299,7 +310,11 @@ class Walk:
         return False
 
     def _read_file(self, dir_fd: int, path: str, name: str, flags: int) -> File | Unreadable | None:
-        """Read a file. Return None if it is of no interest, no longer exists, or was read under another name."""
+        """Read the file ``name`` in the open directory ``path``, and return it or a report of the read error.
+
+        Return None if the walk's filter rejects it, or if it is not a regular file, no longer exists, or was read
+        under another hard link.
+        """
         try:
             descriptor = os.open(name, flags, dir_fd=dir_fd)
         except FileNotFoundError:

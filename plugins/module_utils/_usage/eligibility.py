@@ -76,7 +76,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 
 def check_archivable(evidence: Evidence) -> str:
-    """Check that a key may be archived, and return its nonsigning usage.
+    """Check that nothing shows that a key can sign, so that it may be archived; return its encryption usage.
+
+    ``evidence`` has the key's type, stated usages, certificates, CSRs and SSH files.
 
     Raises:
         ArchiveRefusal: The subclass of the first step that fails.
@@ -97,7 +99,7 @@ def check_archivable(evidence: Evidence) -> str:
 def find_refusal_ignoring_stored_usage(evidence: Evidence) -> ArchiveRefusal | None:
     """Return why a key could not be archived even if the usage stored in it were ignored, or None.
 
-    For a key whose token allows every operation, only such a refusal may raise an alarm.
+    If a token allows a key every operation, only such a refusal is a sign that the key is used for signing.
     """
     declared = evidence.declared_usage or _algorithms.find_nonsigning_usage(evidence.facts.algorithm)
     facts = replace(evidence.facts, bound_usage=None)
@@ -109,13 +111,13 @@ def find_refusal_ignoring_stored_usage(evidence: Evidence) -> ArchiveRefusal | N
 
 
 def check_declared_usage(name: str, usage: str | None) -> None:
-    """Raise SigningUsageRefused if a key that does not exist yet is declared with a signing usage (step 4)."""
+    """Raise SigningUsageRefused if a key that is to be generated and archived is declared with a signing usage."""
     if usage is not None:
         _refuse_signing_usage(name, "the declared usage", usage)
 
 
 def check_against_vault(key_id: str, registered: bool, frozen: str | None) -> None:
-    """Refuse to archive a key that is in the vault's signing register or is frozen, in that order.
+    """Refuse to archive a key that the vault lists as a signing key, or else has frozen (blocked from recovery).
 
     Args:
         registered: Whether the key is in the signing register.
@@ -137,7 +139,7 @@ def check_against_vault(key_id: str, registered: bool, frozen: str | None) -> No
 
 
 def _check_key_type(evidence: Evidence) -> None:
-    """Refuse a key whose algorithm can only sign."""
+    """Refuse to archive a key whose algorithm can only sign."""
     algorithm = evidence.facts.algorithm
     if _algorithms.can_only_sign(algorithm):
         raise SigningOnlyTypeRefused(
@@ -148,7 +150,7 @@ def _check_key_type(evidence: Evidence) -> None:
 
 
 def _check_not_ssh_key(evidence: Evidence) -> None:
-    """Refuse a key that is in OpenSSH format or is used for SSH."""
+    """Refuse to archive a key that is in OpenSSH format or is used for SSH."""
     if evidence.facts.container == "openssh":
         raise OpenSshKeyRefused(
             f"{_describe_key(evidence)}: this key is in OpenSSH format, so it is an authentication key, which is never "
@@ -163,7 +165,7 @@ def _check_not_ssh_key(evidence: Evidence) -> None:
 
 
 def _list_stated_usages(evidence: Evidence) -> dict[str, str]:
-    """Return every usage that is stated for the key, by a description of its source."""
+    """Return the usages that the key, the task, the host's archive receipt and the key type state, by source."""
     stated = {
         "the usage in the key itself": evidence.facts.bound_usage,
         "the declared usage": evidence.declared_usage,
@@ -205,6 +207,7 @@ def _determine_usage(evidence: Evidence) -> str:
 
 
 def _refuse_signing_usage(name: str, source: str, usage: str) -> None:
+    """Refuse to archive the key ``name`` if ``usage`` is for signing. ``source`` says where that is stated."""
     if usage in usages.SIGNING:
         raise SigningUsageRefused(
             f"{name}: {source} is {usage}, and a key that signs or authenticates is never archived. If it is lost, "
@@ -273,7 +276,7 @@ def _check_certificates_match_usage(certificates: tuple[CertificateFacts, ...], 
 
 
 def _check_named_files(evidence: Evidence) -> None:
-    """Refuse a key if a certificate file that the user named for it contains nothing for this key."""
+    """Refuse to archive a key if a certificate file that the user gave for it has no certificate or CSR for it."""
     matching_files = {certificate.source for certificate in evidence.own_certificates}
     for certificate in evidence.named:
         if certificate.source not in matching_files:
@@ -285,7 +288,7 @@ def _check_named_files(evidence: Evidence) -> None:
 
 
 def _check_evidence_readable(evidence: Evidence) -> None:
-    """Refuse a key if an unreadable file in its directory may be a certificate."""
+    """Refuse to archive a key if an unreadable file in its directory may be a certificate that allows signing."""
     if evidence.not_readable:
         raise EvidenceNotReadable(
             f"{_describe_key(evidence)}: the key's directory contains an unreadable file that may be a certificate "
@@ -294,7 +297,11 @@ def _check_evidence_readable(evidence: Evidence) -> None:
 
 
 def _check_usage_confirmed(evidence: Evidence, certificates: tuple[CertificateFacts, ...]) -> None:
-    """Refuse a key if nothing confirms its declared usage."""
+    """Refuse to archive a key if only the task states its usage, unless ``accept_declared_usage`` is set.
+
+    The key, its type, an archive receipt, a certificate or a CSR can confirm it. A key that Windows has marked for
+    all uses always needs a certificate.
+    """
     if evidence.facts.allows_everything and not any(facts.kind == "certificate" for facts in certificates):
         raise DeclaredUsageOnlyRefused(
             f"{_describe_key(evidence)}: Windows has marked this key for both signing and encryption, so only a "
@@ -311,10 +318,12 @@ def _check_usage_confirmed(evidence: Evidence, certificates: tuple[CertificateFa
 
 
 def _describe_certificate(certificate: CertificateFacts) -> str:
+    """Return the start of an error message that names a certificate or CSR and its file."""
     return f"{certificate.source}: this {certificate.kind} for the key"
 
 
 def _describe_key(evidence: Evidence) -> str:
+    """Return ``key`` and the shortened key ID, for messages."""
     return f"key {_shorten_key_id(evidence.facts.key_id)}"
 
 

@@ -113,7 +113,7 @@ def find(data: bytes) -> tuple[Piece, ...]:
 
 
 def _is_vault(data: bytes) -> bool:
-    """Return whether the data is an SQLite vault or its write-ahead log, which has the first page once it grows."""
+    """Return whether the data is this collection's SQLite key archive, or a write-ahead log with its first page."""
     if data.startswith(_WAL):
         offset = max(data.find(_SQLITE), 0)
         header = data[offset : offset + _HEAD_SIZE]

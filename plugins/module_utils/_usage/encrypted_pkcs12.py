@@ -61,7 +61,7 @@ class Outline:
     encrypted_sizes: tuple[int, ...]
 
     def may_hide_certificates(self, nearby_certificates: Iterable[bytes]) -> bool:
-        """Return whether the file may contain more than the given DER certificates from its directory.
+        """Return whether an encrypted PKCS#12 file may contain more than these DER certificates from its directory.
 
         OpenSSL and others set a key's localKeyID to the SHA-1 of its certificate, and give the certificate the same
         attributes. The size with exactly these certificates is therefore known.
@@ -102,7 +102,7 @@ def _read_local_key_id(attributes: bytes) -> bytes | None:
 
 
 def _encode_certificate_bag(certificate: bytes | None, attributes: bytes) -> bytes | None:
-    """Encode the SafeBag of a certificate, if there is one."""
+    """Return the PKCS#12 SafeBag of a DER certificate with these bag attributes, or None without a certificate."""
     if certificate is None:
         return None
     value = der.write(0xA0, der.write(der.OCTET_STRING, certificate))

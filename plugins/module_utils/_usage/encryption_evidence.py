@@ -25,7 +25,7 @@ _UNKNOWN = "neither the key nor a TLS certificate shows that it is a signing key
 
 
 def may_have_encrypted(evidence: Evidence) -> str | None:
-    """Return why losing the key could lose data, or None for a key that is known to have only signed."""
+    """Return why data may have been encrypted to this key, or None if it is known to have only signed."""
     facts = evidence.facts
     if can_only_sign(facts.algorithm):
         return None
@@ -46,19 +46,20 @@ def may_have_encrypted(evidence: Evidence) -> str | None:
 
 
 def depends_on_certificates(facts: KeyFacts, declared_usage: str | None) -> bool:
-    """Return whether certificates or CSRs could change the answer of ``may_have_encrypted``."""
+    """Return whether a key's certificates and CSRs are needed to tell if data may have been encrypted to it."""
     if can_only_sign(facts.algorithm) or facts.container == "openssh":
         return False
     return facts.bound_usage not in usages.NONSIGNING and declared_usage not in usages.NONSIGNING
 
 
 def _carries_signing_usage(facts: KeyFacts) -> bool:
+    """Return whether the usage stored in the key is for signing only."""
     # A token reports the usage "signature" for a key that it also allows to decrypt.
     return facts.bound_usage in usages.SIGNING and not facts.allows_everything
 
 
 def _is_foreign_tls_key(evidence: Evidence) -> bool:
-    """Return whether a key without a stored usage is declared to authenticate, and has a named TLS-only certificate."""
+    """Return whether a key has no stored usage, is declared for authentication, and is given a TLS-only certificate."""
     facts = evidence.facts
     carries_no_usage = facts.bound_usage is None or facts.allows_everything
     if not carries_no_usage or evidence.declared_usage != "authentication":

@@ -87,17 +87,17 @@ def gather(
     ssh_paths: ssh.SshPaths | None = None,
     findings: directory_certificates.Findings | None = None,
 ) -> GatheredEvidence:
-    """Collect the certificates, CSRs, SSH files and receipts that show how each key has been used.
+    """Collect the certificates, CSRs, SSH files and archive receipts that show how each key has been used.
 
     Args:
         subjects: The keys.
         state_dir: The directory with this host's receipts.
         search: Additional directories to search recursively for certificates.
         ssh_paths: The SSH files to read; None for the defaults.
-        findings: The result of the caller's own search, which also counts as evidence.
+        findings: The certificates from the caller's own search, which also count.
 
     Raises:
-        FileError: A file of ``places.extra`` or the state directory cannot be read.
+        FileError: A file of ``ssh_paths.extra`` or the state directory cannot be read.
     """
     if not subjects:
         return GatheredEvidence(())
@@ -136,7 +136,7 @@ def gather(
 
 
 def _read_exported_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
-    """Yield the SHA-256 of every file that this host is known to have exported."""
+    """Yield the SHA-256 of every key export file that this host is known to have written."""
     # Imported lazily: only needed for a PKCS#12 file whose certificates stay encrypted.
     from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports
 
@@ -144,7 +144,10 @@ def _read_exported_digests(state_dir: str, problems: list[str]) -> Iterator[str]
 
 
 def _read_receipt(state_dir: str, subject: KeyToExamine, problems: list[str]) -> Receipt | None:
-    """Return the key's archive receipt. A damaged one is reported and ignored, so that archiving again repairs it."""
+    """Return this host's record of having archived the key, or None.
+
+    A damaged one is added to ``problems`` and ignored, so that archiving again repairs it.
+    """
     try:
         return _receipts.read_receipt(state_dir, subject.facts.key_id)
     except StateError as error:
@@ -182,7 +185,10 @@ def _group_by_key(certificates: Iterable[CertificateFacts]) -> dict[str, dict[by
 def _build_evidence(
     subject: KeyToExamine, receipt: Receipt | None, by_secret: dict[str, dict[bytes, CertificateFacts]]
 ) -> Evidence:
-    """Combine a key's declaration, receipt and certificates into its usage evidence."""
+    """Combine what shows a key's usage: the declared usage, the host's archive receipt, and certificates.
+
+    ``by_secret`` has all certificates found, grouped by private key.
+    """
     found = by_secret.get(identity.secret_id(subject.facts.public_key), {})
     named = {certificate.der for certificate in subject.named}
     return Evidence(

@@ -61,7 +61,7 @@ def write(content: csr_profiles.Content, public_key: bytes, algorithm: str, sign
 
 
 def write_unsigned(content: csr_profiles.Content, public_key: bytes) -> bytes:
-    """Return an unsigned PEM CSR for a key that can only decrypt (unsigned_csr.py)."""
+    """Return a PEM CSR with id-alg-noSignature (RFC 5272) in place of a signature, for a key that can only decrypt."""
     version, subject, _throwaway_key, attributes = build_template(content)
     info = der.write(der.SEQUENCE, version.whole, subject.whole, public_key, attributes.whole)
     value = der.write(der.BIT_STRING, b"\0", unsigned_csr.build_signature_value(info))

@@ -42,7 +42,7 @@ class CertificateFacts:
 
     @property
     def public_der(self) -> bytes:
-        """The DER without any challenge password, which may leave the host."""
+        """The certificate or CSR in DER, with any challenge password emptied so that it may leave the host."""
         return challenge_passwords.remove(self.der) if self.has_challenge_password else self.der
 
     @property
@@ -107,7 +107,7 @@ class Evidence:
 
     @property
     def unreadable_message(self) -> str:
-        """The first three unreadable files and their remedies, as the end of a message."""
+        """The end of an error message: up to three unreadable files in the key's directory, and what to do."""
         first = self.not_readable[:3]
         more = f" and {len(self.not_readable) - 3} more" if len(self.not_readable) > 3 else ""
         texts = ", ".join(obstacle.text for obstacle in first)

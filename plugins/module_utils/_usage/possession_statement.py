@@ -70,7 +70,10 @@ class Statement:
         return _algorithms.choose_signature_hash(self.algorithm)
 
     def adapt_content(self, content: csr_profiles.Content) -> csr_profiles.Content:
-        """Return the CSR content with the signer's hash; raise OptionError unless it has the signer's subject."""
+        """Return the CSR content with the hash algorithm of the key that signs on the requester's behalf (RFC 9883).
+
+        Raise OptionError unless the CSR has the subject of that key's certificate.
+        """
         subject = x509.load_der_x509_certificate(self.certificate).subject
         if content.subject != subject:
             raise OptionError(
@@ -80,10 +83,10 @@ class Statement:
         return dataclasses.replace(content, signature_hash=self.hash_name)
 
     def write(self, content: csr_profiles.Content, public_key: bytes) -> bytes:
-        """Return a PEM CSR with a statement of possession (RFC 9883).
+        """Return a PEM CSR for a key that cannot sign, signed by another key with a statement of possession (RFC 9883).
 
         Args:
-            content: The result of ``wanted``.
+            content: The CSR's subject and extensions, as ``adapt_content`` returns them.
             public_key: The DER SubjectPublicKeyInfo of the key that cannot sign.
         """
         version, subject, _throwaway_key, attributes = external_csr.build_template(content)
@@ -100,7 +103,9 @@ class Statement:
         return csr_pem
 
     def read(self, data: bytes) -> csr_profiles.Content | None:
-        """Return the content of a PEM CSR, or None unless this signer signed it and it names this certificate.
+        """Verify a PEM CSR with a statement of possession (RFC 9883), and return its content.
+
+        Return None unless this object's signing key has signed it and the statement names that key's certificate.
 
         Raises:
             FormatError: The data is not a PEM CSR.
@@ -145,7 +150,7 @@ class Statement:
 
 
 def build_signer(private_key: Any) -> Signer:
-    """Wrap a private key object of cryptography as a ``Signer``."""
+    """Return the public key and a function that signs CSRs, for a private key object of cryptography."""
 
     def sign(message: bytes, hash_name: str | None) -> bytes:
         if hash_name is None:
@@ -159,7 +164,7 @@ def build_signer(private_key: Any) -> Signer:
 
 
 def read_statement(signer: Signer, certificate_pem: bytes) -> Statement:
-    """Validate a signing key and its certificate for use in statements of possession (RFC 9883).
+    """Validate a signing key and its certificate, and return an object that signs CSRs for other keys (RFC 9883).
 
     Raises:
         OptionError: The certificate is for another key or does not allow signing, or the key type is unsupported.

@@ -25,7 +25,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 
 def check(evidence: Evidence, usage: str, name: str) -> None:
-    """Raise unless all evidence about a key matches the signing usage. ``name`` identifies the key in messages.
+    """Check before an export that a key's stated usages, certificates, CSRs and SSH files allow only ``usage``.
+
+    ``name`` identifies the key in messages.
 
     Raises:
         UsageConflictRefused: The evidence states or allows another usage.
@@ -50,8 +52,8 @@ def check(evidence: Evidence, usage: str, name: str) -> None:
 def find_explicit_usage(evidence: Evidence) -> str | None:
     """Return the signing usage that the key, a certificate, a CSR or the task states explicitly; otherwise None.
 
-    A missing key usage, or a key marked for all uses, also causes a refusal, but does not show that the key signs.
-    Nor does a declared usage that the key, its receipt or a certificate contradicts: that is a mistake in the task.
+    A missing key usage, or a key marked for all uses, also prevents archiving, but does not show that the key signs.
+    Nor does a declared usage that the key, its archive receipt or a certificate contradicts: the task is mistaken.
     """
     facts = evidence.facts
     if facts.bound_usage in _algorithms.SIGNING and not facts.allows_everything:
@@ -71,7 +73,7 @@ def find_explicit_usage(evidence: Evidence) -> str | None:
 
 
 def _find_conflicts(evidence: Evidence, usage: str) -> Iterator[str]:
-    """Yield a message for each piece of evidence that contradicts the key's usage."""
+    """Yield a message for each stated usage, SSH file, certificate or CSR of the key that contradicts ``usage``."""
     stated = {
         "the key itself": evidence.facts.bound_usage,
         "the task": evidence.declared_usage,

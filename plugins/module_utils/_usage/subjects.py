@@ -71,7 +71,10 @@ _OID = re.compile(r"[012](\.(0|[1-9][0-9]*))+")
 
 
 def read(value: object) -> x509.Name:
-    """Parse the option ``subject``, or raise OptionError. None gives the empty name."""
+    """Parse the option ``subject``, a distinguished name as a dictionary or string, or raise OptionError.
+
+    None gives the empty name.
+    """
     if value is None:
         return x509.Name([])
     if isinstance(value, dict):

@@ -156,8 +156,8 @@ def is_for_efs(key_usage: Collection[str] | None, purposes: Collection[str] | No
 def is_for_tls(key_usage: Collection[str] | None, purposes: Collection[str] | None) -> bool:
     """Return whether a certificate limits its key to TLS, and lets it sign there: the usage ``authentication``.
 
-    Its only extended key usages are serverAuth and clientAuth. Its key usage is absent, or is digitalSignature, perhaps
-    with keyEncipherment or keyAgreement. Arguments as in ``is_for_efs``.
+    Its only extended key usages (``purposes``) are serverAuth and clientAuth. Its key usage is absent (None), or is
+    digitalSignature, perhaps with keyEncipherment or keyAgreement.
     """
     signs = key_usage is None or set(key_usage) - TLS_EXCHANGE_BITS == {"digitalSignature"}
     return signs and bool(purposes) and _convert_purposes_to_oids(purposes) <= _TLS

@@ -13,5 +13,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Have the CSRs signed by the PKI engine of a vault server. For this module, ``task.vault`` is a ``Server``."""
+    """Have the task's CSRs signed by the PKI secrets engine of an OpenBao or HashiCorp Vault server.
+
+    For this module, ``task.vault`` is the server's HTTP client (``Server``).
+    """
     return pki_engine.sign(task.vault, task.params, task.check_mode)

@@ -82,7 +82,11 @@ class _MissingStatements:
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Merge a copy into the vault; then accept a rollback or a new vault, if requested and nothing was rejected."""
+    """Merge what was added to an SQLite copy of the vault (the key archive's store) back into the vault.
+
+    Unless something in the copy was rejected, also log that the operator accepts the vault's rollback to an earlier
+    state (``accept_rollback``), or accepts it in place of another vault (``accept_new_vault``), if requested.
+    """
     copy_path = task.params["copy"]
     reasons = _read_reasons(task.params)
     if not copy_path and not reasons:
@@ -111,7 +115,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _read_reasons(params: protocol.Options) -> dict[str, str]:
-    """Return the reasons given for accepting a rollback or a new vault, by option; refuse values such as "yes"."""
+    """Return the operator's justifications in the options ``accept_rollback`` and ``accept_new_vault``, by option.
+
+    Raise OptionError for a value such as "yes", which shows that the option was mistaken for a boolean.
+    """
     given = {
         acceptances.ROLLBACK: params["accept_rollback"],
         acceptances.NEW_VAULT: params["accept_new_vault"],
@@ -127,7 +134,9 @@ def _read_reasons(params: protocol.Options) -> dict[str, str]:
 
 
 def _accept_rollback(task: ControllerTask[protocol.Options], reason: str) -> tuple[bool, str]:
-    """Record that the operator accepts the vault's rollback to an earlier state, and forget the lost event log heads.
+    """Log that the operator accepts that the vault has gone back to an earlier state, as after restoring a backup.
+
+    The controller forgets the numbers and digests of the lost log events, by which it has detected the rollback.
 
     Returns:
         Whether there was a rollback, and a line for the summary.
@@ -168,7 +177,11 @@ _ACCEPTANCES = {acceptances.ROLLBACK: _accept_rollback, acceptances.NEW_VAULT: _
 
 
 def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault) -> protocol.Result:
-    """Store the copy's new statements, events, legal holds and destruction marks in the vault, except in check mode."""
+    """Add to the vault what only its copy has, except in check mode, and return the module's result.
+
+    That covers statements that recovery agents have signed, log events, legal holds, and the markers which record
+    that a key's archive was destroyed.
+    """
     agents = _list_agents(task)
     statements = _find_missing_statements(copy, task.vault, agents)
     counts_by_agent = Counter(path.split("/")[-2] for path in statements.new)
@@ -203,7 +216,10 @@ def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault) -> protocol
 
 
 def _describe_key_states(retention: merged_history.RetentionChanges) -> dict[str, str]:
-    """Describe, by key ID, the legal holds or the destruction mark that the merge adds. A mark takes precedence."""
+    """Return, by key ID, a text that says whether the merge changes the key's legal holds or marks it as destroyed.
+
+    If both apply, the text names only the destruction.
+    """
     states = dict.fromkeys(sorted(retention.held), "holds from the copy")
     for key_id, decision_id in retention.marked.items():
         states[key_id] = f"marked as destroyed by decision {decision_id}"
@@ -211,7 +227,7 @@ def _describe_key_states(retention: merged_history.RetentionChanges) -> dict[str
 
 
 def _build_event_detail(copy: Vault, agents: Mapping[str, _Agent], counts_by_agent: Mapping[str, int]) -> str:
-    """Return the text of the merge event: the number of statements per agent, and the copy's latest event."""
+    """Return a merge's log text: how many signed statements each recovery agent adds, and the copy's last event."""
     entries = [f"{agents[agent_id].name} ({count})" for agent_id, count in sorted(counts_by_agent.items())]
     signers = ", ".join(entries) or "nobody"
     head = event_log.read_head(copy)
@@ -221,7 +237,10 @@ def _build_event_detail(copy: Vault, agents: Mapping[str, _Agent], counts_by_age
 def _list_warnings(
     copy: Vault, vault: Vault, statements: _MissingStatements, retention: merged_history.RetentionChanges
 ) -> Iterator[str]:
-    """Yield warnings about the copy's objects that are not merged, and about keys that must be destroyed again."""
+    """Yield warnings about objects in the vault's copy that are not merged, and about keys to be destroyed again.
+
+    The latter are archived keys that the copy marks as destroyed, but that are back in the vault.
+    """
     unsigned = statements.unsigned
     if unsigned:
         text = f"{len(unsigned)} statements were not merged, such as {unsigned[0]}: no known agent has signed them"
@@ -245,12 +264,12 @@ def _list_warnings(
 
 
 def _list_records_and_freezes(vault: Vault) -> set[str]:
-    """Return all of a vault's paths under ``records/`` and ``freezes/``."""
+    """Return the vault paths of all archive records, and of all freezes (blocks on the recovery of a key)."""
     return set(vault.list("records/") + vault.list("freezes/"))
 
 
 def _get_series_prefix(path: str) -> str:
-    """Return the prefix of a numbered object's series, which is its path without the number."""
+    """Return a vault path without its final sequence number, such as ``a/b/`` for ``a/b/3``."""
     return path.rsplit("/", 1)[0] + "/"
 
 
@@ -280,7 +299,10 @@ def _add_agent(agents: dict[str, _Agent], agent_id: str, name: str, certificate:
 
 
 def _find_missing_statements(copy: Vault, vault: Vault, agents: Mapping[str, _Agent]) -> _MissingStatements:
-    """Find the agents' statements that the copy has and the vault lacks, and verify their signatures."""
+    """Find the recovery agents' signed statements, such as approvals, that the vault's copy has and the vault lacks.
+
+    Each counts as new, as lacking a valid signature of one of ``agents``, or as destroyed in the vault.
+    """
     missing = _MissingStatements()
     stored_by_series: dict[str, _StoredSeries] = {}
     copy_paths = chain.from_iterable(paging.walk_paths(copy, prefix) for prefix in _STATEMENT_PREFIXES)
@@ -310,19 +332,22 @@ def _find_missing_statements(copy: Vault, vault: Vault, agents: Mapping[str, _Ag
 
 
 def _split_series_and_number(path: str) -> tuple[str, int]:
-    """Return the series prefix and the number of a numbered object's path."""
+    """Split a vault path into its prefix and its final sequence number: ``a/b/3`` gives ``("a/b/", 3)``."""
     number = int(path.rsplit("/", 1)[1])
     return _get_series_prefix(path), number
 
 
 def _read_stored_series(vault: Vault, series: str) -> _StoredSeries:
-    """Read the paths and content digests of one numbered series of statements in the vault."""
+    """Return all paths ever used under the vault prefix ``series``, and the digests of the objects that still exist."""
     digests = frozenset(canonical.hash_bytes(content) for _path, content in thinned_series.walk(vault, series))
     return _StoredSeries(frozenset(vault.list(series)), digests)
 
 
 def _is_signed_by_agent(path: str, envelope: bytes, agents: Mapping[str, _Agent]) -> bool:
-    """Return whether a statement's path ends with a known agent's ID and a number, and that agent has signed it."""
+    """Return whether a DSSE envelope is signed by the recovery agent whom its vault path names.
+
+    The path must end with ``/<agent ID>/<number>``, and that ID must be in ``agents``.
+    """
     agent_id, number = path.split("/")[-2:]
     try:
         payload_type = canonical.loads(envelope).get("payloadType", "")

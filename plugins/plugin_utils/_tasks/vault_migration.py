@@ -91,7 +91,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _predict_result(source: NamedVault, destination: NamedVault, counts: _Counts, missing: Counter[str]) -> TaskResult:
-    """Return the result for check mode, which is changed if objects are missing or the source is not yet closed."""
+    """Return a vault migration's result for check mode.
+
+    It is changed if the destination lacks objects, or the source's event log does not yet end with this migration.
+    """
     closing_head = _find_migration_head(source, destination)
     if closing_head is None:
         return _build_result(counts, missing, event_log.read_head(source), changed=True)
@@ -102,13 +105,14 @@ class _PassRunner:
     """Run passes over all prefixes of both vaults, and show their progress at intervals."""
 
     def __init__(self, source: Vault, destination: Vault, show: Callable[[str], None]) -> None:
+        """Prepare to compare and copy objects between two vaults. ``show`` displays a progress message."""
         self._copier = Copier(source, destination, self._report_progress)
         self._show = show
         self._activity = ""
         self._last_report_time = time.monotonic()
 
     def run_pass(self, activity: str, operation: Callable[[Copier, str], ObjectCounts]) -> dict[str, ObjectCounts]:
-        """Apply a ``Copier`` method to every top-level vault prefix, and return the object counts by prefix.
+        """Compare, copy or verify (``operation``) the objects under each top-level vault prefix; return their counts.
 
         Args:
             activity: The name of the pass in progress messages.
@@ -120,7 +124,7 @@ class _PassRunner:
         return counts
 
     def _report_progress(self, prefix: str, object_count: int) -> None:
-        """Show a progress message, unless the previous one is recent."""
+        """Show how many objects under a vault prefix have been processed, unless the previous message is recent."""
         if time.monotonic() > self._last_report_time + _PROGRESS_INTERVAL:
             self._last_report_time = time.monotonic()
             self._show(f"vault_migration: {self._activity}, {object_count} objects of {prefix}/ so far")
@@ -132,7 +136,7 @@ def _count_copied(counts: _Counts) -> Counter[str]:
 
 
 def _find_migration_head(source: NamedVault, destination: NamedVault) -> Head | None:
-    """Return the head of the source's event log if its last event records a migration to this destination."""
+    """Return the number and digest of the source's last log event if it records a migration to this destination."""
     head = event_log.read_head(source)
     event = _find_event(source, head.number)
     if event is None or event.action != moved_vault.ACTION:
@@ -143,7 +147,7 @@ def _find_migration_head(source: NamedVault, destination: NamedVault) -> Head | 
 
 
 def _record_migration(task: ControllerTask[protocol.Options], counts: _Counts) -> Head:
-    """Append the event that records the migration to the source's log, and return the log's new head."""
+    """Append an event that records the migration to the source vault's log, and return its number and digest."""
     source = task.vaults["source"]
     destination = task.vaults["destination"]
     object_count = sum(count.objects for count in counts.values())
@@ -159,7 +163,7 @@ def _record_migration(task: ControllerTask[protocol.Options], counts: _Counts) -
 
 
 def _check_source_unused(source: NamedVault, closing_head: Head) -> None:
-    """Raise VaultStillUsed if the source's log has an event after the one that records the migration."""
+    """Raise VaultStillUsed if the source vault's log continues after the migration event, ``closing_head``."""
     last_number = event_log.read_head(source).number
     if last_number == closing_head.number:
         return
@@ -175,7 +179,7 @@ def _check_source_unused(source: NamedVault, closing_head: Head) -> None:
 
 
 def _find_event(vault: Vault, number: int) -> Event | None:
-    """Return the event with this number, or None if it is missing or cannot be parsed."""
+    """Return the event with this sequence number from the vault's log, or None if it is missing or cannot be parsed."""
     contents = vault.read([paths.event(number)])
     events = event_statement.parse_all(contents.values())
     return next(events, None)
@@ -183,6 +187,8 @@ def _find_event(vault: Vault, number: int) -> Event | None:
 
 def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
     """Verify the destination's event log, and return warnings about problems that were copied from the source.
+
+    Verification starts at the event whose number and digest are in ``head``.
 
     Raises:
         EventLogError: The destination's log has problems, and they differ from those of the source's log.
@@ -194,7 +200,10 @@ def _check_log(source: Vault, destination: Vault, head: Head) -> list[str]:
 
 
 def _list_log_problems(vault: Vault, head: Head) -> list[event_check.Problem]:
-    """Verify the event log from ``head`` on, and return its problems except invalid names, which are not copied."""
+    """Verify a vault's event log from the event ``head`` (a number and digest) on, and return the problems found.
+
+    Entries with invalid names are not reported, because a migration does not copy them.
+    """
     problems = event_log.verify(vault, [head], since=head.number).problems
     return [problem for problem in problems if problem.kind != "stranger"]
 
@@ -212,7 +221,10 @@ def _warn_about_invalid_names(source: Vault) -> list[str]:
 
 
 def _build_result(counts: _Counts, copied: Counter[str], head: Head, changed: bool) -> TaskResult:
-    """Build the module's result, with one row of object counts for each vault prefix."""
+    """Build the module's result: the numbers of all, copied and destroyed objects for each vault prefix.
+
+    ``head`` is the number and digest of the last log event.
+    """
     rows: list[protocol.Row] = []
     for prefix, count in counts.items():
         rows.append(

@@ -40,7 +40,7 @@ _PATH_SEGMENT = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Revoke the certificates that the PKI engine has issued, and return the outcome for each certificate.
+    """Revoke the given certificates at the OpenBao or Vault PKI engine that issued them, and return each outcome.
 
     Raises:
         OptionError: The mount is not a valid name.
@@ -52,6 +52,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     get_issuer_keys = functools.cache(lambda: _read_issuer_keys(server, mount))
 
     def revoke(certificate: x509.Certificate) -> Outcome:
+        """Revoke one certificate, except in check mode. Report ``unknown`` if the PKI engine did not issue it."""
         stored = _read_engine_data(server, "get", f"{mount}/cert/{_format_serial(certificate.serial_number)}")
         if not _is_issued_by_engine(certificate, stored, get_issuer_keys):
             return Outcome("unknown")

@@ -75,7 +75,9 @@ class Setting:
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Apply settings to a vault server, and optionally write its README and check an AppRole's secret ID lifetime.
+    """Apply settings (policies, roles, mounts, audit devices) to an OpenBao or HashiCorp Vault server.
+
+    On request, also store the emergency recovery instructions there, and check an AppRole's secret ID lifetime.
 
     Raises:
         OptionError: A path or the mount is not allowed, or a setting is invalid. Nothing was read or written.
@@ -172,7 +174,11 @@ def _call_approle_endpoint(
 
 
 def _parse_setting(item: protocol.SettingItem, mount: str) -> Setting:
-    """Validate an item of the option ``settings``. Raise OptionError for a forbidden path or conflicting options."""
+    """Validate an item of the option ``settings``: an API path of the vault server and its desired fields.
+
+    Raise OptionError for a forbidden path or conflicting options. ``mount`` is the key archive's secrets engine, of
+    which only ``config`` may be set.
+    """
     path = item["path"]
     data = item["data"] or {}
     secret_fields = frozenset(item["secret"])
@@ -303,7 +309,7 @@ def _build_diff(setting: Setting, existing: Mapping[str, Any] | None, differing:
 
 
 def _format_for_diff(setting: Setting, data: Mapping[str, Any] | None) -> object:
-    """Return one side of a diff: the text of a policy, or else the fields with secret values masked."""
+    """Return a server setting's old or new state for a diff: a policy's text, or the fields with secrets masked."""
     if data is None:
         return ""
     if set(data) == {"policy"}:

@@ -31,13 +31,13 @@ AGENTS_PREFIXES = ("approvals/", "lifts/")
 
 
 def dump(objects: Mapping[str, bytes]) -> bytes:
-    """Serialize vault objects, given by path, as the content of a request file or an approval file."""
+    """Serialize vault objects, given by path, for a file that carries a recovery request or its approvals offline."""
     encoded = {path: canonical.encode_base64(content) for path, content in objects.items()}
     return canonical.dumps({"format": _FORMAT, "objects": encoded})
 
 
 def load(path: str) -> dict[str, bytes]:
-    """Read a request file or an approval file, and return its vault objects by path.
+    """Read a file that carries a recovery request or its approvals offline, and return its vault objects by path.
 
     Raises:
         FileError: The file cannot be read.
@@ -62,7 +62,9 @@ def _undo_transport_changes(content: bytes) -> bytes:
 
 
 def open_request(path: object, writable: bool) -> CarriedVault:
-    """Open a recovery request file as a vault that saves new approvals to the approval file of the same name.
+    """Open the file NAME.request, which carries a recovery request to an offline agent, as an in-memory vault.
+
+    Approvals that the agent adds to that vault are saved to NAME.approval. Unless ``writable``, adding one fails.
 
     Raises:
         OptionError: ``path`` is not the absolute path of a request file.
@@ -80,7 +82,7 @@ def open_request(path: object, writable: bool) -> CarriedVault:
         approvals = load(approval_path)
 
     def save(statements: dict[str, bytes]) -> None:
-        """Add the approvals among an agent's new statements to the approval file."""
+        """Add the recovery approvals among these new vault objects to the file that the agent sends back."""
         if not writable:
             raise VaultReadOnly("nothing is written in check mode")
         new_approvals = {name: content for name, content in statements.items() if name.startswith("approvals/")}
@@ -100,14 +102,20 @@ class CarriedVault(Vault):
     address = "request_file in memory"
 
     def __init__(self, objects: dict[str, bytes], on_create: Callable[[dict[str, bytes]], None]) -> None:
+        """Hold these objects in memory. ``on_create`` receives the statements that a recovery agent adds, by path."""
         self._objects = objects
         self._on_create = on_create
         self._last_event = max((path for path in objects if path.startswith("events/")), default="")
 
     def close(self) -> None:
+        """Do nothing, because an in-memory vault holds no resources."""
         return
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        """Add the objects with unused paths to memory, and return those paths.
+
+        Statements that a recovery agent has signed, such as approvals, are first passed to the callback ``on_create``.
+        """
         new = {path: content for path, content in objects.items() if path not in self._objects}
         statements = {path: content for path, content in new.items() if path.startswith(AGENTS_PREFIXES)}
         self._on_create(statements)
@@ -115,9 +123,9 @@ class CarriedVault(Vault):
         return frozenset(new)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
-        """Return the paths that are in memory, and those of earlier events.
+        """Return those of the given paths that are in memory, or that name an earlier event of the vault's log.
 
-        A request carries only the last event of the log, which implies that all lower numbers are taken.
+        A recovery request file carries only the last event of the log, which implies that all lower numbers are taken.
         """
         existing = set()
         for path in paths:
@@ -127,13 +135,16 @@ class CarriedVault(Vault):
         return frozenset(existing)
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
+        """Return the contents of the given objects that are in memory, by path."""
         return {path: self._objects[path] for path in paths if path in self._objects}
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        """Return up to ``limit`` sorted paths in memory that are under a prefix and greater than ``after``."""
         matching = [path for path in self._objects if path.startswith(prefix) and path > after]
         return sorted(matching)[:limit]
 
     def _destroy(self, paths: Paths) -> None:
+        """Raise VaultReadOnly, because nothing can be destroyed in a recovery request file."""
         raise VaultReadOnly("nothing can be destroyed in a request file")
 
 
@@ -145,6 +156,7 @@ class CachingVault(Vault):
     """
 
     def __init__(self, vault: Vault) -> None:
+        """Wrap a vault in a read-only cache that fetches each object only once."""
         self._vault = vault
         #: The content by path, or None if the object does not exist.
         self._contents: dict[str, bytes | None] = {}
@@ -152,12 +164,15 @@ class CachingVault(Vault):
         self.objects: dict[str, bytes] = {}
 
     def close(self) -> None:
+        """Leave the underlying vault open; the caller that opened it closes it."""
         return
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        """Raise AssertionError, because this cache of a vault is read-only."""
         raise AssertionError("nothing is written while a request is read")
 
     def _exists(self, paths: Paths) -> frozenset[str]:
+        """Return the given paths whose objects exist, asking the underlying vault only once for each path."""
         uncached = [path for path in paths if path not in self._existing]
         existing = self._vault.exists(uncached)
         for path in uncached:
@@ -165,6 +180,7 @@ class CachingVault(Vault):
         return frozenset(path for path in paths if self._existing[path])
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
+        """Return the contents of the existing objects by path, fetching each only once, and add them to ``objects``."""
         uncached = [path for path in paths if path not in self._contents]
         fetched = self._vault.read(uncached)
         for path in uncached:
@@ -179,7 +195,9 @@ class CachingVault(Vault):
         return found
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        """Return up to ``limit`` sorted paths under a prefix that are greater than ``after``, without caching them."""
         return self._vault.list(prefix, after, limit)
 
     def _destroy(self, paths: Paths) -> None:
+        """Raise AssertionError, because this cache of a vault is read-only."""
         raise AssertionError("nothing is destroyed while a request is read")

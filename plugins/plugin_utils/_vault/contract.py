@@ -97,7 +97,10 @@ class Vault(ABC):
         return contents
 
     def read_ahead(self, paths: Iterable[str]) -> dict[str, bytes]:
-        """Read objects that are never destroyed, and serve the next ``read`` of each of them from memory."""
+        """Return the contents of objects by path, and keep each in memory for its next ``read``.
+
+        Use this only for objects that are never destroyed.
+        """
         contents = self.read(paths)
         self._prefetched = dict(contents)
         return contents
@@ -146,7 +149,10 @@ class Vault(ABC):
 
     @contextmanager
     def destroying(self) -> Iterator[None]:
-        """Wrap a block that destroys objects; raise VaultError before it if their bytes could not be erased."""
+        """Provide the context for a ``with`` block that destroys vault objects. By default, it does nothing.
+
+        A backend raises VaultError before the block if it would be unable to erase the objects' bytes.
+        """
         yield
 
     def require_writable(self) -> None:
@@ -157,11 +163,17 @@ class Vault(ABC):
         return
 
     def share_end(self, prefix: str, number: int) -> None:
-        """Pass the last number of a numbered series to the play's other workers, if searching for it is expensive."""
+        """Tell the play's other Ansible workers the highest sequence number of the objects under a prefix.
+
+        By default this does nothing. A backend overrides it if searching for that number is expensive.
+        """
         return
 
     def recall_end(self, prefix: str) -> int:
-        """Return the highest number of a series that a worker has shared, or 0, as a hint where to start searching."""
+        """Return the highest sequence number under a prefix that an Ansible worker has reported, or 0.
+
+        It is only a hint where to start searching for the last object.
+        """
         return 0
 
     def release_memory(self) -> None:
@@ -169,7 +181,10 @@ class Vault(ABC):
         return
 
     def warnings(self) -> Paths:
-        """Return the storage warnings that every task reports. This sends no request, and works after ``close``."""
+        """Return warnings about the vault's storage, such as an old server version, for every task to report.
+
+        This sends no HTTP request, and works after ``close``.
+        """
         return []
 
     def credential_warnings(self) -> list[str]:  # type: ignore[valid-type]  # ``list`` is the method here
@@ -202,7 +217,10 @@ class Vault(ABC):
 
     @abstractmethod
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
-        """Return one sorted page of the names under a prefix, including destroyed objects and invalid names."""
+        """Return up to ``limit`` sorted names under a prefix that are greater than ``after``.
+
+        Destroyed objects and invalid names are included.
+        """
 
     @abstractmethod
     def _destroy(self, paths: Paths) -> None:

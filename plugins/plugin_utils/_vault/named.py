@@ -63,11 +63,16 @@ class NamedVault(Vault):
     """A wrapper that names the vault's option, such as ``source``, in all errors and warnings."""
 
     def __init__(self, vault: Vault, name: str, address: str) -> None:
+        """Wrap a vault so that its errors and warnings name the module option ``name``, such as ``source``.
+
+        ``address`` describes the vault's backend and location.
+        """
         self.name = name
         self.address = address
         self._vault = vault
 
     def close(self) -> None:
+        """Close the wrapped vault."""
         self._vault.close()
 
     def require_writable(self) -> None:
@@ -76,22 +81,26 @@ class NamedVault(Vault):
             self._vault.require_writable()
 
     def warnings(self) -> Paths:
-        """Return the wrapped vault's storage warnings, with this vault's option name in them."""
+        """Return the wrapped vault's storage warnings, with the option name ``vault`` replaced, as by ``source``."""
         return [_OPTION_NAME.sub(self.name, text) for text in self._vault.warnings()]
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        """Store the objects in the wrapped vault, and return the paths that were newly created."""
         with rename_option_in_errors(self.name, always=True):
             return self._vault.create(objects)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
+        """Return the given paths whose objects exist in the wrapped vault."""
         with rename_option_in_errors(self.name, always=True):
             return self._vault.exists(paths)
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
+        """Return the contents of the given objects that exist in the wrapped vault, by path."""
         with rename_option_in_errors(self.name, always=True):
             return self._vault.read(paths)
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        """Return up to ``limit`` of the wrapped vault's sorted paths under a prefix that are greater than ``after``."""
         with rename_option_in_errors(self.name, always=True):
             return self._vault.list(prefix, after, limit)
 
@@ -101,5 +110,6 @@ class NamedVault(Vault):
             return self._vault.list_invalid_names(prefix, limit)
 
     def _destroy(self, paths: Paths) -> None:
+        """Permanently destroy the contents of the given objects in the wrapped vault."""
         with rename_option_in_errors(self.name, always=True):
             self._vault.destroy(paths)

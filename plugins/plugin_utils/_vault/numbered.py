@@ -26,9 +26,10 @@ _MAX_WINDOW = 64
 
 
 def read(vault: Vault, path_of: PathBuilder, names: Iterable[str]) -> dict[str, list[bytes]]:
-    """Return the contents of each named series, from number 1 up to the first gap.
+    """Read several series of vault objects that are numbered 1, 2, ..., each up to its first gap; return them by name.
 
-    Each round reads from all series in one call. A series that does not exist has an empty list.
+    ``path_of`` builds an object's path from a series name and a number. Each round reads from all series in one call.
+    A series that does not exist has an empty list.
     """
     series: dict[str, list[bytes]] = {name: [] for name in names}
     unfinished = set(series)
@@ -51,7 +52,10 @@ def read(vault: Vault, path_of: PathBuilder, names: Iterable[str]) -> dict[str, 
 
 
 def walk(vault: Vault, path_of: Callable[[int], str]) -> Iterator[tuple[str, bytes]]:
-    """Yield the path and content of each object in one series of large objects, reading a few at a time."""
+    """Yield the path and content of the vault objects ``path_of(1)``, ``path_of(2)``, ... until one is missing.
+
+    Only a few are read at a time, because they may be large.
+    """
     for start in count(1, _BATCH_SIZE):
         paths = [path_of(number) for number in range(start, start + _BATCH_SIZE)]
         objects = vault.read(paths)
@@ -62,9 +66,10 @@ def walk(vault: Vault, path_of: Callable[[int], str]) -> Iterator[tuple[str, byt
 
 
 def add(vault: Vault, path_of: PathBuilder, contents: Mapping[str, Callable[[int], bytes]]) -> dict[str, int]:
-    """Append one object to each series, and return the new objects' numbers by series name.
+    """Append one object to each of several series of numbered vault objects, and return the new numbers by series.
 
     Args:
+        path_of: Builds an object's path from a series name and a number.
         contents: By series name, a function that builds the object's content from its number.
 
     Raises:
@@ -107,7 +112,7 @@ def add(vault: Vault, path_of: PathBuilder, contents: Mapping[str, Callable[[int
 
 
 def _find_first_free_numbers(vault: Vault, path_of: PathBuilder, starts: Mapping[str, int]) -> dict[str, int]:
-    """Return, for each series, the first number at or after its start number under which no object exists."""
+    """Return, by name, the first number from ``starts[name]`` on with no vault object at ``path_of(name, number)``."""
     free: dict[str, int] = {}
     pending = dict(starts)
     window = 1

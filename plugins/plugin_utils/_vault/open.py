@@ -60,7 +60,7 @@ def open_vault(
 
 
 def _open_request_file(options: Mapping[str, object], check_mode: bool) -> Vault:
-    """Open a recovery request file as a vault."""
+    """Open a file that carries a recovery request to an offline recovery agent, as an in-memory vault."""
     return open_request(options.get("path"), writable=not check_mode)
 
 
@@ -97,7 +97,11 @@ def _sqlite_vault_exists(path: str) -> bool:
 
 
 def _open_sqlite(options: Mapping[str, object], check_mode: bool, may_create: bool, allow_missing: bool) -> Vault:
-    """Open a SQLite vault. If it is missing, create it, treat it as empty or fail, as ``open_vault`` describes."""
+    """Open the SQLite vault that the options name, read-only in check mode.
+
+    A missing vault is an error if the option ``create`` is false. Otherwise ``allow_missing`` gives an empty stand-in
+    for it. Failing that, ``may_create`` creates it (a stand-in in check mode), or else VaultUnavailable is raised.
+    """
     path = _get_sqlite_path(options)
     if _sqlite_vault_exists(path):
         return SqliteVault(path, writable=not check_mode)
@@ -135,6 +139,7 @@ class EmptyVault(Vault):
     """A read-only stand-in for a vault that has not been created, as in check mode."""
 
     def close(self) -> None:
+        """Do nothing, because this stand-in for a missing vault holds no resources."""
         return
 
     def require_writable(self) -> None:
@@ -142,16 +147,21 @@ class EmptyVault(Vault):
         raise VaultReadOnly("nothing is created in check mode")
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
+        """Raise VaultReadOnly, because this stand-in for a missing vault has no storage."""
         raise VaultReadOnly("nothing is created in check mode")
 
     def _exists(self, paths: Paths) -> frozenset[str]:
+        """Return no paths, because this stand-in for a missing vault has no objects."""
         return frozenset()
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
+        """Return no contents, because this stand-in for a missing vault has no objects."""
         return {}
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        """Return no paths, because this stand-in for a missing vault has no objects."""
         return []
 
     def _destroy(self, paths: Paths) -> None:
+        """Raise VaultReadOnly, because this stand-in for a missing vault has no storage."""
         raise VaultReadOnly("nothing is destroyed in check mode")

@@ -16,6 +16,7 @@ class PredictedVault(Vault):
     """A view of a vault with additional objects, which are held in memory and never written."""
 
     def __init__(self, vault: Vault, objects: Mapping[str, bytes]) -> None:
+        """Create a view of a vault for check mode, in which these additional objects, by path, appear to be stored."""
         self.address = vault.address
         self._vault = vault
         self._objects = dict(objects)
@@ -24,7 +25,7 @@ class PredictedVault(Vault):
         """Leave the underlying vault open; the caller that opened it closes it."""
 
     def _create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
-        """Add the objects whose names are not taken to memory only, and return their paths."""
+        """Simulate a write for check mode: keep the objects with unused paths in memory, and return those paths."""
         # The name of a destroyed object stays taken, and only a listing shows it.
         prefixes = {path.rpartition("/")[0] for path in objects}
         taken: set[str] = set()
@@ -37,17 +38,21 @@ class PredictedVault(Vault):
         return frozenset(created)
 
     def _exists(self, paths: Paths) -> frozenset[str]:
+        """Return the given paths whose objects exist in the real vault or were simulated for check mode."""
         predicted = self._objects.keys() & paths
         return self._vault.exists(paths) | predicted
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
+        """Return, by path, the contents of the given objects that are stored or were simulated for check mode."""
         predicted = {path: self._objects[path] for path in paths if path in self._objects}
         return {**predicted, **self._vault.read(paths)}
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        """Return up to ``limit`` sorted paths, stored or simulated, under a prefix that are greater than ``after``."""
         predicted = {path for path in self._objects if path.startswith(prefix) and path > after}
         stored = self._vault.list(prefix, after, limit)
         return sorted(predicted.union(stored))[:limit]
 
     def _destroy(self, paths: Paths) -> None:
+        """Raise VaultReadOnly, because nothing is destroyed in check mode."""
         raise VaultReadOnly("nothing is destroyed in check mode")

@@ -32,7 +32,7 @@ _TABLE = """CREATE TABLE IF NOT EXISTS README (
 
 @lru_cache(maxsize=1)
 def load_pages() -> dict[str, str]:
-    """Return this release's recovery instructions, as text by page name."""
+    """Return this release's instructions for recovering keys without this software, as text by page name."""
     return {name: (_PAGES_DIRECTORY / f"{name}.txt").read_text(encoding="utf-8") for name in PAGE_NAMES}
 
 
@@ -54,7 +54,7 @@ def write(connection: sqlite3.Connection) -> None:
 
 
 def _list_formats(pages: Mapping[str, object]) -> set[str]:
-    """Return the identifiers of the record and share formats that the pages mention."""
+    """Return the file format identifiers, such as ``keyops-record/1``, that the recovery instructions mention."""
     formats = set()
     for text in pages.values():
         formats.update(_FORMAT.findall(str(text)))

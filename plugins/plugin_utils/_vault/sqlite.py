@@ -123,6 +123,7 @@ class SqliteVault(Vault):
             raise
 
     def close(self) -> None:
+        """Close the database connection."""
         self._connection.close()
 
     def release_memory(self) -> None:
@@ -143,6 +144,7 @@ class SqliteVault(Vault):
         """Insert the objects whose names are not taken, in one transaction, and return their paths."""
 
         def insert_objects(connection: sqlite3.Connection) -> frozenset[str]:
+            """Insert the new objects and update the recovery instructions in one transaction; return the new paths."""
             statement = "INSERT OR IGNORE INTO object (path, content) VALUES (?, ?)"
             inserted = []
             with _write_transaction(connection):
@@ -167,12 +169,15 @@ class SqliteVault(Vault):
         return created
 
     def _exists(self, paths: Paths) -> frozenset[str]:
+        """Return the given paths whose objects exist in the database."""
         return frozenset(path for (path,) in self._select("path", paths))
 
     def _read(self, paths: Paths) -> dict[str, bytes]:
+        """Return the contents of the given objects that exist in the database, by path."""
         return {path: bytes(content) for path, content in self._select("path, content", paths)}
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
+        """Return up to ``limit`` sorted paths under a prefix that follow ``after``, including destroyed objects."""
         query = (
             "SELECT path FROM object WHERE path > :after AND path < :end UNION ALL "
             "SELECT path FROM condemned WHERE path > :after AND path < :end ORDER BY path LIMIT :limit"
@@ -184,9 +189,13 @@ class SqliteVault(Vault):
         return [path for (path,) in rows]
 
     def _destroy(self, paths: Paths) -> None:
-        """Delete the objects and record their names as destroyed. Outside ``destroying``, also erase their bytes."""
+        """Delete the objects, and record their names as destroyed so that they are never reused.
+
+        Their bytes are erased from the file at once, or at the end of an enclosing ``with vault.destroying()`` block.
+        """
 
         def delete_objects(connection: sqlite3.Connection) -> None:
+            """Delete the objects and record their names as destroyed, in one transaction."""
             with _write_transaction(connection):
                 for path in paths:
                     connection.execute("INSERT INTO condemned SELECT path FROM object WHERE path = ?", (path,))
@@ -246,6 +255,7 @@ class SqliteVault(Vault):
         """Return the given columns of the objects with these paths."""
 
         def fetch_rows(connection: sqlite3.Connection) -> list[tuple[Any, ...]]:
+            """Query the requested columns for all paths, in batches that stay within SQLite's limit on variables."""
             rows: list[tuple[Any, ...]] = []
             for start in range(0, len(paths), _PATHS_PER_QUERY):
                 chunk = paths[start : start + _PATHS_PER_QUERY]

@@ -58,7 +58,10 @@ def suggest_id(value: str, ids: Iterable[str]) -> str:
 
 
 def suggest_stored(vault: Vault, prefix: str, value: str) -> str:
-    """Return a "did you mean" suffix with the closest other ID under a vault prefix, if the credential may list it."""
+    """Return a "did you mean" suffix with the ID under a vault prefix that is closest to the mistyped ``value``.
+
+    Return an empty string if none is close, or if the credential may not list the prefix.
+    """
     try:
         stored_ids = {path.split("/")[1] for path in vault.list(prefix)}
     except VaultForbidden:

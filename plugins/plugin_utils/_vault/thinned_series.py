@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def walk(vault: Vault, series: str) -> Iterator[tuple[str, bytes]]:
-    """Yield the path and content of each existing object of a numbered series, in numerical order.
+    """Yield the path and content of each existing vault object ``<series><number>``, in numerical order, past any gaps.
 
     Args:
         series: The prefix that the numbers follow. It ends with a slash.
@@ -34,7 +34,7 @@ def walk(vault: Vault, series: str) -> Iterator[tuple[str, bytes]]:
 
 
 def add(vault: Vault, series: str, content: bytes) -> None:
-    """Add an object to a numbered series, under the lowest number that has never been used."""
+    """Store the content in the vault at the path ``<series><number>``, with the lowest number never used before."""
     try:
         taken = _list_numbers(vault, series)
     except VaultForbidden:
@@ -50,7 +50,7 @@ def add(vault: Vault, series: str, content: bytes) -> None:
 
 
 def _list_numbers(vault: Vault, series: str) -> set[int]:
-    """Return the numbers that are taken in a series, including those of destroyed objects."""
+    """Return the sequence numbers that are taken under the vault prefix ``series``, even by destroyed objects."""
     numbers = set()
     for path in vault.list(series):
         last_segment = path.rsplit("/", 1)[1]

@@ -49,7 +49,7 @@ class OpenBaoVault(Vault):
     """A vault in the KV engine that the options name, accessed with the credential in the options."""
 
     def __init__(self, options: ServerOptions, writable: bool = True) -> None:
-        """Prepare the client. It does not connect before the first operation.
+        """Prepare a client for a vault on an OpenBao or HashiCorp Vault server. It connects at the first operation.
 
         Raises:
             OptionError: The library hvac is missing.
@@ -66,6 +66,7 @@ class OpenBaoVault(Vault):
         return self._server
 
     def close(self) -> None:
+        """Close all connections to the vault server."""
         self._server.close()
 
     def require_writable(self) -> None:
@@ -77,12 +78,12 @@ class OpenBaoVault(Vault):
         self._check_engine()
 
     def share_end(self, prefix: str, number: int) -> None:
-        """Cache the highest known number of the numbered objects below a prefix, for the other Ansible workers."""
+        """Cache the highest known sequence number of the objects below a prefix, for the other Ansible workers."""
         if number > self.recall_end(prefix):
             token_cache.set_value(self._build_last_number_key(prefix), number)
 
     def recall_end(self, prefix: str) -> int:
-        """Return the highest object number that an Ansible worker has cached for a prefix, or 0."""
+        """Return the highest sequence number of the objects below a prefix that an Ansible worker has cached, or 0."""
         return token_cache.get_value(self._build_last_number_key(prefix)) or 0
 
     def _build_last_number_key(self, prefix: str) -> str:
@@ -167,7 +168,11 @@ class OpenBaoVault(Vault):
         return frozenset(path for path in outcomes if path)
 
     def _create_if_absent(self, path: str, content: bytes, writer_id: str) -> bool:
-        """Create an object unless its path is taken, and return whether this writer has created the object."""
+        """Create an object unless its path is taken, and return whether this call has created it.
+
+        ``writer_id`` is a random ID that is stored with the object, so that a repeated HTTP request recognizes its own
+        earlier write.
+        """
         secret = {"content": base64.b64encode(content).decode(), "writer": writer_id}
         response = self._server.request("post", f"{self._mount}/data/{path}", {"options": {"cas": 0}, "data": secret})
 
@@ -181,7 +186,9 @@ class OpenBaoVault(Vault):
         raise self._build_response_error(response, "create", path)
 
     def _was_written_by(self, writer_id: str, path: str, refusal: ServerResponse) -> bool:
-        """Return whether an existing object has this writer ID, after the server has refused to create the object.
+        """Return whether an object that the server refused to create was stored by an earlier try of the same write.
+
+        In that case, the existing object has the same random ``writer_id``.
 
         Raises:
             VaultError: No object exists, so the refusal has another cause. For a 403, this is VaultForbidden.
@@ -220,6 +227,7 @@ class OpenBaoVault(Vault):
         return frozenset(path for path in outcomes if path)
 
     def _read_metadata(self, path: str) -> ServerResponse:
+        """Request the KV version 2 metadata of the object at this path, and return the server's response."""
         return self._server.request("get", f"{self._mount}/metadata/{path}")
 
     def _read(self, paths: Paths) -> dict[str, bytes]:

@@ -73,6 +73,7 @@ class Server:
     """
 
     def __init__(self, options: ServerOptions) -> None:
+        """Prepare an HTTP client for an OpenBao or HashiCorp Vault server. Raise OptionError if hvac is missing."""
         if hvac is None:
             raise OptionError(
                 "vault.backend: openbao requires the Python library hvac on the controller; install the collection's "
@@ -146,8 +147,8 @@ class Server:
     def submit(self, method: str, path: str, data: object) -> ServerResponse:
         """Send an authenticated HTTP request to an endpoint that reports a wrong configuration with status 500.
 
-        A failover also causes a 500. Unlike ``request``, this method returns the 500 if it recurs while the cluster
-        answers other HTTP requests.
+        A failover also causes a 500, so it is tried three times. A 500 that recurs while the cluster answers other HTTP
+        requests is returned, instead of being retried until the timeout.
         """
         for pause in (0.0, 0.3, 1.0):
             time.sleep(pause)

@@ -69,6 +69,7 @@ class Connection:
     """An HTTP session that connects on first use, and again after ``close``. Deadlines are on the monotonic clock."""
 
     def __init__(self, options: ServerOptions) -> None:
+        """Prepare an HTTP session with a vault server. It connects on first use."""
         self._options = options
         self._session = _create_session(options)
         self._active_url = ""

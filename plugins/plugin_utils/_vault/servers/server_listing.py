@@ -33,6 +33,7 @@ class Listing:
     """The recursive listings of one secrets engine. ``fetch`` sends one LIST request for a prefix, with a query."""
 
     def __init__(self, server: Server, fetch: Callable[[str, Mapping[str, object]], Paths]) -> None:
+        """Prepare recursive listings of a secrets engine. ``fetch`` sends one LIST request with a prefix and query."""
         self._server = server
         self._fetch = fetch
         #: By prefix, the previous page and an iterator over the paths after that page.
@@ -60,7 +61,7 @@ class Listing:
         return page
 
     def invalidate(self, created_paths: Iterable[str]) -> None:
-        """Discard the unfinished listings that would miss these new paths."""
+        """Discard the cached state of paginated listings whose prefix contains one of these newly created paths."""
         stale_prefixes = set()
         for path in created_paths:
             for prefix in self._unfinished:
@@ -108,7 +109,10 @@ class Listing:
         return self._list_names(prefix, "")
 
     def _list_names(self, prefix: str, after_name: str) -> Paths:
-        """Return the next page of sorted names directly below a prefix. Names of prefixes end with a slash."""
+        """Return one page of the sorted names directly below a prefix that are greater than ``after_name``.
+
+        Names of prefixes end with a slash.
+        """
         query: dict[str, object] = {}
         # HashiCorp Vault ignores the query, and then answers 200 instead of 404 for an empty prefix.
         if self._server.get_product().paginates:

@@ -33,7 +33,9 @@ class ReadmeOutcome:
 
 
 def update_readme(server: Server, check_mode: bool) -> ReadmeOutcome:
-    """Write the vault's README secret if it is missing or outdated. A lack of permission is only a warning.
+    """Store the emergency recovery instructions as the KV secret README, if it is missing or outdated.
+
+    Return the result entry and the diff for the task. A lack of permission is only a warning.
 
     Raises:
         VaultError: The server refuses for a reason other than the credential's permissions.

@@ -19,7 +19,10 @@ _BOOLEANS = {"true": True, "yes": True, "1": True, "false": False, "no": False, 
 
 
 def is_same_value(desired: object, existing: object) -> bool:
-    """Return whether the server's value is equivalent to the desired one. Extra dictionary members are ignored."""
+    """Return whether a setting's value on the vault server is equivalent to the desired one.
+
+    Notations of durations, booleans and networks, the order of lists, and extra dictionary members are ignored.
+    """
     if isinstance(desired, Mapping):
         existing_members = existing if isinstance(existing, Mapping) else {}
         return all(is_same_value(value, existing_members.get(name)) for name, value in desired.items())

@@ -120,7 +120,7 @@ def _locked(descriptor: int) -> Iterator[None]:
 
 
 def _read(descriptor: int) -> dict[str, Any]:
-    """Return all entries of the cache file. A damaged file counts as empty."""
+    """Return all entries of the cache file that the Ansible workers share. A damaged file counts as empty."""
     content = os.pread(descriptor, _MAX_CACHE_BYTES, 0)
     if not content:
         return {}
