@@ -63,7 +63,7 @@ class ExportVersion:
 
 
 def read(state_dir: str, dest: str) -> tuple[ExportVersion, ...]:
-    """Return the recorded versions of the export to a destination, oldest first.
+    """Return this host's records of its key exports to a file or token URI, oldest first.
 
     Raises:
         StateError: The history file is invalid.
@@ -122,7 +122,7 @@ def _parse_history(path: str, content: bytes) -> dict[str, Any]:
 
 
 def write(state_dir: str, dest: str, versions: tuple[ExportVersion, ...]) -> None:
-    """Store a destination's export history: the newest versions, and older ones that the vault has not logged.
+    """Store the records of key exports to ``dest``: the two newest, and older ones not yet in the vault's event log.
 
     Raises:
         FileError: The state directory cannot be used.
@@ -135,7 +135,10 @@ def write(state_dir: str, dest: str, versions: tuple[ExportVersion, ...]) -> Non
 
 
 def _list_unlogged_versions(versions: tuple[ExportVersion, ...]) -> list[ExportVersion]:
-    """Return the older export versions that the vault has not logged, dropping the oldest above the size limit."""
+    """Return the key export records, except the two newest, that are not yet in the vault's event log.
+
+    Above the size limit, the oldest are dropped.
+    """
     kept: list[ExportVersion] = []
     size = 0
     for version in reversed(versions[:-_NEWEST_KEPT]):

@@ -33,7 +33,7 @@ class HostTask(Generic[OptionsT_co]):
     relay: object = field(default=None, repr=False)
 
     def read_relay(self, step: Step[RequestT, Any, Any]) -> RequestT:
-        """Return the data that the controller sent, cast to the step's request type; nothing is validated."""
+        """Return the data that the action plugin sent to the module, cast to ``step``'s input type, unvalidated."""
         return cast(RequestT, self.relay)
 
 

@@ -71,7 +71,11 @@ class FileJob:
 
 
 def recover(job: FileJob, tally: Tally, progress: Callable[[int], object]) -> bool:
-    """Decrypt a mailbox or large file as a stream, and return whether its output changed or would change.
+    """Decrypt a mailbox or large file as a stream, and return whether its output file changed or would change.
+
+    Args:
+        tally: Counts the mails or files that are decrypted, copied unchanged or failed.
+        progress: Receives the current position in a mailbox.
 
     Raises:
         FileError: The source changes while it is read, an unrelated file is at the output path, or the disk is full.
@@ -107,7 +111,7 @@ def recover(job: FileJob, tally: Tally, progress: Callable[[int], object]) -> bo
 
 
 def require_unchanged(path: str, before: FileState, after: FileState) -> None:
-    """Raise FileError if a source's metadata has changed while the source was read."""
+    """Raise FileError if an input's metadata, such as size and modification time, changed while it was read."""
     if before != after:
         raise FileError(f"{path}: it changed while it was read; stop what writes to it and run again")
 
@@ -196,7 +200,7 @@ def _recover_large(job: FileJob, descriptor: int, size: int, output: HashingOutp
 
 
 def _copy_as_failed(descriptor: int, size: int, output: HashingOutput, tally: Tally, error: DataError) -> None:
-    """Replace the partial output with an unchanged copy of the source, and count the source as failed."""
+    """Replace the partly written output with a copy of the open input file, and count a failure in ``tally``."""
     output.restart()
     output.copy(descriptor, 0, size)
     tally.add(describe_failure(error), size, output.size)
@@ -206,6 +210,7 @@ class _CompressingOutput(HashingOutput):
     """An output that compresses its content into another output. Its ``size`` counts the uncompressed bytes."""
 
     def __init__(self, kind: str, output: HashingOutput) -> None:
+        """Compress into ``output``; ``kind`` names the compression format, such as gzip."""
         super().__init__()
         self._compressor = compression.create_compressor(kind)
         self._output = output

@@ -138,11 +138,11 @@ class HashingOutput:
         self._digest = hashlib.sha256()
 
     def finish(self) -> FileState:
-        """Return an empty file state, because this output has no file to flush."""
+        """Return empty file metadata: this output only hashes its content, so it has no file to flush to disk."""
         return {}
 
     def publish(self, replacing: bool) -> None:
-        """Do nothing, because this output has no file to move to a final path."""
+        """Do nothing: this output only hashes its content, so it has no temporary file to move to a final path."""
 
     def matches_file(self, path: str) -> bool:
         """Return whether the file at this path has exactly the content that was written to this output."""
@@ -162,7 +162,7 @@ class HashingOutput:
 
 
 def matches_outputs(path: str, parts: Sequence[HashingOutput]) -> bool:
-    """Return whether a file's content is exactly the concatenation of what was written to these outputs.
+    """Return whether a file consists of exactly these parts in order, each known by its size and SHA-256 digest.
 
     Raises:
         FileMissing, FileError: The file cannot be read.
@@ -181,6 +181,7 @@ class FileOutput(HashingOutput):
     """An output file that is being written under a hidden temporary name."""
 
     def __init__(self, path: str, directory: int, temporary_name: str, descriptor: int) -> None:
+        """Wrap the open file ``descriptor``, named ``temporary_name`` in ``directory`` until it moves to ``path``."""
         super().__init__()
         self.path = path
         self._directory = directory
@@ -261,7 +262,7 @@ class FileOutput(HashingOutput):
 
 @contextlib.contextmanager
 def create_output(path: str) -> Iterator[FileOutput]:
-    """Yield a new output file under a temporary name. It is removed unless ``FileOutput.name`` moves it to ``path``.
+    """Yield a new output file under a temporary name. It is removed unless its ``publish`` moves it to ``path``.
 
     Missing directories are created with mode 0700.
     """
@@ -284,7 +285,10 @@ def create_output(path: str) -> Iterator[FileOutput]:
 
 @contextlib.contextmanager
 def create_or_simulate_output(path: str, check_mode: bool) -> Iterator[HashingOutput]:
-    """Yield a new output file as ``written`` does; in check mode, yield an output that only hashes its content."""
+    """Yield a writer for a new file, which appears at ``path`` only when the writer's ``publish`` is called.
+
+    In check mode, the writer only hashes its content, and nothing is written.
+    """
     if check_mode:
         yield HashingOutput()
         return

@@ -41,7 +41,7 @@ class TaskPaths:
 
 
 def read_task_paths(params: Options) -> TaskPaths:
-    """Validate and return the paths in the task's options.
+    """Validate and return the input, output, report and state paths in the options of the module data_recovery.
 
     Raises:
         OptionError: A path is not absolute, or an output overlaps an input or another output.

@@ -27,6 +27,12 @@ class Report:
     """A report file. If ``path`` is None, the report was not requested."""
 
     def __init__(self, state_dir: str, path: str | None, option: str = "report") -> None:
+        """Prepare to write a report about decrypted data to ``path``; None means that the task requests none.
+
+        Args:
+            state_dir: The directory that stores the metadata by which a later run recognizes the report file.
+            option: The module option to name in errors.
+        """
         self._path = path or ""
         self._option = option
         path_digest = canonical.hash_bytes(os.fsencode(self._path))
@@ -43,11 +49,11 @@ class Report:
             self._read_verified_state()
 
     def update(self, parts: Sequence[streamed_output.HashingOutput], lines: Iterable[bytes], check_mode: bool) -> bool:
-        """Write the report atomically unless it is up to date, and return whether it changed or would change.
+        """Write the report file atomically unless it is up to date, and return whether it changed or would change.
 
         Args:
-            parts: The size and digest of each source's lines, to compare with the existing file.
-            lines: The lines of all sources.
+            parts: The sizes and digests of consecutive parts of the new content, to compare with the existing file.
+            lines: The new content, which is read only if the file is written.
 
         Raises:
             FileError: Another file is at the report's path, or the report cannot be read or written.
@@ -67,7 +73,7 @@ class Report:
         return self.update([hashed_content], [content], check_mode)
 
     def _write(self, lines: Iterable[bytes]) -> None:
-        """Write the lines to a temporary file, record its state, and move it to the report's path."""
+        """Write the report file atomically, first storing the metadata by which a later run recognizes it."""
         with streamed_output.create_output(self._path) as report:
             for line in lines:
                 report.write(line)
@@ -80,16 +86,19 @@ class Report:
             report.publish(replacing=old_state is not None)
 
     def remove_record(self) -> None:
-        """Remove the record of this report from the state directory.
+        """Remove the stored metadata by which a later run would recognize this report file. The report itself stays.
 
         Raises:
-            FileError: The record cannot be removed.
+            FileError: The file with the metadata cannot be removed.
         """
         if self._path and os.path.lexists(self._record_path):
             safe_files.remove(self._record_path)
 
     def _read_verified_state(self) -> FileState | None:
-        """Return the existing report's file state, or None. Raise FileError unless an earlier run wrote the file."""
+        """Return the report file's size, modification time and inode, or None if the file does not exist.
+
+        Raise FileError unless they show that an earlier run wrote the file.
+        """
         state = streamed_output.read_state_at(self._path)
         if state is not None and state not in self._read_recorded_states():
             raise FileError(
@@ -99,7 +108,10 @@ class Report:
         return state
 
     def _read_recorded_states(self) -> list[object]:
-        """Return the file states that an earlier run recorded for this report; an invalid record counts as empty."""
+        """Return each size, modification time and inode that an earlier run stored to recognize its report file.
+
+        The list is empty if nothing valid is stored.
+        """
         existing = safe_files.read_existing(self._record_path)
         if existing is None:
             return []
@@ -109,7 +121,7 @@ class Report:
             return []
 
     def _record_states(self, states: list[FileState]) -> None:
-        """Record the file states by which a later run recognizes the report as its own."""
+        """Store each size, modification time and inode by which a later run recognizes the report file as its own."""
         safe_files.create_private_directory(os.path.dirname(self._record_path))
         content = canonical.dumps({"format": _FORMAT, "states": states})
         safe_files.replace(safe_files.NewFile(self._record_path, content))

@@ -20,11 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_d
 
 
 def resolve_kind(source: Source) -> Source:
-    """Check that a source is readable, and return it with the kind ``auto`` replaced by the kind of its content.
+    """Check that an input to decrypt is readable, and return it with its format (``kind``) detected if it is ``auto``.
 
     Raises:
-        FileMissing, FileError: The source cannot be read.
-        DataDamaged: The kind of the content is not recognized.
+        FileMissing, FileError: The input cannot be read.
+        DataDamaged: The format of the content is not recognized.
     """
     if source.kind == "auto":
         return replace(source, kind=_detect_kind(source.src))
@@ -41,7 +41,7 @@ def resolve_kind(source: Source) -> Source:
 
 
 def _detect_kind(path: str) -> str:
-    """Detect the kind of source at a path, such as ``ntfs``, ``maildir`` or ``mbox``, from its content."""
+    """Detect the format of an input to decrypt, such as ``ntfs``, ``maildir`` or ``mbox``, from its content."""
     if volume_image.is_image(path):
         return "ntfs"
     if os.path.isdir(path):
@@ -63,15 +63,15 @@ def _detect_kind(path: str) -> str:
 
 
 def is_large(source: Source) -> bool:
-    """Return whether a single-file source is too large to be decrypted in memory."""
+    """Return whether an input file is too large to be decrypted in memory."""
     state = streamed_output.read_state_at(source.src)
     return state is not None and state["size"] > single_messages.MAX_SIZE
 
 
 def is_unchanged(outcome: SourceOutcome) -> bool:
-    """Return whether a source and its output are unchanged since an earlier run recorded this outcome.
+    """Return whether an input and its decrypted output are unchanged since the earlier run that stored ``outcome``.
 
-    A run that failed has left no output, so the output must still be absent.
+    A run that failed has left no output, so the output must still be absent. An NTFS volume always counts as changed.
     """
     source = outcome.source
     if source.kind == "ntfs":  # a volume keeps its own record of each output file
@@ -86,7 +86,10 @@ def is_unchanged(outcome: SourceOutcome) -> bool:
 
 
 def _is_directory_unchanged(outcome: SourceOutcome) -> bool:
-    """Return whether a source directory or Maildir and its output still have the fingerprints of an earlier run."""
+    """Return whether an input directory or Maildir and its decrypted copy are unchanged since an earlier run.
+
+    Only file metadata is compared, with what that run stored in ``outcome``.
+    """
     # Imported lazily, because most sources are files.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data import directory_contents
     from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents

@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_re
 
 @contextmanager
 def load_decryptors(items: Sequence[KeyItem], lock_in: str | None = None) -> Iterator[list[Decryptor]]:
-    """Load the private keys in the option ``keys``, and yield their decryptors in the same order.
+    """Load the private keys in the option ``keys``, and yield for each, in order, an object that decrypts with it.
 
     Args:
         lock_in: The state directory whose lock serializes token logins, or None for no lock.
@@ -100,7 +100,7 @@ def _check_options(item: KeyItem, option: str) -> None:
 
 
 def _parse_uri(text: str, number: int) -> Any:
-    """Parse the PKCS#11 URI of the item ``keys[number]``."""
+    """Parse a key's PKCS#11 URI; ``number`` is the key's index in the option ``keys``, for error messages."""
     try:
         return reference.parse(text).uri
     except KeyReferenceError as error:

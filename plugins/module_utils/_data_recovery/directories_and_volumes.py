@@ -22,10 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 
 
 def recover(job: SourceJob, progress: Progress) -> None:
-    """Decrypt all items of a directory, a Maildir or an NTFS volume.
+    """Decrypt the files and mails in a directory, a Maildir or an NTFS volume into the job's output directory.
 
     Raises:
-        KeyopsError: The source cannot be read as its kind, or a problem on this host prevents the work.
+        KeyopsError: The input cannot be read in its format, or a problem on this host prevents the work.
     """
     function_by_kind = {"maildir": _recover_maildir, "folder": _recover_directory, "ntfs": _recover_volume}
     function_by_kind[job.source.kind](job, progress)

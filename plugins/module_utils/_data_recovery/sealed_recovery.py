@@ -103,7 +103,12 @@ class _DecryptionKeys:
 
 
 def run(task: HostTask[protocol.Options], task_paths: TaskPaths) -> AnyFlowResult:
-    """Run one step: return the recovery request's ML-KEM key, close the request, or decrypt and seal the data."""
+    """Run the step of the module data_recovery that the controller requests, for a task that signs its output.
+
+    The default step decrypts the data into a directory, and signs a summary of its files. Two more steps serve a
+    recovery request (this host's request for archived keys): one returns the request's ML-KEM key to the controller,
+    and one deletes the request and all expired ones from this host.
+    """
     state_dir = task_paths.state_dir
     request_id = ""
     if task.params["request_id"] is not None:
@@ -176,7 +181,11 @@ def _decrypt_and_seal(
 def _load_keys(
     task: HostTask[protocol.Options], state_dir: str, request_id: str, stack: contextlib.ExitStack
 ) -> _DecryptionKeys:
-    """Return the keys of the recovery request, or else those in the option ``keys``, valid until ``stack`` closes."""
+    """Return the keys that decrypt the data, which are usable until ``stack`` closes.
+
+    With a ``request_id``, they are the archived keys that this host has requested, recovered in memory. Otherwise they
+    are loaded from the option ``keys``.
+    """
     if request_id:
         return _recover_keys(task, state_dir, request_id)
 
@@ -190,7 +199,7 @@ def _load_keys(
 
 
 def _remove_state_records(task_paths: TaskPaths) -> None:
-    """Remove the state directory's records of the task's sources and reports."""
+    """Remove what the state directory stores about this task's inputs and reports so that later runs can resume."""
     earlier_outcomes.remove(task_paths.state_dir, task_paths.sources)
     for path in _list_report_paths(task_paths):
         Report(task_paths.state_dir, path).remove_record()
@@ -202,10 +211,10 @@ def _list_report_paths(task_paths: TaskPaths) -> list[str]:
 
 
 def _read_seal_option(options: protocol.SealOption, task_paths: TaskPaths) -> _SealSettings:
-    """Validate the option ``seal``, and load the key and certificate that sign the summary.
+    """Validate the option ``seal``, and load the key and certificate that sign the summary of the output directory.
 
     Raises:
-        OptionError: An output is outside the directory to seal, or the certificate does not match the key.
+        OptionError: An output is outside that directory, or the certificate does not match the key.
     """
     directory = str(task_paths.sealed_directory)
     for source in task_paths.sources:
@@ -220,7 +229,10 @@ def _read_seal_option(options: protocol.SealOption, task_paths: TaskPaths) -> _S
 
 
 def _describe_input(state_dir: str, source: Source, kind: str) -> sealed_files.Input:
-    """Describe a source for the signed list of inputs, with the file state that it had when it was decrypted."""
+    """Describe a decrypted input for the signed checksum list, with the file metadata that it had when it was read.
+
+    ``kind`` is the input's format, such as ``maildir`` or ``ntfs``.
+    """
     outcome = earlier_outcomes.read(state_dir, source)
     state_when_read: FileState = outcome.source_state if outcome else {}
 
@@ -231,7 +243,12 @@ def _describe_input(state_dir: str, source: Source, kind: str) -> sealed_files.I
 
 
 def _require_requester_key(certificate: bytes, seal: _SealSettings) -> None:
-    """Raise RequestMismatch unless the key that will sign the summary is the key that signed the recovery request."""
+    """Raise RequestMismatch unless the decrypted output will be signed by the key that requested the archived keys.
+
+    Args:
+        certificate: The DER certificate of the key that signed the recovery request.
+        seal: Holds the certificate of the key that will sign the output's summary.
+    """
     if key_id_of_certificate(certificate) != key_id_of_certificate(seal.certificate):
         raise RequestMismatch(
             "seal.signing_key: another requester created the recovery request; sign the summary with the key that "
@@ -242,7 +259,11 @@ def _require_requester_key(certificate: bytes, seal: _SealSettings) -> None:
 def _verify_sealed_directory(
     seal: _SealSettings, request_id: str, sources: Sequence[Source], is_pending: bool
 ) -> FlowResult[protocol.DecryptReply, protocol.Row]:
-    """Verify a directory that an earlier run has sealed, and build the task's result from its signed summary.
+    """Verify a directory that an earlier run decrypted and signed, and build the task's result from its summary.
+
+    Args:
+        seal: The directory, and the certificate of this task's signer.
+        is_pending: Whether this host still holds the recovery request, so that the controller must close it.
 
     Raises:
         StateError: The summary is invalid or is for another recovery request or other sources, or a file has changed.
@@ -282,13 +303,18 @@ def _verify_sealed_directory(
 
 
 def _describe_supplied_keys(decryptors: list[Decryptor]) -> _DecryptionKeys:
-    """Describe keys that the task supplies directly, and that therefore have no archive record or approvals."""
+    """Return the keys from the option ``keys`` with their entries for the signed summary of the decrypted output.
+
+    These keys were not recovered from the archive, so the entries name no archive record and no approving agents.
+    """
     used = [UsedKeyRow(key_id=key.key_id, record=0, group="", agents=[], agent_ids=[]) for key in decryptors]
     return _DecryptionKeys(decryptors, used)
 
 
 def _recover_keys(task: HostTask[protocol.Options], state_dir: str, request_id: str) -> _DecryptionKeys:
-    """Recover the keys of a recovery request in memory, with the agents' approvals that the controller has sent.
+    """Decrypt in memory the archived keys that this host requested, with the recovery agents' approvals.
+
+    The controller has sent the approvals. Keys that cannot be recovered are listed as missing in the result.
 
     Raises:
         KeyopsError: The first failure, if no key was recovered or ``on_missing_key`` is ``fail``.
@@ -326,7 +352,10 @@ def _recover_keys(task: HostTask[protocol.Options], state_dir: str, request_id: 
 
 
 def _build_decryptor(key_id: str, recovered: approved_keys.RecoveredKey, encoded_records: list[str]) -> Decryptor:
-    """Build the decryptor for a recovered private key, with the usable certificates from its archive records."""
+    """Return an object that decrypts with a recovered private key and the usable certificates archived with it.
+
+    ``encoded_records`` are the key's archive records (its metadata and certificates) in base64.
+    """
     if recovered.key is None:
         raise AssertionError("a key of a request without a place in a token comes out of it")
     private_key = key_file.to_cryptography(recovered.key)
@@ -346,7 +375,10 @@ def _build_decryptor(key_id: str, recovered: approved_keys.RecoveredKey, encoded
 def _collect_summary_facts(
     task: HostTask[protocol.Options], result: FlowResult[None, protocol.Row], keys: _DecryptionKeys, seal: _SealSettings
 ) -> sealed_directory.SummaryFacts:
-    """Collect the facts for the signed summary: the recovery request, the keys, and the outcome of each source."""
+    """Collect the content of the output directory's signed summary.
+
+    It names the signer, the recovery request if there is one, the keys used or missing, and each input's result.
+    """
     source_rows: list[protocol.SourceRow] = []
     failures: list[protocol.FailureRow] = []
     for row in result.results:

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 
 
 def needs_writing(state_dir: str, single: single_messages.SingleFileResult) -> bool:
-    """Return whether a source's output needs to be written: it is absent, or is an outdated output of an earlier run.
+    """Return whether a decrypted file must be written: its output is absent, or is an earlier run's outdated output.
 
     Raises:
         FileError: Another file is at the output path, or replacing the output could lose plaintext.
@@ -44,7 +44,10 @@ def needs_writing(state_dir: str, single: single_messages.SingleFileResult) -> b
 
 
 def write_outputs(state_dir: str, singles: dict[int, single_messages.SingleFileResult]) -> dict[int, KeyopsError]:
-    """Write the outputs of these sources in one batch, and return the error of each failed one by source index."""
+    """Write decrypted files in one batch, and return the error for each file that could not be written.
+
+    Both dictionaries are keyed by the index in the option ``sources``. Only outputs of earlier runs are replaced.
+    """
     if not singles:
         return {}
     files = {}
@@ -70,6 +73,9 @@ def write_outputs(state_dir: str, singles: dict[int, single_messages.SingleFileR
 
 
 def _has_own_output(state_dir: str, source: Source) -> bool:
-    """Return whether the output path holds an earlier run's output; another process may have just written there."""
+    """Return whether the file at an input's output path is one that an earlier run decrypted from that input.
+
+    This is checked just before writing, because another process may have just put a file there.
+    """
     state = streamed_output.read_state_at(source.dest)
     return state is not None and earlier_outcomes.is_own_output(state_dir, source, state)

@@ -53,7 +53,7 @@ class DecryptionRun:
     """The decryption of all sources of a task. A source is identified by its index in the option ``sources``."""
 
     def __init__(self, task: HostTask[Options], task_paths: TaskPaths) -> None:
-        """Check the report paths, and load the outcomes of earlier runs that are still valid.
+        """Prepare to decrypt the task's inputs: check the report paths, and load earlier runs' still valid results.
 
         Raises:
             FileError: A report's path holds a file that is not the report of an earlier run.
@@ -91,7 +91,10 @@ class DecryptionRun:
                 self._outcomes[number] = outcome
 
     def _is_still_valid(self, outcome: SourceOutcome) -> bool:
-        """Return whether an earlier run's outcome still applies: same options, unchanged files, and report lines."""
+        """Return whether an earlier run's result of decrypting one input can be reused.
+
+        That requires the same ``unwrap_signatures``, an unchanged input and output, and its stored report lines.
+        """
         return (
             outcome.facts.get("unwrapped", False) == self._unwrap_signatures
             and data_sources.is_unchanged(outcome)
@@ -105,10 +108,10 @@ class DecryptionRun:
         return not any(outcome.facts["failed"] for outcome in self._outcomes.values())
 
     def inspect_sources(self) -> None:
-        """Check that every unfinished source is readable, and detect its kind. Call this before loading any key.
+        """Check that each input still to be decrypted is readable, and detect its format. Call it before loading keys.
 
         Raises:
-            FileMissing, FileError: A source cannot be read. The message names the first one and counts the others.
+            FileMissing, FileError: An input cannot be read. The message names the first one and counts the others.
         """
         read_errors: list[FileError] = []
         for number, source in enumerate(self._sources):
@@ -127,7 +130,7 @@ class DecryptionRun:
             raise type(first_error)(f"sources: {first_error}{more}; nothing was decrypted")
 
     def decrypt(self, keys: Sequence[Decryptor]) -> None:
-        """Decrypt the unfinished sources with these keys. Call ``look`` first."""
+        """Decrypt the inputs that earlier runs have not finished, with these keys. Call ``inspect_sources`` first."""
         self._keys = keys
         self._key_ids = tuple(sorted(key.key_id for key in keys))
 
@@ -152,7 +155,10 @@ class DecryptionRun:
             self._decrypt_singles(singles, detection_errors)
 
     def require_no_host_failure(self) -> None:
-        """Raise HostError if an item failed because of this host, a file or a token, and not because of its data."""
+        """Raise HostError if a mail or file was not decrypted because of a local problem, and not because of its data.
+
+        A local problem is one with this host, a file or a token, such as a full disk.
+        """
         tallies = list(self._host_failures.values())
         count = sum(tally.host_failure_count for tally in tallies)
         if not count:
@@ -165,7 +171,7 @@ class DecryptionRun:
         )
 
     def finish(self) -> FlowResult[None, Row]:
-        """Write the report and the overview, and return the module's result with one row per source."""
+        """Write the requested JSON and text reports, and return the module's result with one entry per input."""
         rows = [self._build_row(number) for number in range(len(self._sources))]
         warnings = []
         for row in rows:
@@ -178,7 +184,7 @@ class DecryptionRun:
         return FlowResult(changed, rows, warnings=warnings)
 
     def list_outputs(self) -> list[SourceOutputs]:
-        """Return the outputs of each source, with which the caller checks the output directory before signing it."""
+        """Return the files written for each input, so that the caller can detect foreign files among the outputs."""
         outputs = []
         for number in range(len(self._sources)):
             outcome = self._outcomes[number]
@@ -188,7 +194,7 @@ class DecryptionRun:
         return outputs
 
     def _list_output_paths(self, number: int) -> set[str]:
-        """Return the paths of the files written for a source that is a directory or volume; empty for other kinds."""
+        """Return the paths of the files written for ``sources[number]``; empty unless it is a directory or volume."""
         source = self._outcomes[number].source
         if number in self._output_paths or source.kind not in ("folder", "maildir"):
             return self._output_paths.get(number, set())
@@ -200,7 +206,10 @@ class DecryptionRun:
         return directory_tree.list_outputs(source.dest, earlier_outcomes.get_journal_path(self._state_dir, source))
 
     def _has_tried_all_keys(self, number: int) -> bool:
-        """Return whether a source needs no retry: it succeeded, or failed with all current keys and helper programs."""
+        """Return whether decrypting the input ``sources[number]`` again would be pointless.
+
+        It is if an earlier run succeeded, or failed with all current keys and no missing program was installed since.
+        """
         outcome = self._outcomes.get(number)
         if outcome is None:
             return False
@@ -214,7 +223,7 @@ class DecryptionRun:
         return set(self._key_ids) <= set(outcome.tried_key_ids)
 
     def _build_row(self, number: int) -> Row:
-        """Build the result row for the source with this index."""
+        """Return the entry of the module's ``results`` for ``sources[number]``: paths, format, counts and failures."""
         outcome = self._outcomes[number]
         source = outcome.source
         changed = number in self._changed
@@ -223,14 +232,16 @@ class DecryptionRun:
     # --- Single-item sources, which are decrypted in memory ---
 
     def _decrypt_singles(self, sources: dict[int, Source], detection_errors: dict[int, KeyopsError]) -> None:
-        """Decrypt sources that are one message or CMS file each, in parallel, and write their outputs in batches.
+        """Decrypt inputs that are one message or CMS file each, in parallel, and write their outputs in batches.
 
-        A source with an entry in ``detection_errors`` is copied unchanged and reported as failed.
+        Both dictionaries are keyed by the index in the option ``sources``. An input in ``detection_errors``, whose
+        format was not recognized, is copied unchanged and reported as failed.
         """
         numbers = sorted(sources)
         batches = [numbers[start : start + _BATCH_SIZE] for start in range(0, len(numbers), _BATCH_SIZE)]
 
         def decrypt_batch(batch: list[int]) -> list[single_messages.SingleFileResult]:
+            """Decrypt in memory the input files with these indexes in the option ``sources``."""
             singles = []
             for number in batch:
                 singles.append(single_messages.recover(sources[number], self._keys, detection_errors.get(number)))
@@ -249,7 +260,10 @@ class DecryptionRun:
         self._write_singles(buffered)
 
     def _write_singles(self, singles: dict[int, single_messages.SingleFileResult]) -> None:
-        """Write the missing or outdated outputs of these single-item sources, and record their outcomes."""
+        """Write the decrypted messages or CMS files whose outputs are missing or outdated, and record the results.
+
+        ``singles`` is keyed by the index in the option ``sources``. In check mode, nothing is written.
+        """
         items = {number: single.item for number, single in singles.items()}
         to_write: dict[int, single_messages.SingleFileResult] = {}
         for number, single in singles.items():
@@ -278,7 +292,12 @@ class DecryptionRun:
     def _build_single_outcome(
         self, number: int, single: single_messages.SingleFileResult, item: ItemOutcome
     ) -> SourceOutcome:
-        """Build the outcome of a single-item source. ``item`` is ``single.item``, unless writing the output failed."""
+        """Build the result to store for ``sources[number]``, an input that is one message or CMS file.
+
+        Args:
+            single: The result of decrypting the file in memory.
+            item: The status to report: ``single.item``, or the failure if the output could not be written.
+        """
         tally = Tally(single.source.src)
         tally.add(item)
 
@@ -291,7 +310,7 @@ class DecryptionRun:
     # --- Streamed sources ---
 
     def _decrypt_streamed(self, number: int, source: Source) -> None:
-        """Decrypt a mailbox, a large file, a directory or a volume, and record an error as the source's failure."""
+        """Decrypt ``sources[number]``: a mailbox, large file, directory or volume. An error is recorded, not raised."""
         # Imported lazily, because single messages need no code for mailboxes and volumes.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import (
             source_job,
@@ -324,7 +343,13 @@ class DecryptionRun:
         source_state: FileState,
         output_state: FileState,
     ) -> None:
-        """Record a source's outcome and its report lines in the state directory; in check mode, only in memory."""
+        """Store the result of decrypting ``sources[number]`` for later runs; in check mode, keep it only in memory.
+
+        Args:
+            tally: The counts of its decrypted and failed mails or files.
+            items_file: Its report lines, one per mail or file, in a file that is not yet at its final path.
+            source_state, output_state: The file metadata of input and output, by which a later run detects changes.
+        """
         self._outcomes[number] = self._build_outcome(number, source, source_state, output_state, tally)
         if self._task.check_mode:
             self._hashed_lines[number] = items_file
@@ -334,7 +359,7 @@ class DecryptionRun:
         earlier_outcomes.write(self._state_dir, [self._outcomes[number]])
 
     def _record_failure(self, number: int, source: Source, error: KeyopsError) -> None:
-        """Record in memory that a whole source has failed with this error."""
+        """Record in memory that the whole input ``sources[number]`` could not be decrypted, because of this error."""
         self._hashed_lines.pop(number, None)
         item = describe_failure(error)
         tally = Tally(source.src)
@@ -351,7 +376,13 @@ class DecryptionRun:
         tally: Tally,
         lines: tuple[str, ...] = (),
     ) -> SourceOutcome:
-        """Build a source's outcome from its item counts, and remember whether a problem on this host affected it."""
+        """Build the result to store for the input ``sources[number]``, and remember if a problem on this host hit it.
+
+        Args:
+            source_state, output_state: The file metadata of input and output, by which a later run detects changes.
+            tally: The counts of its decrypted and failed mails or files.
+            lines: Its lines for the JSON report, unless they are stored in a file of their own.
+        """
         self._host_failures.pop(number, None)
         tried_key_ids = self._key_ids
         if tally.host_failure_count:
@@ -373,12 +404,12 @@ class DecryptionRun:
         return self._report.update(parts, self._read_report_lines(), self._task.check_mode)
 
     def _read_report_lines(self) -> Iterator[bytes]:
-        """Yield the recorded report lines of all sources, in the order of the sources."""
+        """Yield the stored lines of the JSON report, one per mail or file, in the order of the option ``sources``."""
         for number in range(len(self._sources)):
             yield from earlier_outcomes.read_lines(self._state_dir, self._outcomes[number])
 
     def _write_overview(self, rows: list[Row]) -> bool:
-        """Write the human-readable overview if it is requested and outdated; return whether it changed or would."""
+        """Write the text report of these results if requested and outdated; return whether it changed or would."""
         if not self._overview.is_requested:
             return False
 
@@ -389,7 +420,7 @@ class DecryptionRun:
         return self._overview.update_text(text, self._task.check_mode)
 
     def _hash_report_lines(self, number: int) -> streamed_output.HashingOutput:
-        """Return the size and digest of a source's report lines, computing them on first use."""
+        """Return the size and digest of the JSON report's lines for ``sources[number]``, computed on first use."""
         if number not in self._hashed_lines:
             hashed_lines = streamed_output.HashingOutput()
             self._hashed_lines[number] = hashed_lines

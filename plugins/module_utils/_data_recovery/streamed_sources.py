@@ -20,10 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.so
 
 
 def recover(job: SourceJob, progress: Progress) -> None:
-    """Decrypt all items of a mailbox, a large file, a directory or a volume.
+    """Decrypt a mailbox, a large file, a directory or an NTFS volume to the job's output path, as a stream.
 
     Raises:
-        KeyopsError: The source cannot be read as its kind, or a problem on this host prevents the work.
+        KeyopsError: The input cannot be read in its format, or a problem on this host prevents the work.
     """
     source = job.source
     if source.kind in ("maildir", "folder", "ntfs"):
@@ -37,7 +37,7 @@ def recover(job: SourceJob, progress: Progress) -> None:
     size = source_state["size"] if source_state else 0
 
     def is_own_output(state: streamed_output.FileState) -> bool:
-        """Return whether an earlier run wrote an output with this file state from the same source."""
+        """Return whether an earlier run decrypted this input to a file with this size, modification time and inode."""
         return earlier_outcomes.is_own_output(job.state_dir, source, state)
 
     earlier = earlier_outcomes.read_facts(job.state_dir, source)

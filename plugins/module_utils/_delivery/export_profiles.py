@@ -98,7 +98,7 @@ def _parse_encryption_scheme(fields: list[der.Element]) -> Scheme:
 
 
 def identify_profile(schemes: list[Scheme], mac_hash: str | None) -> str:
-    """Return the name of the export profile that matches a file's algorithms, or ``other``.
+    """Return the name of the algorithm preset (``modern``, ``windows``, ``legacy``) that a file uses, or ``other``.
 
     Args:
         schemes: The schemes of all encrypted parts of the file.

@@ -53,7 +53,10 @@ class Bundle:
     is_key_type_lost: bool = False
 
     def require_type(self) -> None:
-        """Raise KeyUnreadable if decryption may have dropped a restriction to signing (RSASSA-PSS, or by Windows)."""
+        """Raise KeyUnreadable if decrypting the PKCS#12 file may have hidden that its key is only for signing.
+
+        The restriction would be the key type RSASSA-PSS, or Windows' key usage attribute.
+        """
         if self.is_key_type_lost:
             raise KeyUnreadable(
                 "its private key is encrypted with a legacy cipher (RC2 or RC4), so its key usage cannot be checked; "

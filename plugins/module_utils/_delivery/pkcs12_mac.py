@@ -107,7 +107,7 @@ def verify(mac_data: der.Element, content: bytes, password: str) -> Mac:
 
 
 def _read_classic(oid: str, fields: list[der.Element], password: str) -> tuple[Mac, Iterable[bytes]]:
-    """Return the parameters of a classic MAC, and lazily its key for each encoding of the password."""
+    """Parse an RFC 7292 MacData; return its parameters, and lazily the MAC key for each encoding of the password."""
     if oid not in _HASHES:
         raise FormatError("the PKCS#12 file's MAC algorithm is unsupported")
     iterations = fields[2].integer() if len(fields) == 3 else 1

@@ -88,7 +88,7 @@ class DecryptedFile:
 
 
 def read(data: bytes, password: str) -> FileSummary:
-    """Verify and decrypt a PKCS#12 file, and return its public facts.
+    """Verify and decrypt a PKCS#12 file, and return its key IDs, certificate digests and algorithms.
 
     Raises:
         WrongPassphrase: The password is wrong.
@@ -230,12 +230,12 @@ def _describe_contents(contents: pkcs12.Contents) -> tuple[tuple[KeySummary, ...
 
 
 def compute_key_id(key: bytes) -> str:
-    """Return the key ID of a DER PrivateKeyInfo."""
+    """Return the SHA-256 digest of a DER PrivateKeyInfo's public key."""
     return _compute_sha256(pkcs8.extract_public_key(pkcs8.parse(key)))
 
 
 def _compute_certificate_key_id(certificate: bytes) -> str:
-    """Return the key ID of a DER certificate, or an empty string if it is malformed."""
+    """Return the SHA-256 digest of a DER certificate's public key, or an empty string if it is malformed."""
     with contextlib.suppress(FormatError):
         return _compute_sha256(cms_parts.read_certificate_parts(certificate)[2])
     return ""

@@ -115,7 +115,10 @@ def _rank_candidate(file: CertificateFile, key_path: str) -> tuple[bool, bool, i
 def _read_eligible_file(
     path: str, key_file: FileInfo, problems: list[str], is_copy: bool = False
 ) -> tuple[CertificateFacts, ...]:
-    """Return a file's certificates in order, or none if it is not safe to manage the file for this key.
+    """Return a file's certificates in order, or none if later runs could not safely write a key's certificate to it.
+
+    The file must belong to root or the key file's owner, contain only PEM or DER, hold no private key unless it is the
+    key file, and have a path that Ansible passes on unchanged.
 
     Args:
         problems: Receives a message if the file cannot be read.
@@ -142,7 +145,16 @@ def _read_eligible_file(
 def find_copies(
     key_file: FileInfo, chosen: CertificateFile, others: Sequence[CertificateFile], problems: list[str]
 ) -> CertificatePaths:
-    """Return paths for ``leaf``, ``chain`` and ``fullchain`` that already agree with the chosen certificate file."""
+    """Find further files that hold a key's certificate, its chain, or both, so that renewals can update them too.
+
+    Args:
+        chosen: The key's main certificate file, with which they must agree.
+        others: The other files that start with a certificate of the key.
+        problems: Receives a message for each file that cannot be read.
+
+    Returns:
+        A path for each of the options ``leaf``, ``chain`` and ``fullchain`` for which a file was found.
+    """
     directories = {os.path.dirname(key_file.path), os.path.dirname(chosen.path)}
     leaf_paths = []
     fullchain_paths = []
@@ -195,7 +207,10 @@ def _find_chain_files(key_file: FileInfo, chosen: CertificateFile, problems: lis
 
 
 def _is_chain(certificates: Sequence[CertificateFacts], chosen: CertificateFile) -> bool:
-    """Return whether the certificates equal the chosen file's chain or, if it has none, begin with its issuer."""
+    """Return whether the certificates are the CA chain of the leaf certificate in the file ``chosen``.
+
+    They must equal the chain in that file or, if it has none, begin with the leaf's issuer.
+    """
     if not certificates:
         return False
     if chosen.chain:

@@ -20,12 +20,14 @@ _AUTHENTICATION_PURPOSES = frozenset(usages.ALLOWED_EXTENDED_KEY_USAGES["authent
 def derive(
     key_usage: Collection[str] | None, purposes: Collection[str] | None, algorithm: str | None, is_for_efs: bool
 ) -> frozenset[str]:
-    """Return the usages that keyUsage and extendedKeyUsage indicate for a key; none if they allow everything.
+    """Translate keyUsage and extendedKeyUsage to this collection's usages, such as ``signature`` or ``key_transport``.
+
+    The result is empty if the extensions allow everything.
 
     Args:
         key_usage: The names of the keyUsage bits, or None without the extension.
         purposes: The extended key usages as names or dotted OIDs, or None without the extension.
-        is_for_efs: The result of ``usages.is_for_efs``; false for a CSR.
+        is_for_efs: Whether it is a certificate for Windows' Encrypting File System; false for a CSR.
     """
     if is_for_efs:
         return usages.NONSIGNING & frozenset(_algorithms.get_usages(algorithm or ""))

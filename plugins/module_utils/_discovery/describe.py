@@ -59,7 +59,7 @@ _AUTHORITY_KEY_ID = "2.5.29.35"
 
 
 def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
-    """Return a certificate's names, serial number, validity, usages and public key facts."""
+    """Return a certificate's names, serial number, validity, usages, fingerprint, key ID and algorithm."""
     parts = certificate_parts.read(facts.der, tolerant=True)
     serial, _algorithm, issuer, validity, subject = parts.fields[:5]
     not_before, not_after = _read_validity(validity)
@@ -78,7 +78,7 @@ def describe_certificate(facts: CertificateFacts) -> CertificateDescription:
 
 
 def describe_csr(facts: CertificateFacts) -> RequestDescription:
-    """Return a CSR's subject, usages and public key facts."""
+    """Return a CSR's subject, usages, fingerprint, key ID and algorithm."""
     parts = certificate_parts.read(facts.der, tolerant=True)
     return {
         **_describe_key_and_fingerprint(facts, parts),

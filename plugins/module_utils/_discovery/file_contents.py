@@ -133,9 +133,9 @@ def _find_keys(data: bytes, has_pem: bool, has_base64_pem: bool) -> Iterator[Fou
 
 
 def _limit_keys(keys: list[FoundKey]) -> tuple[tuple[FoundKey, ...], tuple[str, ...]]:
-    """Limit the keys of one file, and return those that are kept and a message if any are omitted.
+    """Cap the number of private keys reported for one file; return those kept, and a message if any are omitted.
 
-    No single file may fill the result. The limit is lower for data that only resembles a key.
+    No single file may fill the search's result. The limit is lower for data that only resembles a key.
     """
     kept = []
     unreadable_count = 0
@@ -166,7 +166,7 @@ def _find_pem_keys(data: bytes) -> Iterator[FoundKey]:
 
 
 def _read_pem_key(block: pem.RawBlock) -> FoundKey:
-    """Return the public facts of the private key in a PEM block, or the reason why it cannot be read."""
+    """Describe the private key in a PEM block by its format and public key, or by the reason why it is unreadable."""
     if not block.is_complete:
         return FoundKey(None, None, error=KeyUnreadable("not a readable private key: a PEM block is truncated"))
     label_suffix = block.label.encode("ascii") + b"-----\n"

@@ -67,9 +67,10 @@ class Contents:
 
 
 def read_key(data: bytes, container: str | None = None) -> FoundKey:
-    """Read the public facts of one private key, in DER or a single PEM block, without using a passphrase.
+    """Describe one private key, in DER or a single PEM block, by its format and public key; no passphrase is tried.
 
-    If the key is unreadable or needs a passphrase, the result has the error instead.
+    If the key is unreadable or needs a passphrase, the result has the error instead. ``container`` is the format of the
+    enclosing file, such as ``pkcs12``; by default, the key's own format is reported.
     """
     try:
         facts = key_file.read_facts(data)
@@ -95,12 +96,21 @@ def _detect_encrypted_format(data: bytes) -> str:
 def build_unread_key(
     kind: str, container: str | None = None, encrypted: bool | None = None, sealed: bytes = b""
 ) -> FoundKey:
-    """Return the search result for a key container that was not parsed or decrypted; ``kind`` selects the message."""
+    """Return the search result for a key file or keystore that was found, but not parsed or decrypted.
+
+    Args:
+        kind: Selects the error message: ``openpgp``, ``ssh1``, ``pkcs12`` or ``keystore``.
+        container: The file format to report; by default, ``kind``.
+        sealed: The encrypted data on which passphrases can be tried later.
+    """
     return FoundKey(container or kind, encrypted, error=KeyUnreadable(_UNREAD_MESSAGES[kind]), encrypted_data=sealed)
 
 
 def read_public_facts(public_key: bytes, container: str) -> KeyFacts:
-    """Return a key's ID and algorithm from its public key; raise FormatError if that is malformed or too large."""
+    """Return a key's ID and algorithm from its DER public key; raise FormatError if that is malformed or too large.
+
+    ``container`` is the format of the key's file, such as ``jks``, which is copied to the result.
+    """
     if len(public_key) > MAX_PUBLIC_KEY_BYTES:
         raise FormatError("its public key is too large")
     return KeyFacts(identity.key_id(public_key), identity.read_algorithm_name(public_key), public_key, None, container)

@@ -29,8 +29,8 @@ def try_passphrases(key: FoundKey, passphrases: Sequence[str], deadline: float) 
     """Try each passphrase on an encrypted key or PKCS#12 file until one works or the deadline passes.
 
     Returns:
-        The key with its public facts, or the keys and certificates of a PKCS#12 file. If no passphrase works, the
-        result contains the key unchanged.
+        The key, now described by its public key and algorithm, or the keys and certificates of a PKCS#12 file. If no
+        passphrase works, the result contains the key unchanged.
     """
     for passphrase in passphrases:
         if time.monotonic() >= deadline:
@@ -67,7 +67,7 @@ def _decrypt_pkcs12(key: FoundKey, passphrase: str, deadline: float) -> Contents
 
 
 def _decrypt_key(key: FoundKey, passphrase: str) -> Contents | None:
-    """Decrypt a PKCS#8 or traditional PEM key and return it with its public facts, or None if decryption fails."""
+    """Decrypt a PKCS#8 or traditional PEM key to learn its public key and algorithm; return None if that fails."""
     try:
         if key.container == "encrypted-pkcs8":
             encrypted_der = key.encrypted_data

@@ -229,7 +229,7 @@ class _Search:
     # --- directories --------------------------------------------------------------------------------------------------
 
     def _search_directories(self) -> frozenset[str]:
-        """Record the contents of all directories, and return those that contain keys and were read completely."""
+        """Collect the keys and certificates in all directories; return the fully read directories that have keys."""
         if self._spec.recursive:
             walk_items = self._walk.run(deep=self._spec.paths)
         else:
@@ -299,7 +299,7 @@ class _Search:
         return list(dict.fromkeys(problems))
 
     def _record_key(self, found: LocatedKey) -> None:
-        """Record a key, or only count it if the limit has been reached.
+        """Add a private key to the search's results, or only count it if ``max_results`` has been reached.
 
         Its encrypted data is kept only if there are passphrases to try and the memory limit allows it.
         """
@@ -315,7 +315,10 @@ class _Search:
         self._keys.append(found)
 
     def _record_certificate(self, path: str, data: bytes) -> tuple[str, ...]:
-        """Record a DER certificate or CSR within the limits, and return a message if it is new and malformed."""
+        """Add a DER certificate or CSR to the search's results, or only count it if a size or count limit is reached.
+
+        Return an error message if it is malformed and was not seen before.
+        """
         digest = hashlib.sha256(data).digest()
         existing = self._certificates.get(digest)
         if existing is not None:
@@ -354,7 +357,10 @@ class _Search:
             self._problems.add(text)
 
     def _record_entries(self, file_info: FileInfo, status: os.stat_result, data: bytes) -> None:
-        """Record the entries of an authorized_keys file within the limit, once even if the file has several names."""
+        """Add an authorized_keys file's entries to the search's results, up to ``max_results``.
+
+        A file with several names, through links, is recorded once.
+        """
         for entry in authorized_keys.read(data):
             if len(self._entries) >= self._spec.max_results:
                 self._omitted += 1
@@ -403,7 +409,7 @@ def _should_read(head: bytes, name: str) -> bool:
 
 
 def _parse_certificate(data: bytes, path: str) -> tuple[CertificateFacts | None, tuple[str, ...]]:
-    """Parse a DER certificate or CSR; return its facts and no message, or None and an error message."""
+    """Parse a DER certificate or CSR; return the parsed form and no message, or None and an error message."""
     try:
         return certificate_reading.read_tolerantly(data, untrusted_files.format_path(path)), ()
     except FormatError as error:

@@ -52,7 +52,7 @@ class Problems:
         self._omitted = 0
 
     def add(self, text: str) -> None:
-        """Store a message, or only count it if the limit has been reached."""
+        """Store a message about something that the search skipped; after a hundred distinct ones, only count it."""
         if len(self._messages) < _MAX_PROBLEMS:
             self._messages[text] = None
         else:
@@ -74,6 +74,7 @@ class Exclusions:
     """
 
     def __init__(self, patterns: Iterable[str]) -> None:
+        """Compile glob patterns for what a search skips: absolute paths, or file names without a slash."""
         name_expressions = []
         path_expressions = []
         for pattern in patterns:

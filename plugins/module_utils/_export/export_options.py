@@ -82,7 +82,7 @@ class ExportSpec:
 
     @property
     def encrypt_to(self) -> EncryptToOption:
-        """The option ``encrypt_to``, which is set if ``sealed_to`` is."""
+        """The option ``encrypt_to``: the recipient of the whole exported file. Set if ``envelope_certificate`` is."""
         return cast(EncryptToOption, self.item["encrypt_to"])
 
     @property

@@ -73,7 +73,7 @@ class Plan:
 
 
 def build_plan(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[ExportVersion, ...], tokens: Any) -> Plan:
-    """Decide whether to create, replace or keep one export.
+    """Decide whether to create, replace or keep one exported key file, or one key on a destination token.
 
     Args:
         sources: The keys to export.
@@ -172,10 +172,10 @@ def _list_differing_settings(recorded: ExportFacts, desired: ExportFacts) -> lis
 
 
 def _read_existing_password_file(spec: ExportSpec, history: tuple[ExportVersion, ...]) -> ExistingFile | None:
-    """Return the existing file that the encrypted password message will replace, or None.
+    """Return the existing file at the path where an export's generated password is written encrypted, or None.
 
     Raises:
-        KeyExists: The file is a private key or, without ``force``, not an earlier password message for this export.
+        KeyExists: The file is a private key or, without ``force``, not an earlier password file for this export.
     """
     if not spec.password_delivery or spec.password_delivery.dest is None:
         return None
@@ -240,7 +240,9 @@ def _refuse_to_replace_unknown_encrypted_key(
 def _read_existing_facts(
     spec: ExportSpec, existing: ExistingFile, history: tuple[ExportVersion, ...]
 ) -> ExportFacts | None:
-    """Return the public facts of the file at the destination, from its content or from the export history.
+    """Describe the keys, certificates and encryption of the file that already exists at an export's destination.
+
+    The file is decrypted if the task's password suffices, and is otherwise looked up in ``history`` by its digest.
 
     Returns:
         None if the file's content is unknown and ``force`` is set.
@@ -273,14 +275,14 @@ def _read_existing_facts(
 
 
 def _describe_exported_file(spec: ExportSpec, content: bytes) -> ExportFacts:
-    """Decrypt an exported file with the task's password, and return its public facts."""
+    """Decrypt an exported file with the task's password, and describe its keys, certificates and encryption."""
     if spec.format == "pkcs8":
         return _describe_pkcs8(spec, content)
     return _describe_pkcs12(spec, content)
 
 
 def _describe_pkcs8(spec: ExportSpec, content: bytes) -> ExportFacts:
-    """Decrypt an exported PKCS#8 file, and return its public facts."""
+    """Decrypt an exported PKCS#8 file, and return its key ID and encryption settings."""
     facts = key_file.read_facts(content, spec.password)
     if facts.container != "encrypted-pkcs8":
         raise KeyUnreadable("it is not encrypted PKCS#8")
@@ -303,7 +305,7 @@ def _describe_pkcs8(spec: ExportSpec, content: bytes) -> ExportFacts:
 
 
 def _describe_pkcs12(spec: ExportSpec, content: bytes) -> ExportFacts:
-    """Decrypt an exported PKCS#12 file, and return its public facts."""
+    """Decrypt an exported PKCS#12 file, and describe its keys, certificates, encryption and MAC."""
     summary = pkcs12_open.read(content, spec.password)
     keys = [
         ExportedKeyFacts(key_id=key.key_id, certificate=key.certificate, friendly_name=key.friendly_name)

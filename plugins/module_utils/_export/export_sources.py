@@ -102,16 +102,18 @@ def read_sources(
     signing_usages: Sequence[str],
     check_mode: bool,
 ) -> tuple[list[list[SourceKey]], list[str]]:
-    """Read the keys of all exports, and check that they may be exported.
+    """Read the private keys of all exports, and check that they may be exported.
+
+    Only encryption keys may be exported to a file. A key's certificates, CSRs and SSH files show whether it signs.
 
     Args:
         histories: For each export, the earlier exports to its destination.
-        state_dir: The directory with this host's receipts.
+        state_dir: The directory in which this host records the keys that it has archived.
         signing_usages: The signing usages that the policy allows to be exported to a token.
         check_mode: Whether to accept a missing key, because the same run might have generated it.
 
     Returns:
-        The keys of each export, and warnings about files that could not be examined for usage evidence.
+        The keys of each export, and warnings about files that could not be examined for signs of a key's usage.
 
     Raises:
         ArchiveRefusal: A key may not be exported. The class is the one that archiving would raise.
@@ -163,7 +165,10 @@ def _get_path_and_passphrase(item: KeyItem) -> tuple[str, str | None]:
 def _build_evidence_subject(
     item: KeyItem, facts_by_file: dict[tuple[str, str | None], KeyFacts | None]
 ) -> evidences.KeyToExamine | None:
-    """Describe a key for the search for its usage evidence, or return None if its file does not exist."""
+    """Describe a key for the search for certificates and other signs of its usage; None if its file does not exist.
+
+    ``facts_by_file`` has the public key and algorithm of each key file, by path and passphrase.
+    """
     path, passphrase = _get_path_and_passphrase(item)
     facts = facts_by_file[path, passphrase]
     if facts is None:
@@ -174,7 +179,12 @@ def _build_evidence_subject(
 
 
 def _validate_key(spec: ExportSpec, item: KeyItem, evidence: Evidence, signing_usages: Sequence[str]) -> SourceKey:
-    """Check that a key may be exported, and return it with its usage, certificate and chain."""
+    """Check that a key may be exported, and return it with its usage, certificate and chain.
+
+    Args:
+        evidence: The certificates and other signs of whether the key encrypts or signs.
+        signing_usages: The signing usages that the policy allows to be exported to a token.
+    """
     facts = evidence.facts
     if spec.format == "pkcs12" and _algorithms.can_only_agree(facts.algorithm):
         raise AlgorithmError(
@@ -210,10 +220,12 @@ def _validate_key(spec: ExportSpec, item: KeyItem, evidence: Evidence, signing_u
 def _find_signing_usage(
     spec: ExportSpec, item: KeyItem, evidence: Evidence, signing_usages: Sequence[str]
 ) -> str | None:
-    """Return the key's signing usage if the export is to a token and the policy allows it; otherwise None.
+    """Return a signing key's usage, such as ``authentication``, if it may be exported to a token; otherwise None.
+
+    The destination must be a token, and the usage one of ``signing_usages``, which the policy allows.
 
     Raises:
-        ArchiveRefusal: The evidence contradicts that usage (_usage/signing_evidence.py).
+        ArchiveRefusal: The key's certificates or other ``evidence`` contradict that usage (_usage/signing_evidence.py).
     """
     usage = evidence.facts.bound_usage or item["usage"]
     if spec.format != "token" or usage not in signing_usages or usage not in usages.SIGNING:
@@ -230,7 +242,7 @@ def _read_chain(item: KeyItem) -> tuple[CertificateFacts, ...]:
 
 
 def _describe_missing_key(item: KeyItem, history: tuple[_exports.ExportVersion, ...], check_mode: bool) -> SourceKey:
-    """Describe a key whose file does not exist, with its key ID from the last export.
+    """Describe a key to export whose file no longer exists, taking its key ID from the last export in ``history``.
 
     Raises:
         KeyNotFound: The last export did not have the key. Not in check mode, where the run might have generated it.
@@ -281,7 +293,7 @@ def _build_default_name(source: SourceKey) -> str:
 
 
 def describe_export(spec: ExportSpec, sources: Sequence[SourceKey]) -> ExportFacts:
-    """Return the public facts of the desired export as JSON values, for comparison with an existing file."""
+    """Describe the desired export's keys, certificates and encryption as JSON, to compare with an existing file."""
     keys = [_describe_key(spec, source) for source in sources]
     facts: ExportFacts = {
         "format": spec.format,
@@ -305,7 +317,7 @@ def describe_export(spec: ExportSpec, sources: Sequence[SourceKey]) -> ExportFac
 
 
 def _describe_key(spec: ExportSpec, source: SourceKey) -> ExportedKeyFacts:
-    """Return the public facts of one key in an export. PKCS#8 stores neither certificate nor friendly name."""
+    """Return an exported key's ID, certificate digest and friendly name. For PKCS#8, the last two are None."""
     facts = ExportedKeyFacts(key_id=source.key_id, certificate=None, friendly_name=None)
     if spec.format != "pkcs8":
         facts["friendly_name"] = source.friendly_name
@@ -327,12 +339,15 @@ def list_ca_certificates(sources: Sequence[SourceKey]) -> list[bytes]:
 
 
 def get_recorded_facts(export: _exports.ExportVersion) -> ExportFacts:
-    """Return the facts that this host stored when it wrote the export."""
+    """Return the description of an export's keys, certificates and encryption that this host stored when writing it."""
     return cast(ExportFacts, export.facts)
 
 
 def describe_provider(provider: str | None) -> ProviderFact:
-    """Return ``{"windows_provider": provider}``, or no member without a provider, as earlier releases stored it."""
+    """Return the entry that names the Windows cryptographic provider in the description of an exported PKCS#12 file.
+
+    Without a provider, the dictionary is empty, as earlier releases stored it.
+    """
     return {"windows_provider": provider} if provider else {}
 
 

@@ -69,6 +69,10 @@ class DestinationTokens:
     """The open tokens that are the destinations of exports."""
 
     def __init__(self, tokens: OpenTokens, state_dir: str | None) -> None:
+        """Read the objects on the open tokens into which keys will be imported.
+
+        ``state_dir`` caches the results of the tokens' security tests; with None, they are not stored.
+        """
         self._tokens = tokens
         self._state_dir = state_dir
         for token in tokens.all:
@@ -122,7 +126,10 @@ class DestinationTokens:
         return planned
 
     def _plan_missing_key(self, source: SourceKey, _history: tuple[ExportVersion, ...]) -> TokenPlan:
-        """Raise KeyNotFound for a key that neither host nor token has, unless check mode skipped its generation."""
+        """Raise KeyNotFound for a previously exported key that is now neither on this host nor on the token.
+
+        In check mode, a key that was never exported is planned as ``created``, since the run might have generated it.
+        """
         if source.key_id is None:  # check mode
             return {"action": "created"}
         raise KeyNotFound(
@@ -201,13 +208,13 @@ class DestinationTokens:
 
 
 def _choose_label(spec: ExportSpec, source: SourceKey) -> str:
-    """Return the label in the destination's PKCS#11 URI, or else the key's file name up to its first dot."""
+    """Return the token label for an imported key: from the destination URI, or its file name up to the first dot."""
     file_name = os.path.basename(str(source.item["key"]))
     return reference.parse(spec.dest).uri.label or file_name.partition(".")[0]
 
 
 def _choose_object_id(spec: ExportSpec, source: SourceKey) -> bytes:
-    """Return the object ID in the destination's PKCS#11 URI, or else the first 20 bytes of the key ID."""
+    """Return the CKA_ID for an imported key: from the destination URI, or 20 bytes of its public key's digest."""
     return reference.parse(spec.dest).uri.object_id or bytes.fromhex(str(source.key_id))[:20]
 
 

@@ -101,6 +101,8 @@ def _encode_for_signing(payload_type: str, payload: bytes) -> bytes:
 def _choose_signature_arguments(key: Any, visibility: str) -> tuple[object, ...] | None:
     """Return the padding and hash arguments of a key's ``sign`` and ``verify``, or None if its type cannot sign.
 
+    ``visibility`` is ``Private`` or ``Public``, as the key is.
+
     Raises:
         OptionError: The key is on a curve that has no hash.
     """

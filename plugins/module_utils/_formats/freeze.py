@@ -33,7 +33,7 @@ class Freeze:
 
     @property
     def is_readable(self) -> bool:
-        """Whether the stored object could be parsed. An unreadable one blocks the key's recovery too."""
+        """Whether this stored block on a key's recovery could be parsed. An unreadable one blocks the recovery too."""
         return bool(self.created)
 
 
@@ -43,7 +43,10 @@ def dump(freeze: Freeze) -> bytes:
 
 
 def parse(key_id: str, number: int, content: bytes) -> Freeze:
-    """Parse a stored freeze. Invalid content still blocks recovery, and yields a freeze with the error as reason."""
+    """Parse a stored freeze (a block on an archived key's recovery); ``number`` is its position among the key's.
+
+    Invalid content still blocks recovery, and yields a freeze with the error as its reason.
+    """
     try:
         value = canonical.load_object(content, VERSION, _FIELDS)
         if (value["key_id"], value["number"], value["state"]) != (key_id, number, "frozen"):
@@ -57,6 +60,6 @@ def parse(key_id: str, number: int, content: bytes) -> Freeze:
 
 
 def compute_freeze_id(key_id: str, contents: Sequence[bytes]) -> str:
-    """Return a digest of all stored freezes of a key. It changes if a freeze is added or altered."""
+    """Return one digest of all stored freezes (blocks on recovery) of a key. It changes if one is added or altered."""
     digests = [canonical.hash_bytes(content) for content in contents]
     return canonical.hash_bytes(canonical.dumps({"format": _FREEZE_ID_VERSION, "key_id": key_id, "freezes": digests}))

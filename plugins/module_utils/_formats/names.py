@@ -16,7 +16,7 @@ _CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-
 
 
 def check_name(text: object, label: str, max_length: int = 200) -> None:
-    """Raise FormatError, naming ``label``, unless ``text`` is a valid key owner or group name (docs/formats.md)."""
+    """Raise FormatError, naming ``label``, if a name is empty, too long, padded, or has control characters."""
     if not isinstance(text, str) or not 1 <= len(text) <= max_length or text != text.strip() or _CONTROL.search(text):
         raise FormatError(
             f"{label} must have 1 to {max_length} characters, no control characters and no leading or trailing space"

@@ -34,57 +34,57 @@ PREFIXES = (
 
 
 def record(key_id: str, number: int) -> str:
-    """Return the vault path of one revision of a key's archive record."""
+    """Return the vault path of version ``number`` of a key's archive record (its owner, certificates and agents)."""
     return f"records/{key_id}/{number}"
 
 
 def key_locations(host_digest: str, number: int) -> str:
-    """Return the vault path of a list of the archived keys that are expected on a host, with their locations."""
+    """Return the vault path of a list of the archived keys that are expected on a host, with their paths or URIs."""
     return f"places/{host_digest}/{number}"
 
 
 def sealed_key(digest: str) -> str:
-    """Return the vault path of a sealed (encrypted) private key."""
+    """Return the vault path of an archived, encrypted private key, by the digest of the ciphertext."""
     return f"sealed/{digest}"
 
 
 def share(agent_id: str, digest: str) -> str:
-    """Return the vault path of a recovery agent's encrypted share."""
+    """Return the vault path of a recovery agent's encrypted Shamir share of the secret that protects a key."""
     return f"shares/{agent_id}/{digest}"
 
 
 def layered_share(agent_id: str, digest: str) -> str:
-    """Return the vault path of a share with an additional layer of post-quantum encryption."""
+    """Return the vault path of a recovery agent's secret share that has additional post-quantum (ML-KEM) encryption."""
     return f"layered/{agent_id}/{digest}"
 
 
 def recovery_request(request_id: str) -> str:
-    """Return the vault path of a recovery request."""
+    """Return the vault path of a host's signed request to recover archived keys."""
     return f"requests/{request_id}"
 
 
 def letter(letter_id: str) -> str:
-    """Return the vault path of a letter, which asks a recovery agent to perform one step."""
+    """Return the vault path of a letter: a message that asks a recovery agent for one step, such as an approval."""
     return f"requests/letter/{letter_id}"
 
 
 def mailbox(number: int) -> str:
-    """Return the vault path of one version of the list of pending letters to recovery agents."""
+    """Return the vault path of one version of the list of pending letters (task messages) to recovery agents."""
     return f"requests/mailbox/{number:012d}"
 
 
 def letter_reply(letter_id: str, agent_id: str, number: int) -> str:
-    """Return the vault path of a recovery agent's signed reply to a letter."""
+    """Return the vault path of a recovery agent's signed reply to a letter (a message that assigns a task)."""
     return f"approvals/answer/{letter_id}/{agent_id}/{number}"
 
 
 def approval(request_id: str, key_id: str, agent_id: str, number: int) -> str:
-    """Return the vault path of an agent's approval of a recovery request for one key."""
+    """Return the vault path of a recovery agent's approval of a request to recover one archived key."""
     return f"approvals/{request_id}/{key_id}/{agent_id}/{number}"
 
 
 def handover(successor_id: str, agent_id: str, number: int) -> str:
-    """Return the vault path of the shares that a recovery agent hands over to a successor.
+    """Return the vault path of the secret shares that a departing recovery agent passes to the agent's successor.
 
     It is under ``approvals/``, where an agent may create objects whose path has the agent's own ID before the number.
     """
@@ -92,25 +92,25 @@ def handover(successor_id: str, agent_id: str, number: int) -> str:
 
 
 def proof(agent_id: str, number: int) -> str:
-    """Return the vault path of a recovery agent's proof that they can still decrypt their shares."""
+    """Return the vault path of a recovery agent's signed proof that they can still decrypt their secret shares."""
     return f"approvals/proof/{agent_id}/{agent_id}/{number}"
 
 
 def replacement(recipient_id: str, agent_id: str, number: int) -> str:
-    """Return the vault path of the shares that an agent releases to the agent who computes replacement shares."""
+    """Return the vault path of the secret shares that one recovery agent releases to another, who computes new ones."""
     return f"approvals/replacement/{recipient_id}/{agent_id}/{number}"
 
 
 def succession(successor_id: str, agent_id: str, number: int) -> str:
-    """Return the vault path of an agent's signed statement that names a successor.
+    """Return the vault path of a recovery agent's signed statement that names the agent who replaces them.
 
-    The statement contains no shares and is small, because every reader of an archive record fetches it.
+    The statement contains no secret shares and is small, because every reader of an archive record fetches it.
     """
     return f"approvals/succession/{successor_id}/{agent_id}/{number}"
 
 
 def takeover(predecessor_id: str, agent_id: str, number: int) -> str:
-    """Return the vault path of a successor's signed confirmation of the shares received from a departing agent."""
+    """Return the vault path of a new recovery agent's signed confirmation of receiving a departing agent's shares."""
     return f"approvals/takeover/{predecessor_id}/{agent_id}/{number}"
 
 
@@ -120,7 +120,7 @@ def event(number: int) -> str:
 
 
 def signing_key(key_id: str) -> str:
-    """Return the vault path of a key's entry in the register of signing keys."""
+    """Return the vault path of a key's entry in the register of keys that sign, and so must never be archived."""
     return f"signing/{key_id}"
 
 
@@ -143,12 +143,15 @@ def host_state(host_digest: str, number: int) -> str:
 
 
 def alarm(key_id: str) -> str:
-    """Return the vault path of the object that records evidence that an archived key signs."""
+    """Return the vault path of the warning that an archived key, which should only decrypt, appears to sign too."""
     return f"freezes/alarm/{key_id}"
 
 
 def handover_state(agent_id: str, number: int) -> str:
-    """Return the vault path of an object that marks a transfer of shares to an agent as pending, declined or closed."""
+    """Return the vault path of the status of a transfer of secret shares to a new recovery agent.
+
+    The status is pending, declined or closed; ``number`` counts its changes.
+    """
     return f"freezes/successor/{agent_id}/{number}"
 
 
@@ -164,7 +167,7 @@ REVOKED = "signing/revoked/"
 
 
 def hold(key_id: str, number: int) -> str:
-    """Return the vault path of an entry in the history of a key's legal holds."""
+    """Return the vault path of an entry in the history of a key's legal holds, which forbid destroying its archive."""
     return f"holds/{key_id}/{number}"
 
 
@@ -177,22 +180,25 @@ def destroyed(key_id: str) -> str:
 
 
 def retired_revision(key_id: str, number: int) -> str:
-    """Return the vault path of the object that records that the shares of a record's revision were destroyed."""
+    """Return the vault path of the marker that the secret shares of one version of a key's archive were destroyed."""
     return f"destroyed/revision/{key_id}/{number}"
 
 
 def retirement_wait(decision_id: str) -> str:
-    """Return the vault path of the object that starts the waiting period before old shares are destroyed."""
+    """Return the vault path of the marker that starts the waiting period before outdated secret shares are destroyed.
+
+    ``decision_id`` identifies the recovery agents' vote to destroy them.
+    """
     return f"destroyed/wait/{decision_id}"
 
 
 def closed_retirement(decision_id: str) -> str:
-    """Return the vault path of the object that marks a decision to destroy old shares as executed or cancelled."""
+    """Return the vault path of the marker that a vote to destroy old secret shares was executed or cancelled."""
     return f"destroyed/closed/{decision_id}"
 
 
 def retirement_objection(decision_id: str) -> str:
-    """Return the vault path of a recovery agent's objection to the destruction of old shares."""
+    """Return the vault path of a recovery agent's objection to a vote to destroy outdated secret shares."""
     return f"destroyed/objection/{decision_id}"
 
 
@@ -200,22 +206,28 @@ WRITE_OFFS = "destroyed/writeoff/"
 
 
 def write_off(key_id: str, sealed_key: str, number: int) -> str:
-    """Return the vault path of an operator's statement that a sealed key can no longer be recovered."""
+    """Return the vault path of an operator's statement that an archived key can no longer be recovered.
+
+    ``sealed_key`` is the digest of the encrypted key.
+    """
     return f"{WRITE_OFFS}{key_id}/{sealed_key}/{number}"
 
 
 def decision(digest: str) -> str:
-    """Return the vault path of a quorum's decision (by its ID), or of one page of its targets (by its digest)."""
+    """Return the vault path of a motion on which the recovery agents vote, such as to destroy archived keys.
+
+    ``digest`` is the motion's ID, or the digest of one page of the list of keys that it affects.
+    """
     return f"decisions/{digest}"
 
 
 def decision_approval(decision_id: str, agent_id: str, number: int) -> str:
-    """Return the vault path of a recovery agent's approval of a decision, such as one to destroy keys."""
+    """Return the vault path of a recovery agent's signed vote for a motion, such as one to destroy archived keys."""
     return f"approvals/{decision_id}/decision/{agent_id}/{number}"
 
 
 def unfreeze_approval(key_id: str, freeze_id: str, agent_id: str, number: int) -> str:
-    """Return the vault path of a recovery agent's approval to unfreeze a key."""
+    """Return the vault path of a recovery agent's approval to lift the block (freeze) on an archived key's recovery."""
     return f"lifts/{key_id}/{freeze_id}/{agent_id}/{number}"
 
 
@@ -224,17 +236,23 @@ MANIFEST = "deposits/manifest"
 
 
 def merged_log(head_digest: str, number: int) -> str:
-    """Return the vault path of a page of events merged from a vault copy or deposit, by its last event's digest."""
+    """Return the vault path of one page of an event log that was imported from a copy of the vault.
+
+    The copy may be an escrow agency's. ``head_digest`` is the digest of that log's last event.
+    """
     return f"deposits/log/{head_digest}/{number}"
 
 
 def deposit_index(deposit_digest: str, number: int) -> str:
-    """Return the vault path of a page of the list of record revisions in a deposit for an escrow agency."""
+    """Return the vault path of one page of the list of keys and record versions that were given to an escrow agency."""
     return f"deposits/index/{deposit_digest}/{number}"
 
 
 def deposit_receipt(group_digest: str, number: int) -> str:
-    """Return the vault path of an escrow agency's receipt for a deposit of sealed keys."""
+    """Return the vault path of an escrow agency's signed receipt for a copy of the archived keys.
+
+    ``group_digest`` is the digest of the name of the agency's group of recovery agents.
+    """
     return f"deposits/{group_digest}/{number}"
 
 

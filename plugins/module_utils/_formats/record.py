@@ -88,7 +88,7 @@ class RecordedGroup:
 
     @property
     def share_digests(self) -> tuple[str, ...]:
-        """The digests of all agents' shares, in the order of the group."""
+        """The digest of each recovery agent's secret share, in the order of ``agents``."""
         return tuple(agent.share_digest for agent in self.agents)
 
 
@@ -119,7 +119,7 @@ class Record:
 
 
 def dump(record: Record) -> bytes:
-    """Serialize an archive record as canonical JSON."""
+    """Serialize an archived key's metadata record as canonical JSON."""
     from_token = bool(record.wrapping)
     value = {
         "format": VERSION,
@@ -143,7 +143,7 @@ def dump(record: Record) -> bytes:
 
 
 def parse(data: bytes) -> Record:
-    """Parse and validate an archive record.
+    """Parse and validate an archived key's metadata record.
 
     Raises:
         UnknownVersion: The format version is not supported.
@@ -213,7 +213,7 @@ def check_id(value: str, option: str) -> str:
 
 
 def _dump_group(group: RecordedGroup, from_token: bool) -> dict[str, object]:
-    """Return the JSON object of a recovery group in an archive record."""
+    """Return the JSON object of a group of recovery agents; ``from_token`` adds their key-wrapping certificates."""
     agents = []
     for agent in group.agents:
         members = {
@@ -231,7 +231,7 @@ def _dump_group(group: RecordedGroup, from_token: bool) -> dict[str, object]:
 
 
 def _parse_group(value: Any, agent_fields: dict[str, type]) -> RecordedGroup:
-    """Parse and validate a recovery group of an archive record."""
+    """Parse and validate a group of recovery agents in an archived key's JSON record."""
     canonical.check_fields(value, _GROUP_FIELDS, "record group")
     agents = tuple(_parse_agent(item, agent_fields) for item in value["agents"])
     check_digest(value["kek_id"], 32)
@@ -241,7 +241,7 @@ def _parse_group(value: Any, agent_fields: dict[str, type]) -> RecordedGroup:
 
 
 def _parse_agent(value: Any, agent_fields: dict[str, type]) -> RecordedAgent:
-    """Parse and validate a recovery agent of an archive record."""
+    """Parse a recovery agent in an archived key's JSON record, which must have exactly ``agent_fields``."""
     canonical.check_fields(value, agent_fields, "record agent")
     for name in ("agent_id", "share_digest", "share"):
         check_digest(value[name])

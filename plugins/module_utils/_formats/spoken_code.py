@@ -29,15 +29,20 @@ def format_code(digest: str) -> str:
 
 
 def hash_agent(agent_id: str, signer_id: str) -> str:
-    """Return the digest that identifies a recovery agent's keys by telephone. Renewed certificates do not change it."""
+    """Return a digest of a recovery agent's encryption and signing key IDs, which people compare by telephone.
+
+    Renewed certificates do not change it.
+    """
     return canonical.hash_bytes(f"keyops-agent-code/1 {agent_id} {signer_id}".encode())
 
 
 def normalize_code(typed: str) -> str:
-    """Normalize a typed 48-digit code, or a full hex ID, to eight groups of six digits.
+    """Normalize a typed verification code, which people compare by telephone, to eight groups of six digits.
+
+    The input is 48 digits with any separators, or the 64 hex digits of the ID from which the code is derived.
 
     Raises:
-        FormatError: The length is wrong, or a group fails its checksum.
+        FormatError: The length is wrong, or a group of digits fails its checksum.
     """
     text = re.sub(r"[\W_]", "", typed).lower()
     if re.fullmatch("[0-9a-f]{64}", text):

@@ -42,7 +42,7 @@ def hold(
     build_error: Callable[[str, str], KeyopsError],
     prefix: str = "",
 ) -> Iterator[None]:
-    """Hold an exclusive lock on each subject, against other processes with the same state directory.
+    """Hold an exclusive lock file for each of ``subjects``, against other processes with the same state directory.
 
     Blocks may be nested: a lock that this process already holds stays held.
 

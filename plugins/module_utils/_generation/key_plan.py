@@ -151,14 +151,14 @@ class Decision:
 
     @property
     def required_permit(self) -> key_removal.Permit:
-        """The permit, for actions that destroy the existing key."""
+        """The authorization to destroy the existing key, which must have been granted."""
         if self.permit is None:
             raise AssertionError("no key is destroyed without a permit")
         return self.permit
 
     @property
     def required_key(self) -> ExistingKey:
-        """The existing key, for actions that need one."""
+        """The existing key, for planned actions that need one."""
         if self.existing is None:
             raise AssertionError("only actions on an existing key come here")
         return self.existing
@@ -175,15 +175,23 @@ class KeyStorage(Protocol):
 
     def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]: ...
 
-    def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool: ...
+    def needs_adjustment(self, spec: KeySpec, existing: ExistingKey) -> bool:
+        """Return whether the key file needs another mode, owner or group."""
+        ...
 
     def list_access_warnings(self, spec: KeySpec, existing: ExistingKey) -> list[str]: ...
 
-    def check_decision(self, decision: Decision) -> None: ...
+    def check_decision(self, decision: Decision) -> None:
+        """Raise an error if a key's planned action cannot be applied safely."""
+        ...
 
-    def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None: ...
+    def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
+        """Return the key's signed statement that it is a signing key."""
+        ...
 
-    def apply_decisions(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]: ...
+    def apply_decisions(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
+        """Apply the planned actions; return their results, and new signing keys' proofs of possession by key ID."""
+        ...
 
 
 def read_key_specs(items: Sequence[KeyItem]) -> list[KeySpec]:
@@ -255,7 +263,7 @@ def _read_key_spec(item: KeyItem) -> KeySpec:
 
 
 def _refuse_options(item: KeyItem, options: dict[str, list[object]], kind: str) -> None:
-    """Raise OptionError if the item sets an option that applies only to another kind of key."""
+    """Raise OptionError if the item sets one of ``options``, which apply only to ``kind``, to an unlisted value."""
     for name, neutral_values in options.items():
         if item.get(name, neutral_values[0]) not in neutral_values:
             raise OptionError(f"{name}: applies only to {kind}; leave it out")
@@ -272,7 +280,7 @@ def decide(spec: KeySpec, existing: ExistingKey | None, storage: KeyStorage, is_
     """Choose the action that brings a key to its desired state, without changing anything.
 
     Args:
-        is_expected: The vault or a receipt expects an archived key at this location.
+        is_expected: An archived key is recorded for this location, so a missing key counts as lost.
 
     Raises:
         KeyExists: The existing key differs, and ``regenerate`` does not allow replacing it.
@@ -336,7 +344,7 @@ def list_differences(spec: KeySpec, existing: ExistingKey) -> list[str]:
 
 
 def add_removals(decisions: Sequence[Decision], state_dir: str) -> list[Decision]:
-    """Return the decisions, adding to each one that destroys a key whether the key may have encrypted data."""
+    """Return the planned actions; to each that destroys a key, add whether data may be encrypted to that key."""
     indexes = [index for index, decision in enumerate(decisions) if decision.action in ("replace", "remove")]
     candidates = [_build_removal_candidate(decisions[index]) for index in indexes]
     removals = key_removal.inspect(candidates, state_dir)
@@ -373,5 +381,5 @@ def _build_removal_candidate(decision: Decision) -> key_removal.Candidate:
 
 
 def relies_on_archive(decision: Decision) -> bool:
-    """Return whether the decision destroys a key that must stay recoverable from its archive."""
+    """Return whether the planned action destroys a key that must stay recoverable from its archive."""
     return decision.removal is not None and decision.removal.needs_archive

@@ -61,13 +61,13 @@ class Outcome:
 
 
 def report_applied(decision: Decision, current_key: ExistingKey | None) -> Outcome:
-    """Return the result row and diff of an applied decision. A removed key is described as it was."""
+    """Return a key's entry in ``results`` and its diff, after its planned action. A removed key is shown as it was."""
     described_key = decision.existing if decision.action == "remove" else current_key
     return _build_outcome(decision, _describe_key(described_key))
 
 
 def report_predicted(decision: Decision) -> Outcome:
-    """Return the result row and diff that applying the decision would give. A new key has no key ID yet."""
+    """Predict a key's entry in ``results`` and its diff after its planned action. A new key has no key ID yet."""
     facts = _describe_key(decision.existing)
     if decision.action in ("create", "replace", "adjust"):
         facts = _predict_facts(decision, facts)
@@ -75,7 +75,7 @@ def report_predicted(decision: Decision) -> Outcome:
 
 
 def _predict_facts(decision: Decision, before: KeyDescription) -> KeyDescription:
-    """Return the public facts that the key will have after the decision is applied."""
+    """Predict a key's algorithm, usage and file or token attributes after its planned action."""
     spec = decision.spec
     is_new = decision.action != "adjust"
     after = before.copy()
@@ -119,13 +119,13 @@ def _predict_mode_and_owner(decision: Decision) -> _Protection:
 
 
 def report_unchanged(decision: Decision) -> Row:
-    """Return the result row of a key whose decision has not been applied."""
+    """Return the entry in ``results`` for a key whose planned action has not been applied."""
     action = "none" if decision.existing is None else "keep"
     return _build_result_row(decision, _describe_key(decision.existing), action)
 
 
 def build_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult[ProvisionReply | None, Row]:
-    """Combine the rows and diffs of all keys into the module's result."""
+    """Combine the result entries and diffs of all keys into the module's result."""
     rows = []
     diff = []
     for outcome in outcomes:
@@ -137,7 +137,7 @@ def build_result(outcomes: Sequence[Outcome], warnings: list[str]) -> FlowResult
 
 
 def _build_outcome(decision: Decision, facts: KeyDescription) -> Outcome:
-    """Return a key's result row and both sides of its diff."""
+    """Return a key's entry in ``results`` and its diff; ``facts`` describes the key after its planned action."""
     before = {}
     if decision.existing is not None:
         before = _select_facts_for_diff(_describe_key(decision.existing))
@@ -148,6 +148,7 @@ def _build_outcome(decision: Decision, facts: KeyDescription) -> Outcome:
 
 
 def _build_result_row(decision: Decision, facts: KeyDescription, action: str) -> Row:
+    """Return a key's entry in the module's ``results``."""
     changed = action not in ("keep", "none", "lose")
     state = decision.spec.state
     return {"key": decision.spec.key, "state": state, "changed": changed, "action": _REPORTED_ACTIONS[action], **facts}

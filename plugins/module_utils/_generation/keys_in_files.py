@@ -61,11 +61,11 @@ class FileStorage:
         self._read_only = read_only
 
     def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
-        """Remove the temporary files of killed runs, and return the existing key for each spec.
+        """Remove the temporary files of killed runs, and return the existing key, or None, at each desired path.
 
         Raises:
             KeyUnreadable, WrongPassphrase: A file is not a key, or cannot be decrypted; the message names the path.
-            FileError, StateError: A file or receipt cannot be read.
+            FileError, StateError: A key file or the host's archive receipt cannot be read.
         """
         if not self._read_only:
             for directory in {os.path.dirname(spec.path) for spec in specs}:
@@ -126,7 +126,7 @@ class FileStorage:
         ]
 
     def check_decision(self, decision: Decision) -> None:
-        """Refuse a decision that cannot be applied, or that would lose a key.
+        """Refuse a planned action on a key file that cannot be applied, or that would lose a key.
 
         Raises:
             FileError, KeyExists: The file cannot be written, or holds more than the key.
@@ -160,10 +160,10 @@ class FileStorage:
         return signing_proof.prove(private_key, existing.facts.key_id)
 
     def apply_decisions(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
-        """Generate, replace, remove and adjust key files as decided.
+        """Generate, replace and remove key files, and set their modes and owners, as planned.
 
         Returns:
-            The result of each decision, and the base64 proofs of new signing keys by key ID.
+            Each action with the resulting key, and new signing keys' base64 proofs of possession by key ID.
 
         Raises:
             FileError: The disk is full or fails; every file is complete or unchanged.
@@ -289,9 +289,10 @@ def _check_file_change(decision: Decision) -> None:
 
 
 def _check_keystore(decision: Decision) -> None:
-    """Refuse what is not supported for a PKCS#12 keystore.
+    """Refuse a planned action that would replace a PKCS#12 keystore, or keep an encryption key in one.
 
-    It never holds a key that can be archived: a recovery writes PEM, and nothing detects a lost keystore.
+    Encryption keys are archived, but a recovery writes PEM, and nothing detects a lost keystore. Removal is refused
+    too, unless the keystore is also given as ``certificate``. A new keystore needs a password that Java accepts.
     """
     spec = decision.spec
     existing = decision.existing
@@ -333,7 +334,7 @@ def _require_matching_private_key(decision: Decision) -> None:
 
 
 def _generate_keys(decisions: Sequence[Decision]) -> list[_GeneratedKey]:
-    """Generate and serialize a key for each decision, without writing any file."""
+    """Generate and serialize a key for each planned action, without writing any file."""
     specs = [decision.spec for decision in decisions]
     keys = generate([(spec.new_algorithm, spec.usage) for spec in specs])
     has_passphrases = any(spec.passphrase for spec in specs)

@@ -100,7 +100,7 @@ class TokenStorage:
         self._tokens.__exit__(*raised)
 
     def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
-        """Remove the objects that killed runs have left, and return the existing key for each spec.
+        """Remove the token objects that killed runs have left, and return the existing key, or None, at each URI.
 
         Raises:
             TokenAmbiguous, KeyExists: Labels or IDs are not unique.
@@ -153,7 +153,10 @@ class TokenStorage:
         token.objects = [item for item in token.objects if item not in obsolete]
 
     def _find_replaced(self, token: OpenToken, label: str) -> list[TokenObject]:
-        """Return the objects of old keys whose replacement exists; without one, remove their marker files."""
+        """Return the old key objects with this label that an interrupted key replacement should have destroyed.
+
+        A marker file identifies each old key. If no new key exists, remove the markers and return nothing.
+        """
         keys = token.list_private_keys(label)
         marked = [key for key in keys if key.key_id and os.path.lexists(self._get_marker_path(key.key_id))]
         if len(keys) == len(marked):
@@ -212,7 +215,7 @@ class TokenStorage:
         return []
 
     def check_decision(self, decision: Decision) -> None:
-        """Refuse a decision that the token cannot apply safely.
+        """Refuse a planned action for a key that the token cannot apply safely.
 
         Raises:
             AlgorithmError: The token cannot generate such keys.
@@ -269,10 +272,10 @@ class TokenStorage:
             return signing_proof.prove(private_key, existing.facts.key_id)
 
     def apply_decisions(self, decisions: Sequence[Decision]) -> tuple[list[AppliedDecision], dict[str, str]]:
-        """Generate, replace and remove keys as decided.
+        """Generate, replace and remove keys on tokens as planned.
 
         Returns:
-            The result of each decision, and the base64 proofs of new signing keys by key ID.
+            Each action with the resulting key, and new signing keys' base64 proofs of possession by key ID.
 
         Raises:
             TokenError: A token refuses, or is full; every key is complete or absent.
@@ -351,7 +354,7 @@ class TokenStorage:
         return self._wrappers[token.facts]
 
     def _store_csrs(self, drafts: Sequence[tuple[Decision, Draft]]) -> None:
-        """Sign and store the CSRs of new nonsigning keys, while these keys can still sign."""
+        """Sign and store the CSRs of new encryption keys, before the keys become permanent and can no longer sign."""
         csrs = {}
         for decision, draft in drafts:
             if draft.signs:

@@ -84,7 +84,10 @@ def require_matching_private_key(decision: Decision) -> None:
 
 
 def check_can_archive(token: OpenToken, spec: KeySpec) -> None:
-    """Raise NotWrappable if a key on a card must be archived: cards export no key, and would keep a test key."""
+    """Raise NotWrappable if a key to generate on a smart card has ``archive: required``.
+
+    Cards export no key. This is not tried out, because the card would keep the test key.
+    """
     if spec.token_spec.archive == "required" and not token.can_copy_objects:
         raise NotWrappable(
             f"archive: the card {token.facts.label!r} cannot export keys, so a key generated on it can never be "

@@ -40,7 +40,7 @@ class TokenSpec:
 
 
 def read(item: KeyItem, uri: TokenUri) -> TokenSpec:
-    """Validate and return the token options of one item.
+    """Validate and return the PIN and other token options of one item of ``keys``.
 
     Raises:
         OptionError, AlgorithmError: An option is invalid, or conflicts with the usage.

@@ -124,7 +124,7 @@ def _select_directories(options: protocol.SearchOptions) -> tuple[list[str], lis
 
 
 def build_found_item(key: str) -> protocol.KeyItem:
-    """Return an item with default options for a key that was found, and that the option ``keys`` does not name."""
+    """Return an item like those of the option ``keys``, with default options, for a path or URI that a search found."""
     return protocol.KeyItem(key=key, passphrase=None, pin=None, usage=None, certificate=None, certificates=[])
 
 
@@ -183,7 +183,11 @@ def _limit_certificates(
 def _build_certificate_row(
     found: LocatedCertificate, public_keys: dict[str, str], found_key_ids: set[str], with_content: bool
 ) -> protocol.CertificateRow:
-    """Return the result row of a certificate, and add its public key to ``public_keys`` if needed."""
+    """Return one entry of the module's return value ``certificates``: a found certificate's paths and details.
+
+    Its public key is added to ``public_keys``, unless its private key was found too (``found_key_ids``).
+    ``with_content`` includes the DER in Base64, except for root certificates.
+    """
     facts = found.facts
     description = describe.describe_certificate(facts)
     public_key = certificate_parts.read(facts.der, tolerant=True).public_key
@@ -201,7 +205,11 @@ def _build_certificate_row(
 def _build_csr_row(
     found: LocatedCertificate, public_keys: dict[str, str], found_key_ids: set[str], with_content: bool
 ) -> protocol.RequestRow:
-    """Return the result row of a CSR, and add its public key to ``public_keys`` if needed."""
+    """Return one entry of the module's return value ``certificate_requests``: a found CSR's paths and details.
+
+    Its public key is added to ``public_keys``, unless its private key was found too (``found_key_ids``).
+    ``with_content`` includes the DER in Base64.
+    """
     facts = found.facts
     description = describe.describe_csr(facts)
     public_key = certificate_parts.read(facts.der, tolerant=True).public_key
@@ -220,7 +228,10 @@ def _encode_content(facts: CertificateFacts) -> str | None:
 
 
 def _collect_public_key(public_key: bytes, key_id: str, public_keys: dict[str, str], found_key_ids: set[str]) -> None:
-    """Add a public key to ``public_keys``, unless it is too large or the row of its private key already has it."""
+    """Add a public key in Base64 to the module's return value ``public_keys``, unless it is too large.
+
+    Keys in ``found_key_ids`` are skipped: their private key was found, and is reported with its public key.
+    """
     if key_id not in found_key_ids and key_id not in public_keys and len(public_key) <= MAX_PUBLIC_KEY_BYTES:
         public_keys[key_id] = base64.b64encode(public_key).decode("ascii")
 
@@ -228,7 +239,10 @@ def _collect_public_key(public_key: bytes, key_id: str, public_keys: dict[str, s
 def _build_authorized_key_row(
     found: LocatedEntry, public_keys: dict[str, str], found_key_ids: set[str]
 ) -> protocol.AuthorizedKeyRow:
-    """Return the result row of an authorized_keys entry, and add its public key to ``public_keys`` if needed."""
+    """Return one entry of the module's return value ``authorized_keys``: the file, line and key of an SSH entry.
+
+    Its public key is added to ``public_keys``, unless its private key was found too (``found_key_ids``).
+    """
     entry = found.entry
     key_id = None
     algorithm = None

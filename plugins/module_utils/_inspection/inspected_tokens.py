@@ -167,7 +167,7 @@ def inspect_tokens(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> Tok
 
 
 def _list_other_keys(tokens: Sequence[_TokenContents], named_keys: Sequence[KeyOnToken]) -> tuple[KeyOnToken, ...]:
-    """Return the private keys on these tokens that are not among ``named_keys``."""
+    """Return the private keys on these tokens, except ``named_keys``, which the task lists explicitly."""
     named_identifiers = {
         _identify_key_object(key.token, key.private_key) for key in named_keys if key.token and key.private_key
     }
@@ -180,7 +180,10 @@ def _list_other_keys(tokens: Sequence[_TokenContents], named_keys: Sequence[KeyO
 
 
 def _merge_usages(keys: tuple[KeyOnToken, ...], pool: token_facts.UsageIndex) -> tuple[KeyOnToken, ...]:
-    """Return the keys, each with the combined usage of all token objects that contain the same private key."""
+    """Return the keys, each with the combined usage (such as signing) of all token objects with the same private key.
+
+    ``pool`` has the usages of the objects on all tokens that were read.
+    """
     merged = []
     for key in keys:
         if key.facts:
@@ -286,7 +289,10 @@ def _find_key_by_uri(item: KeyItem, key_uri: TokenUri, token: _TokenContents) ->
 
 
 def _add_facts(key: KeyOnToken) -> KeyOnToken:
-    """Return a copy of the key with its public facts and the certificates that its item names, or with the error."""
+    """Return a copy of a token key's description with its public key, algorithm, usage and certificates added.
+
+    The certificates are those in the key's option ``certificates``. An error is stored in the result, not raised.
+    """
     facts: KeyFacts | None = None
     named_certificates: tuple[CertificateFacts, ...] = ()
     problem: KeyopsError | None = None

@@ -85,10 +85,11 @@ class _Proposal:
 def propose(
     inventory: Inventory, evidence: Mapping[str, Evidence], state_dir: str, problems: list[str]
 ) -> list[ProposalRow]:
-    """Return a proposed item of ``keyops_keys`` for each private key that the search found.
+    """Suggest an item of the inventory variable ``keyops_keys`` for each private key that a search of the host found.
 
     Args:
-        evidence: The usage evidence by key ID.
+        inventory: The keys and certificates that the search found.
+        evidence: By key ID, the certificates and other signs of what the key is used for.
         problems: Receives a message for each file that cannot be read.
     """
     host = _build_host_context(inventory, state_dir, problems)
@@ -130,6 +131,7 @@ def _build_host_context(inventory: Inventory, state_dir: str, problems: list[str
 
 
 def _build_row(proposal: _Proposal) -> ProposalRow:
+    """Return one entry of the module's return value ``proposals``: the suggested inventory item for a found key."""
     return ProposalRow(
         item=proposal.item, obstacles=proposal.obstacles, notes=proposal.notes, protection=proposal.protection
     )
@@ -141,7 +143,10 @@ def _is_undecrypted_pkcs12_part(found: LocatedKey) -> bool:
 
 
 def _build_proposal(found: LocatedKey, evidence: Evidence | None, host: _HostContext) -> _Proposal:
-    """Propose an item of ``keyops_keys`` for one key file, with the reasons, if any, why it cannot be used as it is."""
+    """Suggest an inventory item (``keyops_keys``) for a found key file, with any reasons why it is not usable as is.
+
+    ``evidence`` holds the certificates and other signs of the key's usage; None if the key could not be read.
+    """
     proposal = _Proposal({"key": untrusted_files.format_path(found.file_info.path)})
     obstacle = _explain_managed_elsewhere(found, evidence, host)
     if not obstacle:
@@ -209,7 +214,7 @@ def _explain_unsupported(found: LocatedKey, host: _HostContext) -> str | None:
 
 
 def _try_reading_key(found: LocatedKey, proposal: _Proposal) -> str | None:
-    """Read the key file as provisioning will, and record in the proposal whether it needs a passphrase.
+    """Read a found key file as provisioning will, and record in its suggested inventory item if it needs a passphrase.
 
     Returns:
         The reason why the file is unusable, or None.
@@ -235,7 +240,7 @@ def _try_reading_key(found: LocatedKey, proposal: _Proposal) -> str | None:
 
 
 def _ask_for_passphrase(found: LocatedKey, proposal: _Proposal) -> None:
-    """Record in the proposal that the user must supply the key's passphrase."""
+    """Mark the suggested inventory item for a found key as unusable until the user supplies the key's passphrase."""
     proposal.protection = "passphrase"
     if found.key.facts:
         remedy = "set passphrase"
@@ -245,7 +250,7 @@ def _ask_for_passphrase(found: LocatedKey, proposal: _Proposal) -> None:
 
 
 def _add_file_options(proposal: _Proposal, found: LocatedKey, algorithm: str) -> None:
-    """Add the key's algorithm and the mode, owner and group of its file to the proposed item."""
+    """Add a found key's algorithm, and the mode, owner and group of its file, to its suggested inventory item."""
     key_file = found.file_info
     item = proposal.item
     if algorithm in _algorithms.ALGORITHMS:
@@ -268,7 +273,7 @@ def _add_file_options(proposal: _Proposal, found: LocatedKey, algorithm: str) ->
 def _add_certificate(
     proposal: _Proposal, found: LocatedKey, certificates: Sequence[LocatedCertificate], problems: list[str]
 ) -> CertificateFile | None:
-    """Choose the key's certificate file, add it and its copies to the proposed item, and return the chosen file.
+    """Choose a found key's certificate file, add it and its copies to the suggested inventory item, and return it.
 
     Args:
         certificates: All certificates for this key that the search found.
@@ -302,7 +307,10 @@ def _add_certificate(
 def _note_unmanaged_certificate_files(
     proposal: _Proposal, certificates: Sequence[LocatedCertificate], managed_paths: CertificatePaths
 ) -> None:
-    """Add a note that lists the files with a certificate of this key that the proposed item would not update."""
+    """Add a remark to a key's suggested inventory item that lists the certificate files that renewals would miss.
+
+    These are the files with a certificate of the key that are not among ``managed_paths``.
+    """
     all_paths: set[str] = set()
     unlisted_count = 0
     for certificate in certificates:
@@ -316,7 +324,12 @@ def _note_unmanaged_certificate_files(
 
 
 def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile | None) -> None:
-    """Add the key's usage to the proposed item and, if a certificate was chosen, the CSR options."""
+    """Determine a found key's usage, such as ``signature``, and add it to the key's suggested inventory item.
+
+    Args:
+        evidence: The certificates and other signs of what the key is used for.
+        chosen: The key's certificate file. If there is one, the options for a renewal CSR are added too.
+    """
     usage, explanation, doubt = proposed_usage.find_usage(evidence, chosen)
     proposal.item["usage"] = usage
     proposal.notes.insert(0, explanation)
@@ -334,7 +347,10 @@ def _add_usage(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile 
 
 
 def _add_csr_options(proposal: _Proposal, evidence: Evidence, chosen: CertificateFile) -> None:
-    """Add the options for a CSR that renews the chosen certificate, unless no CSR can be written for the key."""
+    """Add to a key's suggested inventory item the options for a CSR that renews the certificate in ``chosen``.
+
+    For a key that can only do key agreement, or RSA below 2048 bits, only a remark is added.
+    """
     item = proposal.item
     algorithm = evidence.facts.algorithm
     if _algorithms.can_only_agree(algorithm) or _is_rsa_below_2048_bits(algorithm):
@@ -364,7 +380,7 @@ def _is_rsa_below_2048_bits(algorithm: str) -> bool:
 
 
 def _remove_shared_chains(proposals: Sequence[_Proposal]) -> None:
-    """Remove ``chain`` from proposed items that share one chain file, so that no key's renewal overwrites it."""
+    """Remove ``chain`` from suggested inventory items that share a CA chain file, so that no renewal overwrites it."""
     counts = Counter(proposal.item.get("chain") for proposal in proposals)
     for proposal in proposals:
         if "chain" in proposal.item and counts[proposal.item["chain"]] > 1:

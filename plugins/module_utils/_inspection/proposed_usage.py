@@ -39,10 +39,13 @@ _DUAL_USE_REMEDY = "use one key per usage (docs/reference/usage.md)"
 
 
 def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str, str | None]:
-    """Determine an existing key's usage from its file, its archive receipt or the chosen certificate.
+    """Determine an existing key's single usage, such as ``signature`` or ``key_transport``.
+
+    It comes from the key file, from the host's receipt for archiving the key, or else from the key's certificate file
+    ``chosen``. The other certificates in ``evidence`` must not contradict it.
 
     Returns:
-        The usage, a message that states the evidence, and a request for confirmation if the evidence is too weak.
+        The usage, a message that says where it comes from, and a request for confirmation if it is only a guess.
 
     Raises:
         ArchiveRefusal: The usage is unknown or ambiguous, or the key is an encryption key that cannot be archived.
@@ -79,7 +82,10 @@ def find_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str,
 
 
 def _find_stated_usage(evidence: Evidence) -> tuple[str, str] | None:
-    """Return the usage that the key file or its archive receipt states, and a message naming the source; or None."""
+    """Return the key usage stored in the key file, or else in the host's receipt for archiving the key; or None.
+
+    The second value is a message that says which of the two it comes from.
+    """
     if evidence.facts.bound_usage == CONFLICT:
         raise UsageConflictRefused(f"the key file states several usages; {_DUAL_USE_REMEDY}")
     if evidence.facts.bound_usage:
@@ -91,7 +97,10 @@ def _find_stated_usage(evidence: Evidence) -> tuple[str, str] | None:
 
 
 def _find_certified_usage(evidence: Evidence, chosen: CertificateFile | None) -> tuple[str, str]:
-    """Return the usage that the chosen certificate indicates, and a message that quotes its usage extensions."""
+    """Return the key usage that the certificate in the file ``chosen`` indicates, and a message with its extensions.
+
+    A certificate that allows everything yields ``authentication``. Without a file, raise UnknownUsageRefused.
+    """
     if chosen is None:
         raise UnknownUsageRefused(
             "no file owned by root or the key's owner begins with its certificate; set certificate and usage"
@@ -101,7 +110,7 @@ def _find_certified_usage(evidence: Evidence, chosen: CertificateFile | None) ->
 
 
 def _derive_usages(certificate: CertificateFacts, evidence: Evidence) -> frozenset[str]:
-    """Return the usages that a certificate's extensions indicate for this key; none if they allow everything."""
+    """Return the key usages, such as ``signature``, that a certificate indicates; none if it allows everything."""
     return certified_usages.derive(
         certificate.key_usage, certificate.extended_key_usage, evidence.facts.algorithm, certificate.is_for_efs
     )

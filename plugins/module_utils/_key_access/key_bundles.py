@@ -40,7 +40,7 @@ class CertificateItem(TypedDict):
 
 
 def is_requested(item: KeyItem | CertificateItem) -> bool:
-    """Return whether an item gives the same path for its key and its certificate."""
+    """Return whether the options ask for key and certificate in one file, by giving both the same path."""
     key = item.get("key")
     certificate = item.get("certificate")
     if not key or not certificate:
@@ -61,14 +61,14 @@ def import_keystores() -> Any:
 
 
 def read_facts(content: bytes, passphrase: str | None) -> KeyFacts:
-    """Return the public facts of the key in a key file or keystore; raise KeyUnreadable or WrongPassphrase."""
+    """Return the public key, algorithm and usage in a key file or keystore; raise KeyUnreadable or WrongPassphrase."""
     if is_keystore(content):
         return load(content, passphrase).facts
     return key_file.read_facts(content, passphrase)
 
 
 def load(content: bytes, passphrase: str | None) -> PrivateKey:
-    """Return the key in a key file or keystore, without full validation; raise as ``read_facts`` does."""
+    """Return the key in a key file or keystore, without full validation; raise KeyUnreadable or WrongPassphrase."""
     if is_keystore(content):
         return import_keystores().read(content, passphrase).key
     return key_file.load(content, passphrase)

@@ -32,7 +32,7 @@ MAX_KEY_FILE_SIZE = 1024 * 1024
 
 
 def read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
-    """Return the public facts of the key in a file, or None if the file does not exist.
+    """Return the public key, algorithm and usage of a private key file, or None if it does not exist.
 
     Raises:
         KeyUnreadable, WrongPassphrase: The message starts with the path.
@@ -131,8 +131,8 @@ def read_private_key(text: str, passphrase: str | None, option: str) -> object:
     """Load and fully validate a key file, and return its cryptography object.
 
     Args:
-        text: The key reference.
-        option: The name of the option with the reference, which is prefixed to every error message.
+        text: The file's path.
+        option: The name of the option with the path, which is prefixed to every error message.
 
     Raises:
         KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, KeyReferenceError: The key cannot be loaded.

@@ -73,7 +73,7 @@ def load_with_quick_check(key: PrivateKey) -> Any:
     """Return a key's cryptography object for decryption, after checking that it matches its public key.
 
     The RSA primality test is skipped where possible: it takes as long as decrypting a hundred mails, and a key that
-    would fail it decrypts nothing. The result is never sealed or written.
+    would fail it decrypts nothing. The result is never archived or written.
     """
     try:
         info = pkcs8.parse(key.pkcs8)
@@ -101,7 +101,7 @@ class KeyReader:
         self.decrypted_digests: set[str] = set()
 
     def read_facts(self, key: str, passphrase: str | None) -> KeyFacts | None:
-        """Return the public facts of the key with this reference, or None if its file does not exist.
+        """Return the public key, algorithm and usage of the key at ``path[#alias]``, or None if there is no file.
 
         Raises:
             KeyUnreadable, WrongPassphrase: The message starts with the path.
@@ -115,13 +115,13 @@ class KeyReader:
             return self.parse_facts(existing.content, key, passphrase)
 
     def parse_facts(self, content: bytes, key: str, passphrase: str | None) -> KeyFacts:
-        """Return the public facts of the key with this reference, given the content of its file."""
+        """Return the public key, algorithm and usage of the key at ``path[#alias]``, given its file's content."""
         if is_keystore(content):
             return self._load_from_pkcs12(content, key, passphrase).facts
         return key_file.read_facts(content, passphrase, check_match=True)
 
     def load(self, key: str, passphrase: str | None) -> PrivateKey:
-        """Return the key with this reference, without full validation; raise FileMissing, or as ``facts`` does."""
+        """Return the key at ``path[#alias]``, not fully validated; raise FileMissing, or as ``read_facts`` does."""
         path, _name = reference.parse_path_and_name(key)
         content = read_content(path)
         with path_in_errors(path):
@@ -139,7 +139,7 @@ class KeyReader:
             return loaded, key_file.validate_and_load(loaded)
 
     def _load_from_pkcs12(self, content: bytes, key: str, passphrase: str | None) -> PrivateKey:
-        """Return the key with this reference from the content of a PKCS#12 file."""
+        """Return the key that ``path[#alias]`` selects from the content of a PKCS#12 file."""
         path, name = reference.parse_path_and_name(key)
         if (content, passphrase) not in self._bundles:
             self._cache_pkcs12(content, path, passphrase)

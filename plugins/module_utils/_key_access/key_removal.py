@@ -93,10 +93,10 @@ class Replacement:
 
 
 def inspect(candidates: Sequence[Candidate], state_dir: str) -> list[Removal]:
-    """Determine for each key to be removed whether it may have encrypted data, and whether it has an archive receipt.
+    """Determine for each key to be removed whether data may be encrypted to it, and whether this host archived it.
 
     Raises:
-        FileError, StateError: A receipt cannot be read.
+        FileError, StateError: The host's archive receipt cannot be read.
     """
     if not candidates:
         return []
@@ -129,7 +129,10 @@ def inspect(candidates: Sequence[Candidate], state_dir: str) -> list[Removal]:
 def _gather_evidence(
     candidates: Sequence[Candidate], state_dir: str
 ) -> tuple[dict[int, list[Evidence]], dict[int, str]]:
-    """Return, by candidate index, the usage evidence for each path, and the error if a certificate is unreadable."""
+    """Collect the certificates and other signs of usage for each key to be removed, once per path of the key.
+
+    Return these and the errors about unreadable certificates, both by the key's index.
+    """
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import encryption_evidence, evidence_gathering
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
 
@@ -160,14 +163,14 @@ def _gather_evidence(
 
 
 def authorize(removal: Removal, confirmed: Mapping[str, str]) -> Permit:
-    """Return the permit to remove or overwrite a key, unless it must be archived first.
+    """Return the authorization to remove or overwrite a key, unless it must be archived first.
 
     Args:
-        confirmed: By key ID, the sealed keys that the controller has confirmed. This host's receipt must name the same
-            one: neither the vault nor the receipt is enough alone.
+        confirmed: By key ID, the digest of the archived copy that the controller has verified. This host's archive
+            receipt must name the same one: neither the vault nor the receipt is enough alone.
 
     Raises:
-        NotArchivedRefused: The key may have encrypted data, and its archive is not confirmed.
+        NotArchivedRefused: Data may be encrypted to the key, and its archive is not confirmed.
     """
     is_confirmed = removal.sealed_key is not None and confirmed.get(removal.key_id) == removal.sealed_key
     if removal.needs_archive and not is_confirmed:
@@ -180,7 +183,7 @@ def authorize(removal: Removal, confirmed: Mapping[str, str]) -> Permit:
 
 
 def remove_file(permit: Permit, facts: KeyFacts, path: str, observed: safe_files.ExistingFile | None = None) -> None:
-    """Delete a key file; if ``observed`` is given, only if the file has not changed since."""
+    """Delete a key file that ``permit`` authorizes destroying; with ``observed``, only if it has not changed since."""
     _require_same_key(permit, facts.key_id)
     safe_files.remove(path, observed)
 
@@ -193,7 +196,7 @@ def replace_files(replacements: Sequence[Replacement]) -> None:
 
 
 def destroy_on_token(permit: Permit, facts: KeyFacts, pair: Pair) -> None:
-    """Destroy the private and the public key object."""
+    """Destroy a private and public key object on a token; ``permit`` must authorize destroying this key."""
     # Imported lazily: keys in files need no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
 

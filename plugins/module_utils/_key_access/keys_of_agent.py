@@ -51,11 +51,11 @@ def open_keys(params: AgentKeyOptions) -> Iterator[release.AgentKeys]:
 
 
 def get_post_quantum_loader(params: PostQuantumKeyOptions, other_option: str) -> Callable[[], Any] | None:
-    """Return a caching function that loads the agent's ML-KEM key, or None if the agent has no such key.
+    """Return a caching function that loads a recovery agent's ML-KEM key, or None if the agent has no such key.
 
     Args:
-        other_option: The option of another key. By default, the ML-KEM key is the file that the role agent created in
-            that key's directory, and has the same passphrase.
+        other_option: The option with another of the agent's keys, such as ``encryption_key``. By default, the ML-KEM
+            key is the file post-quantum.key in that key's directory, and has the same passphrase.
     """
     by_name: Mapping[str, Any] = params  # the caller chooses the other option
     path = params["post_quantum_key"]

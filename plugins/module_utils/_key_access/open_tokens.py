@@ -90,7 +90,7 @@ class OpenToken:
         """Read the token's objects in one pass; raise TokenError if the token fails.
 
         Args:
-            in_full: Read the details of all objects, since any may be usage evidence, and not only of the task's keys.
+            in_full: Read the details of all objects, not only of the task's keys: any may show how a key is used.
         """
         labels = None
         # A key that is identified only by its ID may have any label.
@@ -180,7 +180,7 @@ class OpenTokens:
         self._stack = contextlib.ExitStack()
 
     def get_token(self, key: str) -> OpenToken | None:
-        """Return the token for a key reference, or None if the token is missing."""
+        """Return the token for a requested key's PKCS#11 URI, or None if the token is missing."""
         return self._by_key.get(key)
 
     def __enter__(self) -> OpenTokens:
@@ -243,7 +243,7 @@ class OpenTokens:
 
 @contextlib.contextmanager
 def key_in_errors(key: str) -> Iterator[None]:
-    """Prefix the message of any KeyopsError with the key reference."""
+    """Prefix the message of any KeyopsError with the key's path or URI."""
     try:
         yield
     except KeyopsError as error:

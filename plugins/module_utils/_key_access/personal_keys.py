@@ -36,7 +36,7 @@ def open_keys(
 
     Args:
         params: The module's parameters.
-        options: The names of the options that hold key references.
+        options: The names of the options that hold a key's path or PKCS#11 URI.
         lock_directory: The state directory for token locks, or None to take none.
 
     Raises:

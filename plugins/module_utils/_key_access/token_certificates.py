@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 def read(
     token_objects: Iterable[TokenObject], token: TokenFacts
 ) -> tuple[tuple[CertificateFacts, ...], tuple[str, ...]]:
-    """Parse a token's certificate objects, and return their facts and a message for each that is not valid X.509."""
+    """Parse a token's certificate objects; return the certificates, and a message for each that is not valid X.509."""
     certificates: list[CertificateFacts] = []
     problems: list[str] = []
     for token_object in token_objects:

@@ -33,8 +33,8 @@ def read_token(item: TokenItem) -> tuple[TokenUri, str | None]:
     """Return the parsed PKCS#11 URI and the PIN of an item of the option ``tokens``.
 
     Raises:
-        KeyopsError: The URI has no library or refers to an object, or the PIN is given twice, is missing for a probe,
-            or is not tied to a specific token.
+        KeyopsError: The URI has no library or refers to an object. Or the PIN is given twice, is not tied to a specific
+            token, or is missing although the option ``probe`` asks for security tests of the token.
     """
     parsed = uri.parse(item["uri"])
     if parsed.module_path is None:

@@ -47,7 +47,7 @@ except ImportError as error:
 
 
 def load_pending_request(state_dir: str, request_id: str, key_ids: list[str]) -> pending_requests.PendingRecovery:
-    """Return this host's own copy of a recovery request, which must be unexpired and include these keys.
+    """Return this host's own copy of its request to recover archived keys, which must be unexpired and include these.
 
     Raises:
         StateError: This host has no pending recovery request with this ID.
@@ -65,9 +65,10 @@ def load_pending_request(state_dir: str, request_id: str, key_ids: list[str]) ->
 
 
 def export_post_quantum_key(state_dir: str, request_id: str, relay: LayerKeyRequest) -> FlowResult[LayerKeyReply, None]:
-    """Return a recovery request's ML-KEM private key to the controller, encrypted with the controller's secret.
+    """Return a recovery request's ML-KEM private key to the controller, encrypted with the AES key sent in ``relay``.
 
-    The controller needs the key to remove the post-quantum layer from the shares that the agents have released.
+    The controller needs it to remove the post-quantum encryption from the secret shares that the recovery agents have
+    released. If this host has no such request or key, the returned key is empty.
     """
     pending = pending_requests.find(state_dir, request_id)
     if pending is None or not pending.post_quantum_key:
@@ -85,14 +86,16 @@ def recover_key(
     relay: KeysRequest,
     prove: Callable[[approved_keys.WrappedRecoveredKey, record.Record], None] | None = None,
 ) -> approved_keys.RecoveredKey:
-    """Decrypt one requested key with the shares of a quorum, and verify that it has the requested key ID.
+    """Decrypt one archived key with the secret shares of enough recovery agents, and verify its key ID.
 
     Args:
+        pending: This host's recovery request, with the ephemeral key to which the agents encrypted their shares.
+        relay: The encrypted key, its archive records and the agents' approvals, as the controller sent them.
         prove: For a key that is recovered into a token, the function that verifies it there
             (``approved_keys.RecoveryInputs``).
 
     Raises:
-        FrozenRefused: The key is frozen.
+        FrozenRefused: The key's recovery is blocked (frozen).
         QuorumNotReached, ShareMismatch, WrongKeyRecovered: See ``approved_keys.recover_with_quorum``.
     """
     relayed = relay["keys"][key_id]
@@ -126,10 +129,10 @@ def _decode_values(encoded: dict[str, str]) -> dict[str, bytes]:
 
 
 def require_matching_request(pending: pending_requests.PendingRecovery | None, params: key_recovery.Options) -> None:
-    """Raise RequestMismatch if the task's keys differ from those of the recovery request.
+    """Raise RequestMismatch if the task's keys differ from those in this host's request to recover archived keys.
 
-    Each target token must be the one that the request names. With ``into``, the task must list every requested key.
-    Call this before a PKCS#11 library is loaded or a key is decrypted.
+    Each target token must be the one that the request names. With the option ``into``, the task must list every
+    requested key. Call this before a PKCS#11 library is loaded or a key is decrypted.
     """
     if pending is None:
         return
@@ -147,9 +150,9 @@ def require_matching_request(pending: pending_requests.PendingRecovery | None, p
 
 
 def require_requested_locations(pending: pending_requests.PendingRecovery, items: list[key_recovery.KeyItem]) -> None:
-    """Raise RequestMismatch if an item's key location is not the one that the agents saw in the recovery request.
+    """Raise RequestMismatch if a key would be recovered to another path or token than the recovery agents approved.
 
-    If the request names no location for a key, any file is allowed, but no token.
+    If the recovery request names no destination for a key, any file is allowed, but no token.
     """
     for item in items:
         requested = pending.request.get_destination(item["key_id"])
@@ -181,7 +184,10 @@ def _load_ephemeral_key(pending: pending_requests.PendingRecovery) -> object:
 
 
 def parse_records(texts: list[str], key_id: str) -> list[record.Record]:
-    """Parse a key's base64-encoded archive records, and skip the invalid ones; key_archive_info reports those."""
+    """Parse the base64-encoded versions of an archived key's metadata record, and skip the invalid ones.
+
+    The module key_archive_info reports those.
+    """
     parsed = []
     for text in texts:
         with contextlib.suppress(FormatError):

@@ -41,7 +41,10 @@ class Deposit:
     index: Mapping[str, int] | None = field(repr=False)
 
     def find_last_revision(self, revisions: Sequence[Record]) -> int:
-        """Return the number up to which one key's revisions are known to be in the deposit, or 0 if none is."""
+        """Return the newest revision number of a key's archive record that is known to be in this deposit, or 0.
+
+        An escrow deposit is a copy of the key archive for a third party. ``revisions`` are all versions of the record.
+        """
         if self.index is not None:
             return self.index.get(revisions[0].key_id, 0)
 
@@ -54,7 +57,15 @@ class Deposit:
 
 
 def encode_index(digest: str, index: Mapping[str, int]) -> dict[str, bytes]:
-    """Encode an escrow deposit's index, the last revision number by key ID, as vault objects by path."""
+    """Encode the table of contents of an escrow deposit (a copy of the key archive for a third party).
+
+    Args:
+        digest: The digest that identifies the deposit.
+        index: By key ID, the number of the newest deposited revision of the key's archive record.
+
+    Returns:
+        The pages of the table as JSON, by the vault path at which to store them.
+    """
     items = sorted(index.items())
     pages = {}
     for number, start in enumerate(range(0, len(items), _KEYS_PER_INDEX_PAGE), start=1):
@@ -65,7 +76,10 @@ def encode_index(digest: str, index: Mapping[str, int]) -> dict[str, bytes]:
 
 
 def read(vault: Vault, receipt: DepositReceipt) -> Deposit:
-    """Return the escrow deposit that a receipt acknowledges, with its index of revisions if the vault has one."""
+    """Describe the escrow deposit (a copy of the key archive for a third party) that the party's receipt confirms.
+
+    The result lists the deposited keys and the revisions of their archive records, if the vault has that list.
+    """
     pages = numbered.read(vault, paths.deposit_index, [receipt.digest])[receipt.digest]
     index: dict[str, int] = {}
     for page in pages:
@@ -78,9 +92,10 @@ def read(vault: Vault, receipt: DepositReceipt) -> Deposit:
 
 
 def read_received(vault: Vault, groups: Iterable[str]) -> list[Deposit]:
-    """Return the newest deposit for which each escrow group has sent a receipt.
+    """Return for each third party the newest escrow deposit (copy of the key archive) whose receipt it has confirmed.
 
-    Signatures are not checked here, because the module deposit_receipt verified them before storing the receipts.
+    ``groups`` are the names of the third parties' groups of recovery agents. Signatures are not checked here, because
+    the module deposit_receipt verified them before storing the receipts.
     """
     try:
         group_hashes = [hash_group(name) for name in sorted(groups)]
@@ -97,14 +112,18 @@ def read_received(vault: Vault, groups: Iterable[str]) -> list[Deposit]:
 
 
 def hash_group(name: str) -> str:
-    """Return the hash that identifies an escrow group in the vault paths of its receipts."""
+    """Return the SHA-256 digest of the name of a third party's group of recovery agents.
+
+    It identifies the group in the vault paths of its receipts for escrowed keys.
+    """
     return canonical.hash_bytes(name.encode())
 
 
 def compute_digest(vault: Vault) -> tuple[int, str]:
     """Return the number of objects in an escrow deposit, and one digest over their paths and contents.
 
-    Objects that the escrow agency may add, such as recovery requests and events, are excluded.
+    ``vault`` is the deposit: a copy of the key archive for a third party. Objects that this party may add, such as
+    recovery requests and events, are excluded.
     """
     lines = []
     listed = _walk_immutable_paths(vault)
@@ -119,7 +138,7 @@ def compute_digest(vault: Vault) -> tuple[int, str]:
 
 
 def _walk_immutable_paths(vault: Vault) -> Iterator[str]:
-    """Yield the paths in a deposit, except under the prefixes that the escrow agency writes to."""
+    """Yield the object paths in an escrow deposit (a copy of the key archive), except where its holder may write."""
     for prefix in paths.PREFIXES:
         if prefix not in _MUTABLE_PREFIXES:
             yield from paging.walk_paths(vault, f"{prefix}/")

@@ -27,7 +27,10 @@ _RECOVERABLE = (
 
 
 def check_destination(path: str) -> None:
-    """Raise an error if the path has a nonempty file that is not a report, so that a typo cannot overwrite a key."""
+    """Check that the report about a key compromise can be written to this path.
+
+    Raise an error if a nonempty file there is not such a report, so that a typo cannot overwrite a key.
+    """
     safe_files.check_target(path)
     existing = safe_files.read_existing(path, _MAX_REPORT_SIZE)
     if existing is not None and existing.content and not existing.content.startswith(_REPORT_PREFIX):
@@ -47,7 +50,10 @@ def format_sections(sections: Iterable[Section]) -> list[str]:
 
 
 def describe_exposure(survey: Survey, key_ids: Collection[str]) -> Iterator[str]:
-    """Yield a line for each stolen key that describes what the thief can do with it."""
+    """Yield a report line for each stolen key that describes what the thief can do with it.
+
+    ``survey`` tells which keys are archived, and whether they can still be recovered.
+    """
     for key_id in sorted(key_ids):
         assessed = survey.keys.get(key_id)
         if assessed is None or not assessed.key.revisions:
@@ -63,10 +69,11 @@ def describe_exposure(survey: Survey, key_ids: Collection[str]) -> Iterator[str]
 
 
 def list_copies(searches: Mapping[str, SearchResult], key_ids: Collection[str], is_declared: bool) -> list[str]:
-    """Return the host and path of each copy of these keys that the searches of the hosts found.
+    """Return the host and path of each copy of these keys that the searches of the hosts' files found.
 
     Args:
-        is_declared: Whether to list the copies that are in keyops_keys, or those that are not.
+        searches: The search results by host name.
+        is_declared: Whether to list the copies that the inventory variable keyops_keys names, or the others.
     """
     copies = []
     for host, search in searches.items():

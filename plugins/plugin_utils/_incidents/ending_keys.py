@@ -101,7 +101,10 @@ def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
 
 
 def _find_exported_and_removed(vault: Vault, host: str) -> tuple[set[str], set[str]]:
-    """Return from the event log the keys that any host has exported, and those that this host removed in service."""
+    """Return the IDs of the keys that any host has exported, and of those that ``host`` removed before its retirement.
+
+    Both come from the vault's event log. A key that the host recovered afterwards does not count as removed.
+    """
     exported: set[str] = set()
     removed: set[str] = set()
     is_retired = False
@@ -126,7 +129,10 @@ def _walk_successful_events(vault: Vault) -> Iterable[Event]:
 
 
 def _find_imported(vault: Vault, survey: Survey, host: str, key_ids: Collection[str]) -> set[str]:
-    """Return the IDs of the given keys that the host has had only in PKCS#12 files."""
+    """Return the IDs of the given keys that the host has had only in PKCS#12 files, which suggests an import.
+
+    The paths come from the archive records in ``survey``, or else from the vault's register of signing keys.
+    """
     imported = set()
     for key_id in key_ids:
         if key_id in survey.keys:
@@ -140,7 +146,7 @@ def _find_imported(vault: Vault, survey: Survey, host: str, key_ids: Collection[
 
 
 def _find_shared(vault: Vault, host: RetiringHost, key_ids: set[str], replaced: set[tuple[str, str]]) -> set[str]:
-    """Return the IDs of the given keys that another host in service also has.
+    """Return the IDs of the given keys that are also on another host, which is neither retired nor compromised.
 
     Args:
         replaced: The key ID and host of each key that a rotation has replaced.

@@ -54,7 +54,7 @@ def list_proven(vault: Vault, survey: Survey, host: str) -> set[str]:
 
 
 def _list_names(vault: Vault, prefix: str) -> list[str]:
-    """Return the names of the vault objects directly under a top-level prefix."""
+    """Return the names of the vault objects directly under a top-level path prefix, such as ``signing/``."""
     return [path.removeprefix(prefix) for path in paging.walk_paths(vault, prefix) if path.count("/") == 1]
 
 
@@ -110,7 +110,7 @@ class FoundKey:
 
     @property
     def evidence(self) -> Mapping[str, object]:
-        """The usage evidence that the host reported for the key; empty if there is none."""
+        """The signs of the key's usage that the host reported, such as its certificates; empty if there are none."""
         evidence = self.row.get("evidence")
         return evidence if isinstance(evidence, Mapping) else {}
 
@@ -144,7 +144,7 @@ class SearchResult:
 
 
 def parse_search_result(result: object) -> SearchResult:
-    """Parse a host's result of private_key_info, or a part of one.
+    """Parse what the module private_key_info returned from a search of a host's keys, or a part of that result.
 
     An invalid result is reported as ``problem`` and never raises, because one host must not stop the others.
     """
@@ -169,7 +169,10 @@ def parse_search_result(result: object) -> SearchResult:
 
 
 def _parse_key_row(row: Any) -> FoundKey:
-    """Convert an unvalidated row of private_key_info; raise KeyError, TypeError or FormatError if it is malformed."""
+    """Convert one unvalidated entry of the ``results`` of the module private_key_info, which describes a key.
+
+    Raise KeyError, TypeError or FormatError if it is malformed.
+    """
     path = str(row["key"])
     key_id = row["key_id"]
     if key_id:

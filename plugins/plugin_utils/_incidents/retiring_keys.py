@@ -41,7 +41,10 @@ class KeyToRemove:
     is_waived: bool
 
     def build_row(self) -> Row:
-        """Return the key's item of the module's ``results``, which is the input of the filter retired_keys."""
+        """Return the entry of the module's ``results`` that tells the playbook to remove this key from a retiring host.
+
+        The filter retired_keys reads it.
+        """
         old = OldKeyRow(key=self.key.path, key_id=self.key.key_id, retire=True, expendable=self.is_waived)
         return {"key": self.declared.path, "old": [old]}
 
@@ -49,12 +52,14 @@ class KeyToRemove:
 def find_keys_to_remove(
     search: SearchResult, host_key_ids: Collection[str], waived: Collection[str]
 ) -> list[KeyToRemove]:
-    """Return the keys to remove from a retiring host.
+    """Return the keys to remove from a host that is taken out of service.
 
-    These are the keys of keyops_keys, their predecessors and successors, and other files with the host's keys.
+    These are the keys in the inventory variable keyops_keys, their old and next keys from key rotations, and other
+    files with one of the host's keys.
 
     Args:
-        waived: The locations of the keys in keyops_keys that have ``destroy_unarchived``.
+        search: The keys that a search of the host found.
+        waived: The paths or URIs of the keys whose ``destroy_unarchived`` allows removal without an archive.
     """
     declared_keys = [key for key in search.keys if key.is_declared]
     keys_to_remove = []
@@ -69,7 +74,7 @@ def find_keys_to_remove(
 
 
 def _find_original(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey:
-    """Return the key of keyops_keys of which ``key`` is a copy, or else ``key`` itself."""
+    """Return the key from the inventory (keyops_keys) of which ``key`` is a copy, or else ``key`` itself."""
     for candidate in declared_keys:
         if candidate.key_id == key.key_id:
             return candidate
@@ -77,7 +82,10 @@ def _find_original(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey
 
 
 def _find_rotated(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey | None:
-    """Return the key of keyops_keys whose successor or predecessor in a rotation ``key`` is, by its file name."""
+    """Return the key from the inventory whose old or next key from a key rotation is in the file ``key``, or None.
+
+    Such a file has that key's file name, followed by ``.next`` or by the start of its own key ID.
+    """
     short_key_id = (key.key_id or "")[:16]
     for candidate in declared_keys:
         name = os.path.basename(candidate.path)
@@ -87,9 +95,10 @@ def _find_rotated(key: FoundKey, declared_keys: Sequence[FoundKey]) -> FoundKey 
 
 
 def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]) -> list[KeyToRemove]:
-    """Return the keys that rotations have replaced on the host's tokens, which a search of its files does not find.
+    """Return the old keys that key rotations have left on the host's tokens, which a file search does not find.
 
-    They are taken from the vault's rotation records. Their rows are empty, so only private_key checks their removal.
+    They are taken from the vault's rotation records, for the token keys in ``selected`` (the keys already chosen for
+    removal). Nothing is known about their usage, so only the module private_key checks that removing them is safe.
     """
     token_keys = {}
     for item in selected:
@@ -122,7 +131,10 @@ def list_old_token_keys(vault: Vault, host: str, selected: Sequence[KeyToRemove]
 
 
 def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
-    """Return a line with cause and remedy for each given archived key that the current agents cannot recover."""
+    """Return a line with cause and remedy for each given archived key that the current recovery agents cannot recover.
+
+    ``survey`` is the assessment of all keys in the archive.
+    """
     lines = []
     for key_id in sorted(survey.keys.keys() & key_ids):
         assessed = survey.keys[key_id]
@@ -140,13 +152,13 @@ def require_recoverable(
     keys: Sequence[KeyToRemove],
     unrecoverable: Sequence[str],
 ) -> None:
-    """Raise NotArchivedRefused if the retirement could lose a key.
+    """Raise NotArchivedRefused if removing these keys from a retiring host could lose one that is needed to decrypt.
 
-    private_key repeats this check on the host, where it sees each key's file and certificates.
+    The module private_key repeats this check on the host, where it sees each key's file and certificates.
 
     Args:
-        unrecoverable: The result of ``list_unrecoverable`` for the host's keys that were not found on it. The host may
-            have a copy that the search has missed.
+        unrecoverable: A message for each of the host's archived keys that cannot be recovered and was not found on it.
+            The host may have a copy that the search has missed.
     """
     removals = [_build_removal(item) for item in keys if item.key.key_id and item.key.row]
     refusals: list[KeyopsError] = list(removal_check.find_refusals(vault, recovery_groups, removals).values())

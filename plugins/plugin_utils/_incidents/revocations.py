@@ -79,7 +79,10 @@ class RevocationStatus:
 def read_certificates(
     vault: Vault, survey: Survey, key_ids: Collection[str], additional: Iterable[KnownCertificate]
 ) -> list[Certificate]:
-    """Return the unexpired certificates of these keys that are in the vault or in ``additional``."""
+    """Return the unexpired certificates of these keys from the vault, its archive records and ``additional``.
+
+    ``survey`` holds the archive records, which were already read.
+    """
     known = [*key_notes.read_certificates(vault, key_ids), *additional]
     candidates = {certificate.der for certificate in known}
     for key_id in key_ids:
@@ -109,10 +112,10 @@ def group_by_status(
     manual_serials: Iterable[str],
     keys_in_use: Collection[str] = (),
 ) -> RevocationStatus:
-    """Group certificates by their revocation status.
+    """Sort certificates into those revoked, still to revoke, waiting for a new key, and self-signed.
 
     Args:
-        outcomes: The result rows of the revocations by the role certify.
+        outcomes: The results of the attempts by the role certify to revoke them, one per certificate.
         manual_serials: The serial numbers of the certificates that the operator has had revoked.
         keys_in_use: The IDs of the keys whose certificates must not be revoked yet.
 

@@ -46,10 +46,12 @@ class Input:
 
 
 def hash_inputs(inputs: Iterable[Input]) -> Iterator[tuple[str, str]]:
-    """Yield the path and SHA-256 digest of every source file, sorted by source.
+    """Yield the path and SHA-256 digest of every file in the inputs that were decrypted, sorted by input path.
+
+    An input is a file, an NTFS volume, or a directory, whose regular files are yielded one by one.
 
     Raises:
-        FileError: A source cannot be read, or has changed since it was decrypted.
+        FileError: An input cannot be read, or has changed since it was decrypted.
     """
     sources_by_path: dict[str, list[Input]] = {}
     for source in inputs:
@@ -68,7 +70,10 @@ def hash_inputs(inputs: Iterable[Input]) -> Iterator[tuple[str, str]]:
 
 
 def _hash_input_directory(directory: str, sources: list[Input]) -> Iterator[tuple[str, str]]:
-    """Yield the path and SHA-256 digest of each regular file in a source directory, then check that it is unchanged."""
+    """Yield the path and SHA-256 digest of each regular file below a directory whose files were decrypted.
+
+    Afterwards, raise FileError if the directory has changed since the decryption. ``sources`` hold its state then.
+    """
     for path, status in walk(directory):
         if stat.S_ISREG(status.st_mode):
             yield path, _hash_input(path, [])
@@ -115,9 +120,10 @@ def hash_file(path: str) -> str:
 
 
 def _hash_input(path: str, expected_states: list[FileState]) -> str:
-    """Return the SHA-256 digest of a source file, which must have the expected metadata and not change meanwhile.
+    """Return the SHA-256 digest of an input file, or raise FileError if it has changed or changes meanwhile.
 
-    The checks and the digest use the same descriptor, so replacing the file at that path cannot affect them.
+    ``expected_states`` are the size, modification time and inode that it had each time it was decrypted. The checks
+    and the digest use the same descriptor, so replacing the file at that path cannot affect them.
     """
     with safe_directories.open_directory(os.path.dirname(path)) as parent:
         try:
@@ -137,7 +143,7 @@ def _hash_input(path: str, expected_states: list[FileState]) -> str:
 
 
 def _require_unchanged(path: str, state: FileState, expected_state: FileState) -> None:
-    """Raise FileError if a source's metadata differs from what it was when the source was read."""
+    """Raise FileError if an input's metadata, such as size and modification time, has changed since it was read."""
     if state != expected_state:
         raise FileError(
             f"{path}: it has changed since it was read, and nothing was sealed; stop what writes to it and run again"

@@ -25,7 +25,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_director
 
 
 def require_only_own_outputs(directory: str, outputs: Iterable[SourceOutputs], report_paths: Iterable[str]) -> None:
-    """Check that every file in a directory is an output or a report of this recovery, before the directory is signed.
+    """Check that a directory holds only decrypted files and reports of this task, before its checksum list is signed.
+
+    The checksum lists themselves and this collection's temporary files are ignored.
 
     Raises:
         FileError: A file has another origin, has changed, or cannot be inspected.
@@ -50,7 +52,10 @@ def require_only_own_outputs(directory: str, outputs: Iterable[SourceOutputs], r
 
 
 def _find_containing_output(path: str, directory: str, output_by_dest: dict[str, SourceOutputs]) -> str:
-    """Return the output path that equals or contains a file's path, or an empty string if there is none."""
+    """Return the path in ``output_by_dest`` that equals or contains ``path``, or an empty string if there is none.
+
+    ``path`` must be below ``directory``, where the search through its parents stops.
+    """
     while path != directory:
         if path in output_by_dest:
             return path
@@ -59,7 +64,10 @@ def _find_containing_output(path: str, directory: str, output_by_dest: dict[str,
 
 
 def _build_matcher(output: SourceOutputs | None) -> Callable[[str], bool]:
-    """Return a function that tests whether the file at a path belongs to this output of a source."""
+    """Return a function that tests whether the file at a path resulted from decrypting one input.
+
+    ``output`` describes what was written for that input (a file, directory or volume). With None, no file matches.
+    """
     if output is None:
         return lambda _path: False
     if output.source.kind in ("ntfs", "folder"):
