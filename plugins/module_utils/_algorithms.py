@@ -73,7 +73,7 @@ class Algorithm:
         return getattr(import_module(f"{_ASYMMETRIC_PACKAGE}.ec"), self.library)()
 
     def get_key_class(self, visibility: str) -> Any:
-        """Return cryptography's class of ``Private`` or ``Public`` keys. The row of a named curve has none."""
+        """Return cryptography's ``Private`` or ``Public`` key class for this key type. Named curves have none."""
         module = import_module(f"{_ASYMMETRIC_PACKAGE}.{self.name}")
         return getattr(module, f"{self.library}{visibility}Key")
 
@@ -177,7 +177,7 @@ def find_by_key(key: Any, visibility: str) -> Algorithm | None:
 
 
 def find_signature_scheme(key: Any, visibility: str) -> str:
-    """Return the signature scheme of a key object, or an empty string. The arguments are those of ``find_by_key``."""
+    """Return how a ``Private`` or ``Public`` key object signs: ``rsa``, ``ecdsa``, ``eddsa``, or "" if it cannot."""
     algorithm = find_by_key(key, visibility)
     return algorithm.signature_scheme if algorithm else ""
 
@@ -254,7 +254,7 @@ def check_can_generate(name: str, usage: str) -> None:
 
 
 def _can_prove_possession(name: str, usage: str) -> bool:
-    """Return whether the algorithm has a proof of possession, which the signing register and the archive require."""
+    """Return whether the algorithm has a proof of possession for this usage: a signature, or else a challenge."""
     algorithm = find_by_name(name)
     if algorithm is None:
         return False

@@ -126,7 +126,7 @@ def examine_keys(
 def _gather_evidence(
     params: Options, subjects: list[evidences.KeyToExamine], findings: Findings
 ) -> evidences.GatheredEvidence:
-    """Search this host for evidence of the keys' usage, in addition to the certificates in ``findings``."""
+    """Search this host for certificates, CSRs and SSH files that show the keys' usage, adding to ``findings``."""
     _require_absolute_paths("search", params["search"])
     _require_absolute_paths("authorized_keys", params["authorized_keys"])
     ssh_paths = SshPaths(extra=tuple(params["authorized_keys"]))
@@ -135,7 +135,7 @@ def _gather_evidence(
 
 
 def apply_refusals_to_copies(examined: list[ExaminedKey]) -> list[ExaminedKey]:
-    """Return the keys, with the refusal of a key in one file applied to its copies in all other files."""
+    """Return the keys, with a refusal to archive one copy of a key applied to all its other copies."""
     # The last refusal wins, so a mere lack of evidence hides no other refusal.
     ranked = sorted(examined, key=lambda key: not isinstance(key.refusal, _LACK_OF_EVIDENCE))
     refusals = {}
@@ -160,7 +160,7 @@ def _require_absolute_paths(option: str, paths: list[str]) -> None:
 
 
 def _build_evidence_subject(item: KeyItem, facts: KeyFacts) -> evidences.KeyToExamine:
-    """Describe a key for the search for usage evidence, and read the certificates that its item names."""
+    """Return the input for the search for a key's usage, with the certificates that its item of ``keys`` names."""
     path = ""
     if not reference.is_token(item["key"]):
         path = reference.parse_path_and_name(item["key"])[0]

@@ -67,11 +67,11 @@ class ImportSource:
     warnings: list[str]
 
     def get_path(self, line: int) -> str:
-        """Return the absolute path of the file that this line of the list names."""
+        """Return the absolute path of the PKCS#12 file that this line of the import's CSV list names."""
         return os.path.join(self.root, self.file_names[line])
 
     def format_file_name(self, line: int) -> str:
-        """Return the file name in this line of the list for the report, or "" if the cell may be a password."""
+        """Return the file name in this line of the CSV list for display, or "" if the cell may be a password."""
         if line in self.file_names:
             return untrusted_files.format_path(self.file_names[line])
         cell = self.rows[line].file
@@ -89,7 +89,7 @@ class ListedFile:
 
 
 def read_source(path: str, list_path: str) -> ImportSource:
-    """Read the CSV list, and match its rows to the files in the directory.
+    """Read the CSV list of PKCS#12 files to import, and match its rows to the files in the directory ``path``.
 
     Args:
         list_path: An absolute path, or one relative to the directory.
@@ -134,7 +134,7 @@ def _walk_files(root: str) -> Iterator[str]:
 
 
 def _match_rows_to_files(rows: list[import_list.Row], existing_names: list[str]) -> dict[int, str]:
-    """Return the relative path of each row's file by line number, omitting rows that match no single file."""
+    """Return, by line number, the relative path of the file that each CSV row names; omit rows without one match."""
     names_by_normalized: dict[str, list[str]] = {}
     for name in existing_names:
         names_by_normalized.setdefault(_normalize_name(name), []).append(name)
@@ -153,9 +153,10 @@ def _normalize_name(name: str) -> str:
 
 
 def _find_file(cell: str, names_by_normalized: dict[str, list[str]]) -> str | None:
-    """Return the one file that a cell of the list names, or None if there is none or the name is ambiguous.
+    """Return the one file that a cell of the import's CSV list names, or None if none or several match.
 
-    An absolute path may come from another machine, so its longest suffix that names a file is used.
+    ``names_by_normalized`` has the existing relative paths by their case-folded form. An absolute path may come from
+    another machine, so its longest suffix that names a file is used.
     """
     normalized = _normalize_name(cell)
     segments = [segment for segment in normalized.split("/") if segment not in ("", ".")]
@@ -184,7 +185,10 @@ def _hash_file_metadata(paths: Iterable[str]) -> str:
 
 
 def find_unlisted_pkcs12(source: ImportSource) -> list[str]:
-    """Return the PKCS#12 files that the list omits. Unreadable files are left to the search for certificates."""
+    """Return the PKCS#12 files in the import directory that the CSV list omits.
+
+    Unreadable files are skipped here; the search for certificates reports them.
+    """
     paths = (os.path.join(source.root, name) for name in source.unlisted)
     names = []
     for path, content in untrusted_files.read_existing_files(paths, safe_files.DEFAULT_LIMIT, []):
@@ -194,7 +198,7 @@ def find_unlisted_pkcs12(source: ImportSource) -> list[str]:
 
 
 def read_file(source: ImportSource, line: int) -> ListedFile:
-    """Decrypt the PKCS#12 file in this line of the list. An error is returned as the file's ``problem``."""
+    """Decrypt the PKCS#12 file that this line of the CSV list names. An error is returned as the file's ``problem``."""
     if line not in source.file_names:
         return ListedFile(line, problem=FileMissing("the directory has no file of this name; correct the list"))
 
@@ -222,7 +226,7 @@ def read_file(source: ImportSource, line: int) -> ListedFile:
 
 
 def _decrypt_pkcs12(content: bytes, row: import_list.Row) -> pkcs12_keys.Bundle:
-    """Decrypt a PKCS#12 file with the password in its row of the list."""
+    """Decrypt a PKCS#12 file with the password in its row of the import's CSV list."""
     if not is_keystore(content):
         raise KeyUnreadable(_explain_other_format(content))
     for password in row.passwords:

@@ -22,7 +22,7 @@ _EMPTY_SEQUENCE = b"\x30\x00"
 
 
 def choose_owner(owners_by_line: dict[int, str], certificates: Iterable[CertificateFacts]) -> str:
-    """Return the owner of a key from the import's list, or else from the key's certificates.
+    """Return an imported key's owner from the CSV list, or else the e-mail address or UPN in its certificates.
 
     Args:
         owners_by_line: The owner, or an empty string, in each line of the list whose file contains the key.

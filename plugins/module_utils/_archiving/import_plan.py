@@ -52,7 +52,10 @@ class _FileSummary:
 
 
 def build_groups(source: ImportSource) -> tuple[list[FileGroup], list[str]]:
-    """Group the listed files that share keys, and return the groups in the order of the list, and warnings.
+    """Group the PKCS#12 files to import so that files with a key in common are together.
+
+    Returns:
+        The groups, in the order of the CSV list of files; and warnings.
 
     Raises:
         OptionError, EvidenceNotReadable: A file that is not in the list may hide a certificate.
@@ -78,7 +81,10 @@ def build_groups(source: ImportSource) -> tuple[list[FileGroup], list[str]]:
 
 
 def _search_unlisted_files(source: ImportSource) -> directory_certificates.Findings:
-    """Return the certificates in the files that the list omits; raise an error if such a file may hide one."""
+    """Return the certificates in the import directory's files that the CSV list omits.
+
+    Raise an error if such a file is a PKCS#12 file or is unreadable, because it may hide a certificate.
+    """
     unlisted = import_files.find_unlisted_pkcs12(source)
     if unlisted:
         lines_without_file = [str(line) for line in source.rows if line not in source.file_names]
@@ -113,9 +119,10 @@ def _search_unlisted_files(source: ImportSource) -> directory_certificates.Findi
 
 
 def _summarize_files(source: ImportSource) -> Iterator[_FileSummary]:
-    """Decrypt all listed files in parallel, and yield a summary of each in the order of the list."""
+    """Decrypt the PKCS#12 files to import in parallel, and yield the key IDs and certificates of each, in order."""
 
     def summarize_chunk(lines: list[int]) -> list[_FileSummary]:
+        """Decrypt the PKCS#12 files in these lines of the CSV list, and return each one's key IDs and certificates."""
         return [_summarize_file(import_files.read_file(source, line)) for line in lines]
 
     lines = list(source.rows)
@@ -138,7 +145,7 @@ def _summarize_file(file: import_files.ListedFile) -> _FileSummary:
 
 
 def _add_certificates(index: _CertificateIndex, certificates: Iterable[CertificateFacts]) -> None:
-    """Add certificates to the index, keeping the first copy of each."""
+    """Add certificates to an index by key and DER encoding, keeping the first copy of each."""
     for certificate in certificates:
         certificates_of_key = index.setdefault(certificate.secret_id, {})
         certificates_of_key.setdefault(certificate.der, certificate)
@@ -165,7 +172,11 @@ def _group_by_shared_keys(
 
 
 def _build_file_group(members: list[_FileSummary], external_certificates: _CertificateIndex) -> FileGroup:
-    """Return the group of these files, with the certificates for their keys that only other files contain."""
+    """Describe PKCS#12 files that are imported together because they have keys in common.
+
+    The result has their line numbers in the CSV list, and the certificates for their keys that only other files
+    contain.
+    """
     own_digests: set[str] = set()
     secret_ids: set[str] = set()
     for file in members:

@@ -63,7 +63,11 @@ class ImportedKey:
 def examine_groups(
     source: ImportSource, groups: Sequence[FileGroup], state_dir: str
 ) -> tuple[list[ImportedKey], list[ListedFile], list[str]]:
-    """Decrypt the PKCS#12 files of these groups, and evaluate whether their keys may be archived.
+    """Decrypt the PKCS#12 files to import, and evaluate whether their keys may be archived.
+
+    Args:
+        groups: The files to read, grouped so that all copies of a key are together.
+        state_dir: The host's directory with the receipts for keys that it has already archived.
 
     Returns:
         The keys, the files without a readable key, and warnings.
@@ -102,9 +106,9 @@ def examine_groups(
 def _collect_certificates(
     files: list[ListedFile], groups: Sequence[FileGroup], subjects: list[evidence_gathering.KeyToExamine]
 ) -> Findings:
-    """Collect the certificates in these files, and those that the import plan found for their keys in other files.
+    """Collect the certificates in these PKCS#12 files, and those found earlier for their keys in other files.
 
-    The plan has searched the keys' directories, so they are marked as read.
+    The latter come with ``groups``. That earlier search covered the keys' directories, so they are marked as searched.
     """
     certificates: list[CertificateFacts] = []
     for file in files:
@@ -126,7 +130,10 @@ def _build_key_reference(source: ImportSource, file: ListedFile, key: PrivateKey
 
 
 def _evaluate_key(key_reference: str, evidence: Evidence, receipt: Receipt | None) -> ExaminedKey:
-    """Evaluate whether a key may be archived, assuming the nonsigning usage of its type if it has a certificate."""
+    """Evaluate whether an imported key may be archived, from its certificates and other signs of its usage.
+
+    If it has a certificate, it is assumed to be for key transport or key agreement, whichever its algorithm supports.
+    """
     usage = None
     if evidence.own_certificates:
         usage = _algorithms.find_nonsigning_usage(evidence.facts.algorithm)
@@ -141,7 +148,10 @@ def _evaluate_key(key_reference: str, evidence: Evidence, receipt: Receipt | Non
 
 
 def _add_owner(key: ImportedKey, owners_by_line: dict[int, str]) -> ImportedKey:
-    """Return the key with its owner, or with a ``problem`` if it has no single owner. A refused key needs none."""
+    """Return an imported key with its owner from the CSV list or its certificates, or with an error in ``problem``.
+
+    A key that may not be archived needs no owner, so it gets no such error.
+    """
     try:
         return replace(key, owner=import_owners.choose_owner(owners_by_line, key.evidence.own_certificates))
     except OptionError as error:
@@ -151,9 +161,9 @@ def _add_owner(key: ImportedKey, owners_by_line: dict[int, str]) -> ImportedKey:
 
 
 def validate_private_key(key: ImportedKey) -> ImportedKey:
-    """Validate the private key, and return it with a ``problem`` if it is damaged.
+    """Validate an imported private key, and return it with an error in ``problem`` if it is damaged.
 
-    A damaged key would otherwise stop the sealing of all other keys.
+    A damaged key would otherwise stop the archiving of all other keys.
     """
     if key.problem or key.examined.refusal:
         return key

@@ -30,14 +30,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.SealReply, None]:
-    """Seal the keys for which the controller sent a possession challenge."""
+    """Encrypt for the archive each key for which the controller sent a proof-of-possession challenge."""
     with open_task_tokens(task) as token_keys:
         sealed = _seal_keys(task, token_keys)
     return FlowResult(False, [], relay=protocol.SealReply(sealed=sealed))
 
 
 def _seal_keys(task: HostTask[protocol.Options], token_keys: Any) -> dict[str, protocol.RelayedKey]:
-    """Evaluate the requested keys again, and return them sealed, by key ID."""
+    """Recheck that the requested keys may be archived, and return them encrypted for the archive, by key ID."""
     groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
     request = task.read_relay(protocol.SEAL)
     challenges = request["challenges"]
@@ -67,7 +67,7 @@ def _seal_keys(task: HostTask[protocol.Options], token_keys: Any) -> dict[str, p
 def _seal_key_file(
     examined: ExaminedKey, reader: KeyReader, key_owner: str, groups: tuple[RecoveryGroup, ...], challenge: Challenge
 ) -> protocol.RelayedKey:
-    """Load and validate a key file, check that it still has the examined key, and seal the key."""
+    """Load and validate a key file, check that its key is unchanged, and encrypt the key for the archive."""
     item = examined.item
     evidence = examined.evidence
     key, private_key = reader.load_validated(item["key"], item["passphrase"])
@@ -84,13 +84,13 @@ def seal_loaded_key(
     groups: tuple[RecoveryGroup, ...],
     challenge: Challenge,
 ) -> protocol.RelayedKey:
-    """Answer the possession challenge, and seal a key that is eligible for archiving and fully validated."""
+    """Answer the proof-of-possession challenge, and encrypt a validated, archivable key to the recovery groups."""
     answer = possession.answer_challenge(private_key, key.facts.key_id, challenge)
     return _encode_sealed_key(seal(key, usage, key_owner, groups), answer)
 
 
 def _encode_sealed_key(key: SealedKey, answer: str) -> protocol.RelayedKey:
-    """Encode a sealed key, its shares and the answer to the possession challenge for the controller."""
+    """Encode an encrypted key, its secret shares and its proof of possession (``answer``) for the controller."""
     groups: list[protocol.RelayedGroup] = []
     for group in key.groups:
         shares: list[protocol.RelayedShare] = []

@@ -75,6 +75,7 @@ class TokenKeys:
     """
 
     def __init__(self, items: list[KeyItem], tokens: OpenTokens) -> None:
+        """Find the key of each item of ``keys`` on the open tokens, and read their certificates."""
         objects: list[TokenObject] = []
         for token in tokens.all:
             objects.extend(token.objects)
@@ -85,7 +86,7 @@ class TokenKeys:
         self._wrappers: dict[int, Wrapper] = {}
 
     def facts(self, item: KeyItem, missing_ok: bool) -> KeyFacts | None:
-        """Return the public facts of an item's key. For a missing key, return None or raise KeyNotFound."""
+        """Return a token key's ID, algorithm and usage. If it is missing, return None or raise KeyNotFound."""
         key = self._keys[item["key"]]
         if key.facts is None and not missing_ok:
             raise KeyNotFound(
@@ -115,7 +116,7 @@ class TokenKeys:
     def seal(
         self, item: KeyItem, usage: str, key_owner: str, groups: tuple[RecoveryGroup, ...], challenge: Challenge
     ) -> tuple[SealedKey, str]:
-        """Wrap and seal an eligible key, and return it with the answer to its possession challenge.
+        """Wrap a token key and encrypt it for the archive; return it with the answer to the possession challenge.
 
         Raises:
             NotWrappable, TokenError: The token cannot wrap the key.
@@ -136,6 +137,7 @@ class TokenKeys:
         return seal_token_key(token_key, usage, key_owner, groups), answer  # 3
 
     def _get_wrapper(self, token: OpenToken) -> Wrapper:
+        """Return the cached object that wraps keys on this token."""
         if id(token) not in self._wrappers:
             self._wrappers[id(token)] = Wrapper(token.session, token.facts.label)
         return self._wrappers[id(token)]
@@ -186,6 +188,7 @@ def _parse_uri_and_pin(item: KeyItem) -> RequestedKey:
 
 
 def _find_key_on_token(item: KeyItem, token: OpenToken | None, pool: token_facts.UsageIndex) -> _KeyOnToken:
+    """Find an item's private key on its token, with the usages of all its copies in ``pool``."""
     if not token:
         return _KeyOnToken(None, None)
     pair = token.find_key(reference.parse(item["key"]).uri)
@@ -214,6 +217,7 @@ def _read_token_certificates(tokens: OpenTokens) -> Findings:
 
 
 def _is_unidentified_signing_key(token_object: TokenObject) -> bool:
+    """Return whether this is a private key that may sign, and whose public key is unknown."""
     if token_object.kind != "private_key":
         return False
     if token_object.key_id is not None and not token_object.problem:

@@ -25,7 +25,7 @@ _MAX_REPORTED_FILES = 20
 
 
 def build_default_item(key: str) -> KeyItem:
-    """Return an item of ``keys`` that sets only the key reference."""
+    """Return an item of the option ``keys`` that sets only the key's path or URI."""
     return KeyItem(
         key=key,
         passphrase=None,
@@ -42,7 +42,7 @@ def build_default_item(key: str) -> KeyItem:
 def read_public_facts(
     items: list[KeyItem], optional_locations: Iterable[str], reader: KeyReader, token_keys: Any
 ) -> list[KeyFacts | None]:
-    """Return the public facts of each item's key, or None for a missing key at one of the optional locations.
+    """Return each key's ID, algorithm and usage, or None for a missing key at one of the optional locations.
 
     Raises:
         KeyUnreadable, WrongPassphrase: The message names every such file, since users often have many.
@@ -72,7 +72,7 @@ def read_public_facts(
 
 
 def _read_key_facts(item: KeyItem, missing_ok: bool, reader: KeyReader, token_keys: Any) -> KeyFacts | None:
-    """Return the public facts of an item's key. For a missing key, return None or raise KeyNotFound."""
+    """Return a key's ID, algorithm and usage. If it is missing, return None or raise KeyNotFound."""
     if reference.is_token(item["key"]):
         facts: KeyFacts | None = token_keys.facts(item, missing_ok)
         return facts

@@ -31,7 +31,7 @@ _PREDECESSOR_NAME = re.compile(r"(.+)\.[0-9a-f]{16}")
 
 
 def build_predecessor_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:
-    """Return the item of ``keys`` for an old key. It inherits no usage, which a rotation may have changed."""
+    """Return the item of ``keys`` for a key replaced by rotation. It inherits no usage, which may have changed."""
     return {
         **item,
         "key": key,
@@ -46,7 +46,10 @@ def build_predecessor_item(item: KeyItem, key: str, certificate: str | None) -> 
 def examine_predecessors(
     task: HostTask[Options], listed_key_ids: Collection[str]
 ) -> tuple[list[tuple[int, ExaminedKey]], list[str]]:
-    """Return each old key that the task does not list, with the index of its item in ``keys``, and warnings."""
+    """Find the unlisted keys that rotation has replaced, and evaluate whether they may be archived.
+
+    Return each with the index of the current key in ``keys``, and warnings.
+    """
     finder = _PredecessorFinder(_receipts.choose_state_dir(task.params["state_dir"]), listed_key_ids)
     indexes = []
     old_items = []
@@ -75,6 +78,7 @@ class _PredecessorFinder:
     """Finds the predecessors of one item after another. Each directory is read once, and each key returned once."""
 
     def __init__(self, state_dir: str, listed_key_ids: Collection[str]) -> None:
+        """Prepare to find keys that rotation has replaced, except those in ``listed_key_ids``."""
         self.reader = KeyReader()
         self.warnings: list[str] = []
         self._state_dir = state_dir
@@ -82,7 +86,7 @@ class _PredecessorFinder:
         self._directories: dict[str, dict[str, list[str]]] = {}
 
     def find(self, item: KeyItem) -> Iterator[KeyItem]:
-        """Yield an item of ``keys`` for each old key of this item."""
+        """Yield an item of ``keys`` for each older key that rotations of this key have left."""
         if reference.is_pkcs12(item["key"]):
             return
         try:
@@ -101,7 +105,7 @@ class _PredecessorFinder:
             yield build_predecessor_item(item, key, _find_old_certificate(item, key_id))
 
     def _find_on_token(self, item: KeyItem) -> Iterator[tuple[str, str]]:
-        """Yield the URI and key ID of each old key that the item's rotation notes name."""
+        """Yield the URI and key ID of each older key that this host recorded when rotating this token key."""
         # Imported here, because keys in files need no token code.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
 
@@ -110,7 +114,7 @@ class _PredecessorFinder:
             yield uri.rename(item["key"], rotation_files.build_predecessor_name(label, key_id)), key_id
 
     def _find_in_files(self, item: KeyItem) -> Iterator[tuple[str, str]]:
-        """Yield the path and key ID of each old key in the key's directory and in its rotation directory."""
+        """Yield the path and key ID of each key that rotation left next to this key or in its ``rotation_dir``."""
         stems = [os.path.normpath(item["key"])]
         rotation_stem = rotation_files.build_base_path(item, "key")
         if rotation_stem not in stems:
@@ -142,6 +146,7 @@ class _PredecessorFinder:
 
 
 def _find_old_certificate(item: KeyItem, key_id: str) -> str | None:
+    """Return the path of the certificate of a key replaced by rotation, or None."""
     for path in rotation_files.list_old_public_files(item, key_id):
         if os.path.lexists(path):
             return path

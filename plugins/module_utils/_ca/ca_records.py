@@ -123,6 +123,7 @@ class Records:
 
 
 def _build_lock_error(_subject: str, holder: str) -> FileError:
+    """Return the error for a CA's record directory whose lock another process (``holder``) has not released in time."""
     return FileError(f"the CA's records are locked by {holder}; run again later")
 
 

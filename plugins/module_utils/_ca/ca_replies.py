@@ -104,6 +104,7 @@ def build_path(reply: Sequence[CertificateFacts], key_id: str) -> tuple[Certific
         return ()
 
     def rank(candidate: _Candidate) -> tuple[bool, bool, str]:
+        """Prefer a currently valid certificate, then an end entity's, then the latest expiry."""
         return candidate.is_current, not candidate.facts.is_authority, candidate.not_after
 
     matching = [candidate for candidate in candidates if candidate.facts.key_id == key_id]
@@ -153,6 +154,7 @@ def _find_issuer(path: Sequence[_Candidate], candidates: Sequence[_Candidate]) -
     unused = [issuer for issuer in issuers if (issuer.subject, issuer.facts.key_id) not in used]
 
     def rank(candidate: _Candidate) -> tuple[bool, bool, bool]:
+        """Prefer a currently valid issuer, then a cross-signed one, then a root."""
         # Prefer a cross-signed certificate to a root, so that the path serves clients that trust either root.
         is_root = candidate.issuer == candidate.subject
         extends_path = not is_root and candidate.issuer not in used_subjects

@@ -71,7 +71,7 @@ class Crl:
         return times.format_time(get_utc_time(self._current, "next_update"))
 
     def check_complete(self, revocations: Mapping[str, Revocation]) -> None:
-        """Raise StateError if the records have lost a revocation that the CRL has."""
+        """Raise StateError if the CRL lists a serial number that is missing from the CA's recorded ``revocations``."""
         lost = sorted(self._entries.keys() - revocations.keys())
         if lost:
             raise StateError(
@@ -86,7 +86,7 @@ class Crl:
         ]
 
     def is_due(self, revocations: Mapping[str, Revocation]) -> bool:
-        """Return whether a new CRL must be issued."""
+        """Return whether a new CRL is needed: it is missing or outdated, or a third of its period has passed."""
         if self._current is None or self.find_unlisted(revocations):
             return True
 

@@ -52,7 +52,11 @@ class ModuleRunner(ActionBase):
 
     @classmethod
     def finalize_task_arg(cls, *args: Any, **kwargs: Any) -> Any:
-        """Evaluate an option. If one of our plugins fails, return a marker for ``require_evaluated`` instead."""
+        """Evaluate the templates in a task option, as Ansible does.
+
+        If a filter or lookup of this collection fails, return a placeholder with its message instead of raising.
+        ``require_evaluated`` later reports it as an ordinary task failure.
+        """
         try:
             return super().finalize_task_arg(*args, **kwargs)
         except AnsibleError as error:
@@ -62,7 +66,7 @@ class ModuleRunner(ActionBase):
             raise
 
     def run_module(self, name: str, options: dict[str, Any], task_vars: dict[str, Any]) -> TaskResult:
-        """Run a module on the task's host, and return its sanitized result."""
+        """Run a module on the task's host, and return its result without anything that could affect the play."""
         filtered: list[list[str]] = []
         self._filtered = filtered
         result = self._execute_module(module_name=name, module_args=options, task_vars=task_vars)
@@ -78,11 +82,11 @@ class ModuleRunner(ActionBase):
         return dict(result)
 
     def mask_module_options(self, options: dict[str, Any]) -> None:
-        """Mask the secrets in a module's options in place, once they are embedded in the module."""
+        """Mask the secrets in a module's options in place, once Ansible has built the payload for the host."""
         raise NotImplementedError
 
     def _parse_returned_data(self, res: Mapping[str, Any], *args: Any, **kwargs: Any) -> Any:
-        """Sanitize the host's output before Ansible parses it."""
+        """Let Ansible parse a module's output, after removing facts, inventory changes and control characters."""
         sanitized, warnings = host_output.sanitize(res)
         self._filtered.append(warnings)
         return super()._parse_returned_data(sanitized, *args, **kwargs)
@@ -125,7 +129,10 @@ def _get_warning_text(warning: Any) -> str:
 def iterate_host_variables(
     hosts: Iterable[str], task_vars: Mapping[str, Any]
 ) -> Iterator[tuple[str, dict[str, Any], set[str]]]:
-    """Yield each host, its unevaluated variables, and the names of those that are not from the play, role or task."""
+    """Yield each host's name, its unevaluated variables, and the names of those that belong to the host itself.
+
+    The variables also include those of the current play, role and task; the set of names does not.
+    """
     hostvars = task_vars["hostvars"]
     own = hostvars.raw_get(task_vars["inventory_hostname"])
     shared = {name: value for name, value in task_vars.items() if name not in own}

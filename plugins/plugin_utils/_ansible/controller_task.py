@@ -70,9 +70,10 @@ class ControllerTask(Generic[OptionsT_co]):
         predicting: bool = False,
         **option_overrides: object,
     ) -> HostReply[ReplyT, RowT]:
-        """Run one step of the module on the host.
+        """Run the task's module on the host for one of its named steps, and return the host's reply.
 
         Args:
+            relay: The step's input, which is sent in addition to the task's options.
             predicting: Run the step in check mode, even if the task does not.
             option_overrides: Options that replace the task's for this call.
 
@@ -83,11 +84,11 @@ class ControllerTask(Generic[OptionsT_co]):
 
     @property
     def log(self) -> TaskLog:
-        """The writer of this task's log events."""
+        """The object with which this task appends events to the vault's event log."""
         return TaskLog(self.vault, self.actor, self.host, self.log_signing_key, self.check_mode, self.warn)
 
     def require_own_machine(self, module: str) -> None:
-        """Raise NotOnOwnMachine unless a module that uses an agent's keys runs on this machine."""
+        """Raise NotOnOwnMachine unless the connection is local, as a module using a recovery agent's keys needs."""
         if self.transport != "local":
             raise NotOnOwnMachine(
                 f"{module} must run on the agent's own machine, with connection: local (this task's connection is "

@@ -29,7 +29,11 @@ _MULTILINE_MEMBERS = ("exception", "module_stdout", "module_stderr")
 
 
 def sanitize(output: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
-    """Return the sanitized output of a command (``stdout``, ``stderr`` and others), and the module's warnings."""
+    """Return a module's raw output made safe for Ansible to parse, and separately the module's warnings.
+
+    ``output`` has the command's ``stdout`` and ``stderr``. Control characters are escaped, and the members of the JSON
+    result that would set facts or change the inventory are removed.
+    """
     stdout = _escape_control_characters(str(output.get("stdout", "")))
     stderr = _escape_control_characters(str(output.get("stderr", "")))
     result, trailing_text = _read_first_object(stdout)
@@ -68,12 +72,12 @@ def _remove_directives(result: TaskResult) -> TaskResult:
 
 
 def _is_directive(name: str) -> bool:
-    """Return whether Ansible acts on a result member with this name."""
+    """Return whether a module's return value with this name would make Ansible set facts or change the inventory."""
     return name.startswith("ansible_") or name in ("add_host", "add_group")
 
 
 def _sanitize_displayed_members(result: TaskResult) -> TaskResult:
-    """Return the result with bounded plain text in the members that Ansible displays, and without deprecations."""
+    """Return a module's result with messages, warnings and tracebacks escaped and truncated, and no deprecations."""
     sanitized = dict(result)
     sanitized.pop("deprecations", None)
     if "warnings" in sanitized:
@@ -91,10 +95,12 @@ def _sanitize_displayed_members(result: TaskResult) -> TaskResult:
 
 
 def _split_printable_lines(text: str) -> list[str]:
+    """Split text into lines, and escape the control characters in each."""
     return [names.escape_controls(line) for line in _LINE_ENDS.split(text)]
 
 
 def _format_as_one_line(value: Any) -> str:
+    """Convert a value to one line of bounded length, with control characters escaped."""
     return names.escape_controls(" ".join(str(value).splitlines()))[:_MAX_MESSAGE_LENGTH]
 
 
@@ -104,6 +110,7 @@ def _get_message(warning: Any) -> str:
 
 
 def _get_traceback(value: Any) -> str:
+    """Return the traceback text of an exception that a module has serialized; convert other values to a string."""
     if isinstance(value, dict):
         return str(_get_event(value).get("formatted_traceback") or "")
     return str(value)

@@ -20,6 +20,7 @@ class HostFailed(KeyopsError):
     """The module failed on its host; ``result`` has its return values."""
 
     def __init__(self, result: TaskResult) -> None:
+        """Keep the failed module's return values, and use their ``msg`` as the error message."""
         super().__init__(str(result.get("msg", "the module failed")))
         self.result = result
 
@@ -53,7 +54,14 @@ class SendStep(Protocol):
     def __call__(
         self, step: str | None, relay: Any = None, predicting: bool = False, **option_overrides: Any
     ) -> AnyHostReply:
-        """Run the named step on the host; raise HostFailed if the module fails."""
+        """Run the task's module on the host for the named step, and return its reply; raise HostFailed if it fails.
+
+        Args:
+            step: The part of the module's work to run, or None for a module that has no separate steps.
+            relay: The step's input, which is sent in addition to the task's options.
+            predicting: Run in check mode, even if the task does not.
+            option_overrides: Options that replace the task's for this call.
+        """
 
 
 class CallStep(Protocol):
@@ -66,12 +74,21 @@ class CallStep(Protocol):
         predicting: bool = False,
         **option_overrides: object,
     ) -> HostReply[ReplyT, RowT]:
-        """Run the step on the host; raise HostFailed if the module fails."""
+        """Run the task's module on the host for one step, and return its reply; raise HostFailed if it fails.
+
+        Args:
+            relay: The step's input, which is sent in addition to the task's options.
+            predicting: Run in check mode, even if the task does not.
+            option_overrides: Options that replace the task's for this call.
+        """
 
 
 @contextlib.contextmanager
 def explain_malformed_reply(what: str) -> Iterator[None]:
-    """Add a remedy to any FormatError that the block raises while it validates a host's reply."""
+    """Add advice for the user to any FormatError that the block raises while it validates a host's reply.
+
+    ``what`` names the part of the reply that is being validated.
+    """
     try:
         yield
     except FormatError as error:

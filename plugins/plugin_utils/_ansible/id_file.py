@@ -26,10 +26,10 @@ _SECRETS = "ansible.module_utils.secrets"
 
 
 def record(module: str, host: str, values: Mapping[str, object], check_mode: bool) -> tuple[str | None, list[str]]:
-    """Append a task's IDs to the file as one JSON line.
+    """Append IDs that a task returns to a file on the controller, because Ansible may mask them in its output.
 
-    A failure is only a warning, because it must not stop a recovery. In check mode, only a file that KEYOPS_ID_FILE
-    names is written.
+    ``values`` maps the names of return values to the IDs, and is written as one JSON line. A failure is only a warning,
+    because it must not stop a key recovery. In check mode, only a file that KEYOPS_ID_FILE names is written.
 
     Returns:
         The file's path, or None if nothing was written; and warnings.

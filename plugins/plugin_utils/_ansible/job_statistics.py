@@ -41,7 +41,10 @@ class Statistics:
     log: dict[str, Any] | None = None
 
     def take(self, action: str, result: Mapping[str, Any], options: Mapping[str, Any], check_mode: bool) -> bool:
-        """Count the result of a finished task or loop, and return whether the task is one that is counted."""
+        """Add the result of a finished task or loop to the playbook run's statistics.
+
+        Return False, and count nothing, unless the module ``action`` archives keys or verifies the event log.
+        """
         if action not in (ARCHIVE, PROVISION, LOG):
             return False
         rows = result.get("results")
@@ -64,7 +67,7 @@ class Statistics:
         return True
 
     def _count(self, outcome: str, keys: int = 1) -> None:
-        """Add keys to the count of one outcome."""
+        """Add a number of keys to the count of one outcome: archived, present, refused or pending."""
         if not self.keys:
             self.keys = {"archived": 0, "present": 0, "refused": 0, "pending": 0}
         self.keys[outcome] += keys
@@ -93,7 +96,10 @@ class Statistics:
 
 
 def _classify(row: Mapping[str, Any], check_mode: bool) -> str:
-    """Return the outcome for one result row of key_archive: archived, present, refused or pending."""
+    """Return the outcome for one key in the ``results`` of the module key_archive.
+
+    It is ``archived`` (by this task), ``present`` (archived earlier), ``refused``, or ``pending`` (not archived yet).
+    """
     state = row.get("state")
     changed = bool(row.get("changed"))
     if state == "archived" and not (changed and check_mode):

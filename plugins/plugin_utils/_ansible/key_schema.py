@@ -196,6 +196,7 @@ class DeclaredKey(TypedDict, total=False):
 
 
 def _read_options() -> dict[str, Option]:
+    """Return the description and consuming modules of each option that an item of ``keyops_keys`` can have."""
     annotations = get_type_hints(DeclaredKey, include_extras=True)
     return {name: annotation.__metadata__[0] for name, annotation in annotations.items()}
 
@@ -204,5 +205,5 @@ OPTIONS = _read_options()
 
 
 def list_consumed_options(module: str) -> set[str]:
-    """Return the names of the options that a module consumes."""
+    """Return the names of the per-key options in the inventory variable ``keyops_keys`` that this module uses."""
     return {name for name, option in OPTIONS.items() if module in option.consumers}

@@ -71,16 +71,23 @@ class Guard(Protocol):
     """The interface of ``_archive.vault_guard.VaultGuard``."""
 
     def __init__(self, call: SendStep, host: str, inventory: Sequence[str]) -> None:
-        """Wrap the calls to one host."""
+        """Prepare to check that a host uses the right vault. ``call`` runs the task's module on that host."""
 
     def require_no_receipts(self, path: str) -> None:
-        """Raise an error unless a vault may be created for this host."""
+        """Raise an error if the host has receipts for archived keys, so that no new vault is created at ``path``."""
 
     def watch(self, vault: Vault) -> Mapping[str, str]:
-        """Check this vault on the next call, and return the keys that it expects on the host."""
+        """Have the next call to the host check that its receipts for archived keys match this vault.
+
+        Returns:
+            The IDs of the archived keys that the vault expects on the host, by path or PKCS#11 URI.
+        """
 
     def call(self, step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
-        """Run a step on the host."""
+        """Run a step of the task's module on the host; the first call also checks that the vault is the right one.
+
+        ``relay`` is the step's input, ``predicting`` forces check mode, and ``changed`` overrides task options.
+        """
 
 
 class LifecycleAction(ModuleRunner):
@@ -121,11 +128,14 @@ class LifecycleAction(ModuleRunner):
 
     @staticmethod
     def process(task: ControllerTask[Any]) -> TaskResult:
-        """Run the module's entry file. This default is for modules that do all their work on the host."""
+        """Do the module's work on the controller, and return the task's result.
+
+        This default only runs the module once on the host, and returns its result.
+        """
         return dict(task.send(None).raw)
 
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
-        """Validate the options, open the vaults, run the entry file, and return its result or failure."""
+        """Validate the options, open the vaults, run ``process``, and return the task's result or failure."""
         self._variables = task_vars or {}
         self._user_options = self._take_and_mask_options()
         super().run(tmp, task_vars)
@@ -144,11 +154,11 @@ class LifecycleAction(ModuleRunner):
             )
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
-        """Run ``process``. An action that needs the play's variables overrides this."""
+        """Run the module's controller-side code, ``process``. An action that needs play variables overrides this."""
         return self.process(task)
 
     def _may_create_vault(self) -> bool:
-        """Return ``may_make_vault``. An action for which it depends on the options overrides this."""
+        """Return whether this task may create a missing vault. Override this if that depends on the options."""
         return self.may_make_vault
 
     def _add_failure_context(self, failure: TaskResult) -> TaskResult:
@@ -181,7 +191,10 @@ class LifecycleAction(ModuleRunner):
         return _masking.mask(self.argument_spec, options)
 
     def _build_controller_task(self, open_vaults: contextlib.ExitStack) -> ControllerTask[Any]:
-        """Validate the options, open the vaults and build the entry file's input; ``open_vaults`` closes the vaults."""
+        """Validate the options, open the vaults, and return the input for the module's controller-side code.
+
+        The vaults are registered with ``open_vaults``, which closes them.
+        """
         params = self._validate_options()
         vault_options = {name: params.pop(name, None) for name in _options.list_vault_options(self.argument_spec)}
         signing_key = _load_log_signing_key(vault_options)
@@ -189,6 +202,10 @@ class LifecycleAction(ModuleRunner):
         inventory = tuple(map(str, self._variables.get("ansible_inventory_sources") or ()))
 
         def call(step: str | None, relay: object = None, predicting: bool = False, **changed: object) -> AnyHostReply:
+            """Run a step of the module on the host, with ``relay`` as its input.
+
+            ``predicting`` forces check mode, and ``changed`` overrides task options.
+            """
             with self._check_mode(predicting):
                 return self._call_host({**params, **changed, "policy": None}, step, relay)
 
@@ -231,14 +248,16 @@ class LifecycleAction(ModuleRunner):
         )
 
     def _warn(self, text: str) -> None:
+        """Display an Ansible warning immediately, while the task continues."""
         self._display.warning(text)
 
     def _show(self, line: str) -> None:
+        """Display a line to the user immediately, while the task continues."""
         self._display.display(line)
 
     @contextlib.contextmanager
     def _check_mode(self, predicting: bool) -> Iterator[None]:
-        """Temporarily run the module in check mode if the controller requests a prediction."""
+        """Force the task into check mode for the duration of the block, if ``predicting`` is true."""
         before = self._task.check_mode
         self._task.check_mode = before or predicting
         try:
@@ -247,7 +266,11 @@ class LifecycleAction(ModuleRunner):
             self._task.check_mode = before
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
-        """Run one step of the module on the host, and return its reply after verifying the digest."""
+        """Run the module on the host, and return its reply after checking its digest for changes in transit.
+
+        ``params`` are the module's options, ``step`` names the part of its work to run, and ``relay`` is the input for
+        it.
+        """
         arguments = _select_host_options(self.argument_spec, params)
         if step is not None:
             arguments["step"] = step
@@ -273,14 +296,14 @@ class LifecycleAction(ModuleRunner):
         return HostReply(bool(result.get("changed")), result["results"], answer, result)
 
     def mask_module_options(self, options: dict[str, Any]) -> None:
-        """Mask the secrets in a module's options in place, once they are embedded in the module."""
+        """Mask the secrets in a module's options in place, once Ansible has built the payload for the host."""
         own = {name: value for name, value in options.items() if name in self.argument_spec}
         options.update(_masking.mask(self.argument_spec, own))
         if "relay" in options:  # the key of a post-quantum layer may be in it
             options["relay"] = _masking.MASK
 
     def _require_pipelining(self) -> None:
-        """Raise OptionError unless the arguments can go to the host through a pipe."""
+        """Raise OptionError unless Ansible can pipeline the module, which keeps passphrases off the host's disk."""
         become = self._connection.become
         if any(kind.__module__.startswith("ansible_mitogen.") for kind in type(self._connection).__mro__):
             raise OptionError(
@@ -299,6 +322,12 @@ class LifecycleAction(ModuleRunner):
             )
 
     def _validate_options(self) -> dict[str, Any]:
+        """Return the task's validated options with their defaults, and keep the warnings for the result.
+
+        Raises:
+            OptionError: An option is invalid.
+            PolicyError: The option ``policy`` comes from an empty YAML file.
+        """
         params, self._option_warnings = validation.read(self.argument_spec, self._user_options)
         is_empty = self._user_options.get("policy", {}) in (None, "")
         if is_empty and uses_from_yaml(self._task, "policy", self._variables):
@@ -316,7 +345,10 @@ class LifecycleAction(ModuleRunner):
         return vault
 
     def _open_vault(self, _name: str, options: dict[str, Any] | None) -> Any:
-        """Open a vault in the mode that this action declares, or return None if the vault is optional and not set."""
+        """Open the vault that ``options`` describes, or return None if it is optional and not set.
+
+        Check mode and the action's class attributes determine whether it is read-only, and whether it may be missing.
+        """
         if options is None:
             if self.vault_required:
                 raise OptionError(
@@ -328,7 +360,10 @@ class LifecycleAction(ModuleRunner):
         return open_vault(options, check_mode or self.only_reads_vault, make, self.accepts_missing_vault)
 
     def _record_ids(self, result: TaskResult) -> TaskResult:
-        """Append the return values in ``recorded`` to the ID file, and add that file's path to the result."""
+        """Append the result's important IDs to a file on the controller, because Ansible may mask them in output.
+
+        The class attribute ``recorded`` names these return values. The result is returned with the file's path added.
+        """
         values = {name: result[name] for name in self.recorded if result.get(name) is not None}
         module = str(self._task.action).rpartition(".")[2]
         host = str(self._variables.get("inventory_hostname"))
@@ -368,6 +403,7 @@ def _select_host_options(spec: ArgumentSpec, options: dict[str, Any]) -> dict[st
     """Return the options to send to a host, without unset ones and ``no_log`` dictionaries such as an issuer."""
 
     def select_suboptions(option: ArgumentSpec, value: Any) -> Any:
+        """Return an option's value without the suboptions that are unset or must not be sent to a host."""
         if "options" not in option:
             return value
         if isinstance(value, dict):

@@ -56,7 +56,13 @@ class Run:
 
 
 def require(runs_on: str, run: Run) -> None:
-    """Raise InventoryMistake unless the hosts that ``runs_on`` names exist and are within the limit."""
+    """Raise InventoryMistake unless the hosts that a playbook needs exist and are within ``--limit``.
+
+    Args:
+        runs_on: What the playbook needs: ``controller``, ``hosts`` (the pattern ``keyops_hosts``),
+            ``controller_and_hosts``, ``host`` (the variable ``keyops_host``), or ``former_host`` (the same, but it may
+            have left the inventory).
+    """
     if runs_on == "controller":
         _require_controller(run)
     elif runs_on == "controller_and_hosts":
@@ -84,7 +90,10 @@ def _require_controller_and_hosts(run: Run) -> None:
 
 
 def _require_hosts(run: Run) -> None:
-    """Raise InventoryMistake unless keyops_hosts matches a host, and the limit leaves one that has work to do."""
+    """Raise InventoryMistake unless the pattern ``keyops_hosts`` matches a host within ``--limit``.
+
+    If any matching host has the variables that the playbook works on, such a host must be within the limit.
+    """
     pattern = _read_pattern(run)
     host_patterns.require_match(pattern, run.groups, run.loader)
     if not run.limit:
@@ -124,7 +133,7 @@ def _require_former_host(run: Run) -> None:
 
 
 def _read_pattern(run: Run) -> str:
-    """Return keyops_hosts, which may be a list, as one pattern."""
+    """Return the variable ``keyops_hosts``, which may be a list or unset, as one Ansible host pattern."""
     if run.keyops_hosts is None:
         return _DEFAULT_PATTERN
     if isinstance(run.keyops_hosts, (list, tuple)):
@@ -133,7 +142,7 @@ def _read_pattern(run: Run) -> str:
 
 
 def _list_included(run: Run) -> set[str]:
-    """Return the hosts within the limit. The implicit localhost has the name by which the limit calls it."""
+    """Return the hosts within ``--limit``. Ansible's implicit localhost is also included as ``localhost``."""
     included = set(run.included)
     if included.difference(run.groups["all"]):
         included.add(_CONTROLLER)
@@ -148,7 +157,7 @@ def _excludes_controller(run: Run) -> bool:
 
 
 def _find_host_with_work(run: Run, names: Iterable[str]) -> str | None:
-    """Return the first of these hosts that has all required variables."""
+    """Return the first of these hosts that has all the variables that the playbook works on, or None."""
     for name in names:
         if set(run.variables).issubset(run.list_variables(name)):
             return name
@@ -156,7 +165,7 @@ def _find_host_with_work(run: Run, names: Iterable[str]) -> str | None:
 
 
 def _suggest_limit(run: Run, missing: str) -> str | None:
-    """Return a limit that includes the same hosts and the missing one, or None if it would be too long."""
+    """Return a ``--limit`` value for the present hosts plus the host ``missing``, or None if it would be too long."""
     parts = split_host_pattern(run.limit)
     # Ansible applies exclusions and intersections last, so they could remove the added host. A file may contain them.
     if not any(part.startswith(("!", "&", "@")) for part in parts):

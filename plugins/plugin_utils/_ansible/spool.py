@@ -31,7 +31,9 @@ _NOT_THERE = "its spooled rows were read before, or belong to another run; run p
 
 
 def store(result: Mapping[str, Any], names: Collection[str]) -> TaskResult:
-    """Write the named members of a result to a spool file, and return the result with the file's ID instead.
+    """Move the named members of a task's result to a temporary file on the controller, to save memory.
+
+    The result is returned with the file's ID in their place.
 
     Raises:
         FileError: The file cannot be written.
@@ -55,7 +57,9 @@ def store(result: Mapping[str, Any], names: Collection[str]) -> TaskResult:
 
 
 def take(result: Any) -> Any:
-    """Return a result with its spooled members restored, and remove their file. Return any other value unchanged.
+    """Return a task's result with the members restored that were moved to a temporary file, and remove that file.
+
+    A value that names no such file is returned unchanged.
 
     Raises:
         FileError: The file is missing or damaged.
@@ -76,7 +80,7 @@ def take(result: Any) -> Any:
 
 
 def _locate(spool_id: str) -> str:
-    """Return the path of a spool file."""
+    """Return the path of the temporary file on the controller that holds the large members of a task's result."""
     # Imported here, because outside a play it loads Ansible's configuration and creates the directory.
     from ansible import constants as C
 

@@ -45,7 +45,10 @@ class _Problems:
 
 
 def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
-    """Return a task's options in the form that the argument spec expects, and warnings.
+    """Normalize a task's options as users type them (``RSA-3072``, ``24 h``) to what the argument spec expects.
+
+    Returns:
+        The normalized options, and warnings.
 
     Raises:
         OptionError: Some values are ambiguous or invalid.
@@ -122,7 +125,7 @@ def _read_single(option: ArgumentSpec, value: Any, name: str, problems: _Problem
 
 
 def _try_reading(reader: Callable[..., Any], option: ArgumentSpec, value: Any, name: str, problems: _Problems) -> Any:
-    """Return the parsed value. On an error, collect it to report with all others, and return the value unchanged."""
+    """Parse an option's value with ``reader``. On an error, add it to ``problems`` and return the value unchanged."""
     try:
         return reader(option, value, name, problems.warnings.append)
     except OptionError as error:

@@ -68,7 +68,11 @@ def _split_period(text: str) -> tuple[str, str]:
 
 
 def _read_ambiguous_minutes(number: str, name: str, option_name: str, warn: Warn) -> str:
-    """Return a period with the unit ``m`` as minutes, or raise OptionError for an option where it could be months."""
+    """Return a period that was typed with the unit ``m`` as minutes, such as ``5min``.
+
+    Raise OptionError for an option in which ``m`` could mean months. ``name`` is the option's full name, for messages,
+    and ``option_name`` is its last component.
+    """
     remedy = f"write {number}mo for months, and {number}min for minutes"
     if option_name not in _OPTIONS_WITH_MINUTES:
         raise OptionError(f"{name}: '{number}m' may be minutes or months; {remedy}")

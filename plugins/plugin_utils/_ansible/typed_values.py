@@ -84,7 +84,10 @@ def read_list(option: ArgumentSpec, value: Any, name: str, _warn: typed_times.Wa
 
 
 def read_single(option: ArgumentSpec, value: Any, name: str, warn: typed_times.Warn) -> Any:
-    """Parse one value of any type except a list."""
+    """Normalize one value of the option ``name`` according to its argument spec; any type except a list.
+
+    Raise OptionError for an ambiguous value, and call ``warn`` for one that may not mean what the user intended.
+    """
     kind = option.get("type", "str")
     short_name = re.sub(r".*\.|\[\d+\]$", "", name)
     if kind == "int" and isinstance(value, bool):
@@ -119,7 +122,10 @@ def _find_first_member(option: ArgumentSpec) -> str:
 
 
 def _read_choice(option: ArgumentSpec, value: Any, name: str, short_name: str) -> Any:
-    """Return the choice that a value or its synonym names; raise OptionError if there is none."""
+    """Return the option's choice that a value or its synonym names, ignoring case; raise OptionError if there is none.
+
+    ``name`` is the option's full name, for messages. Its last component, ``short_name``, selects the synonyms.
+    """
     choices = {_fold(choice): choice for choice in option["choices"]}
     folded = _fold(str(value))
     synonym = _SYNONYMS.get(short_name, {}).get(folded, "")
@@ -175,7 +181,11 @@ def _read_mode(value: int, name: str) -> str:
 
 
 def _read_text(kind: str, text: str, name: str, short_name: str, warn: typed_times.Warn) -> str:
-    """Normalize a string or path according to the option's name."""
+    """Normalize or reject the value of a string or path option, by the rules for that option.
+
+    ``short_name``, the last component of the option's full ``name``, selects the rules: for example, those for periods,
+    timestamps or hexadecimal IDs. ``kind`` is ``str`` or ``path``.
+    """
     if short_name in typed_times.PERIODS:
         return typed_times.read_period(text, name, short_name, warn)
     if short_name == "before":

@@ -30,7 +30,7 @@ _INPUTS = {"keyops_request", "keyops_log_head"}
 
 
 def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> list[str]:
-    """Return the variable names with the prefix that the collection does not know, except registered results.
+    """Return the ``keyops_*`` variable names that the collection does not know, except registered task results.
 
     Args:
         given: The names that the user has set. A read-only variable among them counts as unknown.

@@ -21,6 +21,7 @@ class VaultServerAction(LifecycleAction):
     _requires_connection = False
 
     def _open_vault(self, _name: str, options: dict[str, Any] | None) -> Server:
+        """Return a client for the OpenBao server in the option ``vault``; raise OptionError for other backends."""
         if not options or options.get("backend") != "openbao":
             raise OptionError(
                 "vault.backend: this module requires a vault server; set vault: {backend: openbao, url: ...}"

@@ -31,12 +31,13 @@ def list_event_keys(reported: Sequence[object], contents: VaultContents) -> list
     """Validate a host's report of recovered keys, and return each key ID with its approving agents for the event log.
 
     Args:
-        reported: The host's unvalidated ``UsedKeyRow`` for each recovered key. The result has the same order.
+        reported: For each recovered key, the host's unvalidated statement of which recovery agents approved. The result
+            has the same order.
         contents: What the vault stores about the requested keys.
 
     Raises:
-        FormatError: A row is malformed, is about another key, or names an agent who is not in the record or has not
-            approved.
+        FormatError: An entry is malformed, is about another key, or names an agent who is not in the key's archive
+            record or has not approved.
     """
     for claim in reported:
         canonical.check_fields(claim, _RECOVERED_KEY_FIELDS, "a recovered key")
@@ -57,7 +58,10 @@ def require_requested_keys(reported_ids: Iterable[object], key_ids: Collection[s
 
 
 def _describe_verified_quorum(claim: UsedKeyRow, contents: VaultContents) -> str:
-    """Check that the agents whom a host reports are a quorum with stored approvals, and return their names and IDs."""
+    """Verify a host's report of which recovery agents approved a key's recovery, and return their names and IDs.
+
+    Raise FormatError unless they are a quorum of a recovery group of the key, and the vault has an approval of each.
+    """
     key_id = claim["key_id"]
     agent_ids = claim["agent_ids"]
     for group in _list_claimed_groups(claim, contents):
@@ -75,7 +79,10 @@ def _describe_verified_quorum(claim: UsedKeyRow, contents: VaultContents) -> str
 
 
 def _list_claimed_groups(claim: UsedKeyRow, contents: VaultContents) -> list[RecordedGroup]:
-    """Return the recorded recovery groups that have the revision number and group name which the host reported."""
+    """Look up the recovery group that a host says it used to recover a key, and return all matches.
+
+    The host reports the group's name and the revision number of the key's archive record.
+    """
     groups: list[RecordedGroup] = []
     for revision in records.list_valid(contents.revisions[claim["key_id"]]):
         if revision.number == claim["record"]:
@@ -86,7 +93,10 @@ def _list_claimed_groups(claim: UsedKeyRow, contents: VaultContents) -> list[Rec
 def list_former_quorum_warnings(
     vault: Vault, reported: Iterable[key_recovery.Row | UsedKeyRow], contents: VaultContents
 ) -> list[str]:
-    """Return a warning if keys were recovered with shares that a change of agents has replaced."""
+    """Return a warning if keys were recovered with the old secret shares of recovery agents who have been replaced.
+
+    ``reported`` has the host's result for each recovered key.
+    """
     rows = []
     valid = {}
     for row in reported:

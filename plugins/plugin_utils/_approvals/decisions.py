@@ -55,24 +55,27 @@ class Hold(_OptionalHold):
 
 
 def create(vault: Vault, decision_id: str, envelope: bytes, targets: Sequence[Target]) -> None:
-    """Store the pages that list a decision's target keys, and then the signed decision."""
+    """Store a signed proposal on which recovery agents will vote, such as one to destroy archived keys.
+
+    ``envelope`` is the signed proposal. ``targets``, the keys that it concerns, are stored first, split into pages.
+    """
     pages = decision_statement.dump_pages(targets)
     vault.create({paths.decision(canonical.hash_bytes(page)): page for page in pages})
     vault.create({paths.decision(decision_id): envelope})
 
 
 def read(vault: Vault, decision_id: str) -> Decision:
-    """Read a decision from the vault, and verify its ID and its requester's signature.
+    """Read a proposal on which recovery agents vote, such as to destroy archives, and verify its ID and signature.
 
     Raises:
-        ObjectNotFound: The vault has no decision with this ID.
-        RecoveryError, FormatError: The stored decision has another ID, or its requester did not sign it.
+        ObjectNotFound: The vault has no proposal with this ID.
+        RecoveryError, FormatError: The stored proposal has another ID, or its requester did not sign it.
     """
     return decision_statement.verify(read_envelope(vault, decision_id), decision_id)
 
 
 def read_envelope(vault: Vault, decision_id: str) -> bytes:
-    """Return a signed decision from the vault without verifying it; raise ObjectNotFound if there is none."""
+    """Return the signed bytes of a proposal on which recovery agents vote, unverified; or raise ObjectNotFound."""
     path = paths.decision(decision_id)
     objects = vault.read([path])
     if not objects:
@@ -84,7 +87,10 @@ def read_envelope(vault: Vault, decision_id: str) -> bytes:
 
 
 def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
-    """Yield the keys that a decision is about, one verified page at a time."""
+    """Yield the keys that a proposal to the recovery agents concerns, such as keys whose archives are to be destroyed.
+
+    The list is stored in pages, and each is yielded after its digest has been verified.
+    """
     for digest in decision.pages:
         path = paths.decision(digest)
         objects = vault.read([path])
@@ -94,7 +100,11 @@ def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
 
 
 def read_poll(vault: Vault, decision_id: str, decision: Decision, valid: Mapping[str, Iterable[Record]]) -> Poll:
-    """Read a decision's approvals by all agents in these revisions, and return them unverified for ``count_votes``."""
+    """Read the recovery agents' votes for a proposal, such as to destroy archives, unverified, for ``count_votes``.
+
+    Args:
+        valid: By key ID, the revisions of the archive record. The votes of all agents that they name are read.
+    """
     agent_ids: set[str] = set()
     for revisions in valid.values():
         agent_ids.update(collect_agent_ids(revisions))
@@ -111,19 +121,26 @@ def read_poll(vault: Vault, decision_id: str, decision: Decision, valid: Mapping
 
 
 def is_decided(poll: Poll, revisions: Sequence[Record]) -> bool:
-    """Return whether there are revisions, and in each a quorum of one recovery group has approved the decision."""
+    """Return whether enough recovery agents have voted for a proposal about a key, such as to destroy its archive.
+
+    Each of these revisions of the key's archive record needs the quorum of one of its recovery groups. Without any
+    revision, the result is False.
+    """
     if not revisions:
         return False
     return all(_has_approving_group(poll, revision) for revision in revisions)
 
 
 def _has_approving_group(poll: Poll, revision: Record) -> bool:
-    """Return whether a quorum of any of the revision's recovery groups has approved the decision."""
+    """Return whether a quorum of any recovery group in this archive record is among the agents' votes in ``poll``."""
     return any(count_votes(group, poll).has_quorum for group in revision.groups)
 
 
 def describe_missing_approvals(poll: Poll, revisions: Sequence[Record]) -> str:
-    """Describe who must still approve a decision, for the first revision without a quorum. Any one group suffices."""
+    """Describe which recovery agents must still vote for a proposal about a key, such as to destroy its archive.
+
+    The text covers the first revision of the key's archive record that has no quorum. Any one of its groups suffices.
+    """
     alternatives = []
     for revision in revisions:
         if not _has_approving_group(poll, revision):
@@ -145,16 +162,21 @@ def _describe_awaited_agents(poll: Poll, group: RecordedGroup) -> str:
 
 
 def add_approval(vault: Vault, decision_id: str, agent_id: str, envelope: bytes) -> None:
-    """Store an agent's approval of a decision."""
+    """Store a recovery agent's signed vote (``envelope``) for a proposal, such as one to destroy archived keys."""
 
     def path_of(name: str, number: int) -> str:
+        """Return the vault path of the vote with this sequence number by the recovery agent whose ID is ``name``."""
         return paths.decision_approval(decision_id, name, number)
 
     numbered.add(vault, path_of, {agent_id: lambda _number: envelope})
 
 
 def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str = "") -> None:
-    """Place a legal hold on each key or, with the ID of a decision, record the release of its existing holds."""
+    """Place a legal hold on each key, which prevents the destruction of its archive.
+
+    With ``decision_id``, the ID of the recovery agents' vote to release the existing holds, record that release
+    instead.
+    """
     check_reason(reason)
     common = {
         "format": _HOLD_FORMAT,
@@ -164,7 +186,7 @@ def add_hold(vault: Vault, key_ids: Iterable[str], reason: str, decision_id: str
     }
 
     def build_serializer(key_id: str) -> Callable[[int], bytes]:
-        """Return the function that serializes this key's hold, given its number."""
+        """Return a function that serializes this key's legal hold or its release, given a sequence number."""
         return lambda number: canonical.dumps({**common, "key_id": key_id, "number": number})
 
     numbered.add(vault, paths.hold, {key_id: build_serializer(key_id) for key_id in key_ids})
@@ -209,7 +231,11 @@ def find_held(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
 
 
 def find_approved_for_destruction(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
-    """Return the decision IDs, by key ID, of keys that are marked for destruction by a quorum and not held since."""
+    """Return the keys whose archive is marked for destruction and approved for it by a quorum of recovery agents.
+
+    Each key ID maps to the ID of the approved proposal. A key is left out if it is under a legal hold, or if one was
+    placed after the proposal was made.
+    """
     marks = destroyed_archives.read_decision_ids(vault, key_ids)
     pairs = [(decision_id, key_id) for key_id, decision_id in marks.items()]
     decided = _find_approved_targets(vault, "destroy", pairs)
@@ -224,9 +250,10 @@ def find_approved_for_destruction(vault: Vault, key_ids: Iterable[str]) -> dict[
 
 
 def _find_approved_targets(vault: Vault, purpose: str, pairs: Iterable[tuple[str, str]]) -> dict[tuple[str, str], int]:
-    """Return the (decision ID, key ID) pairs that a quorum has approved for this purpose.
+    """Return the (proposal ID, key ID) pairs for which a quorum of the key's recovery agents has voted.
 
-    Each pair maps to the number of legal holds that the key had when the decision was requested.
+    Only proposals with this ``purpose`` count: ``destroy`` an archive, or ``lift_hold`` to release its legal holds.
+    Each pair maps to the number of legal holds that the key had when the proposal was made.
     """
     keys_by_decision: dict[str, set[str]] = {}
     for decision_id, key_id in pairs:

@@ -27,11 +27,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def generate_request_key(vault: Vault, revisions: RevisionsByKey) -> tuple[PostQuantumKeyPair | None, list[str]]:
-    """Generate an ML-KEM key pair for a recovery request, if a share of these revisions has a post-quantum layer.
+    """Generate an ML-KEM key pair to which agents encrypt their approvals of a recovery request, if one is needed.
+
+    It is needed if a secret share of the requested keys is stored with additional post-quantum encryption.
 
     Returns:
         The key pair or None, and warnings. If this machine's cryptography lacks ML-KEM, there is a warning and no key.
-        The approvals then have no layer, which the audit reports.
+        The approvals then have no post-quantum encryption, which the audit reports.
     """
     object_paths: set[str] = set()
     for series in revisions.values():
@@ -57,7 +59,7 @@ def generate_request_key(vault: Vault, revisions: RevisionsByKey) -> tuple[PostQ
 
 
 def has_layers(keys: Mapping[str, RelayedKey]) -> bool:
-    """Return whether an approval of one of these keys has a post-quantum layer."""
+    """Return whether any agent's approval to recover one of these keys has an outer layer of ML-KEM encryption."""
     for relayed in keys.values():
         layers = _list_layers(relayed["approvals"])
         if any(layers):
@@ -66,7 +68,9 @@ def has_layers(keys: Mapping[str, RelayedKey]) -> bool:
 
 
 def decrypt_layers(keys: Mapping[str, RelayedKey], encrypted_key: bytes, secret: bytes) -> dict[str, RelayedKey]:
-    """Decrypt the post-quantum layers of the keys' approvals, and return the keys with the contents in ``inner``.
+    """Remove the outer ML-KEM encryption from the secret shares in the agents' approvals to recover these keys.
+
+    Each key's data is returned with the decrypted contents added as ``inner``. They are still encrypted to the host.
 
     Args:
         encrypted_key: The recovery request's ML-KEM private key, which the host has encrypted with ``secret``.
@@ -98,7 +102,10 @@ def decrypt_layers(keys: Mapping[str, RelayedKey], encrypted_key: bytes, secret:
 
 
 def _list_layers(approvals: Mapping[str, Iterable[str]]) -> Iterator[tuple[str, bytes]]:
-    """Yield the content digest and the ciphertext of each post-quantum layer in these approvals, unverified."""
+    """Yield the content digest and the ciphertext of each ML-KEM-encrypted part of these recovery approvals.
+
+    ``approvals`` has the signed approvals in base64, by agent ID. Their signatures are not verified.
+    """
     for encoded_envelopes in approvals.values():
         envelopes = (canonical.decode_base64(text) for text in encoded_envelopes)
         for approval in Approval.iter_unverified(envelopes):

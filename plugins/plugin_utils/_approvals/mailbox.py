@@ -54,11 +54,11 @@ class SentLetter:
 
     @property
     def state(self) -> str:
-        """The outcome in the agent's reply, or ``awaited`` if there is no reply."""
+        """The outcome that the recovery agent reported for the requested task, or ``awaited`` without a reply."""
         return self.answer.outcome if self.answer else "awaited"
 
     def describe(self) -> LetterFacts:
-        """Return the letter's recipient, step, date and state, as a row for status reports."""
+        """Return the recipient, requested task, date and reply status of this message to a recovery agent."""
         return {
             "agent": self.letter.to.name,
             "step": self.letter.step.name,
@@ -69,7 +69,7 @@ class SentLetter:
 
 
 def format_status_line(row: LetterFacts) -> str:
-    """Return a sentence that describes what a letter asks of its recovery agent, and the reason in a reply."""
+    """Return a status sentence: what a recovery agent was asked to do, since when, and any reason in their reply."""
     outcome = f"; {row['state'].upper()}: {row['reason']}" if row["reason"] else ""
     is_optional = cast(LetterRow, row).get("optional")  # not every caller's rows have this member
     optional = "; no reply is required" if is_optional else ""
@@ -77,7 +77,7 @@ def format_status_line(row: LetterFacts) -> str:
 
 
 def read_last_round(vault: Vault) -> list[SentLetter]:
-    """Return the letters to recovery agents that were outstanding after the last run of the playbook ``agents``."""
+    """Return the letters (task requests to recovery agents) that the last run of the playbook ``agents`` left open."""
     _number, letter_ids = _read_latest_letter_list(vault)
     sent_letters = []
     for letter_id in letter_ids:
@@ -88,12 +88,12 @@ def read_last_round(vault: Vault) -> list[SentLetter]:
 
 
 def read_outstanding(vault: Vault) -> list[SentLetter]:
-    """Return the outstanding letters whose recovery agents have not yet replied that the step is done."""
+    """Return the open letters (task requests to recovery agents) whose task has not been reported as done."""
     return [sent for sent in read_last_round(vault) if sent.state != DONE]
 
 
 def read_letter(vault: Vault, letter_id: str) -> SentLetter | None:
-    """Return a letter to a recovery agent with its latest verified reply, or None if the vault has no such letter."""
+    """Return a letter (a task request to a recovery agent) with its latest verified reply, or None if missing."""
     path = paths.letter(letter_id)
     content = vault.read([path]).get(path, b"")
     try:
@@ -112,20 +112,23 @@ def read_letter(vault: Vault, letter_id: str) -> SentLetter | None:
 
 
 def read_answers(vault: Vault, letter: Letter) -> list[bytes]:
-    """Return a recovery agent's signed replies to a letter, oldest first and unverified."""
+    """Return a recovery agent's signed replies to a letter (a task request), oldest first and unverified."""
     agent_id = letter.to.agent_id
     path_of = partial(paths.letter_reply, letter.compute_id())
     return numbered.read(vault, path_of, [agent_id])[agent_id]
 
 
 def add_answer(vault: Vault, letter: Letter, envelope: bytes) -> None:
-    """Store a recovery agent's signed reply to a letter. Store the statements that the reply refers to first."""
+    """Store a recovery agent's signed reply to a letter (a task request to that agent).
+
+    The caller must first store the signed statements that the reply refers to, such as approvals.
+    """
     path_of = partial(paths.letter_reply, letter.compute_id())
     numbered.add(vault, path_of, {letter.to.agent_id: lambda _number: envelope})
 
 
 def publish(vault: Vault, letter_ids: Iterable[str]) -> bool:
-    """Store a new list of the outstanding letters to recovery agents, and return whether the list has changed."""
+    """Store the list of open letters (task requests to recovery agents), and return whether it has changed."""
     number, current_ids = _read_latest_letter_list(vault)
     desired_ids = tuple(sorted(letter_ids))
     if desired_ids == current_ids:
@@ -138,7 +141,7 @@ def publish(vault: Vault, letter_ids: Iterable[str]) -> bool:
 
 
 def _read_latest_letter_list(vault: Vault) -> tuple[int, tuple[str, ...]]:
-    """Return the sequence number and the letter IDs of the latest list of outstanding letters.
+    """Return the sequence number and the IDs in the latest list of open letters (task requests to recovery agents).
 
     Only consecutive numbers from 1 count, so an attacker who creates a much higher number blocks nothing.
     """

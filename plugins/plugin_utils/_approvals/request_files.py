@@ -127,7 +127,9 @@ def _add_number_to_path(path: str, number: int) -> str:
 
 
 def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
-    """Return a recovery request's approvals from an agent's file. Their signatures are not verified here.
+    """Return the approvals of a recovery request in a file that a recovery agent has sent, by key ID and agent ID.
+
+    Their signatures are not verified here.
 
     Raises:
         FormatError: The file is damaged. That includes a damaged ID, under which an approval would never be found.
@@ -148,7 +150,10 @@ def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
 
 
 def _select_approvals(objects: Mapping[str, bytes], request_id: str) -> _Approvals:
-    """Return this recovery request's approvals among a file's objects. The file may belong to an older request."""
+    """Return this recovery request's approvals, by key ID and agent ID, from the file that a recovery agent has sent.
+
+    ``objects`` has the file's contents by vault path. The file may belong to an older request.
+    """
     approvals: _Approvals = {}
     for path, content in sorted(objects.items()):
         parts = path.split("/")  # approvals/<request ID>/<key ID>/<agent ID>/<number>
@@ -162,7 +167,7 @@ def _select_approvals(objects: Mapping[str, bytes], request_id: str) -> _Approva
 
 
 def find_new(vault: Vault, request_id: str, approvals: _Approvals) -> _Approvals:
-    """Return the approvals that the vault does not have yet."""
+    """Return those of the agents' approvals of a recovery request that the vault does not have yet."""
     ids_by_path = {}
     for key_id, agent_id in approvals:
         for path in _list_approval_paths(request_id, key_id, agent_id):
@@ -181,7 +186,7 @@ def find_new(vault: Vault, request_id: str, approvals: _Approvals) -> _Approvals
 
 
 def predict_stored_approvals(vault: Vault, request_id: str, new_approvals: _Approvals) -> dict[str, bytes]:
-    """Return the approvals by the vault paths at which ``vault_contents.create_approval`` would store them."""
+    """Return new approvals of a recovery request by the vault paths at which they would be stored, without writing."""
     objects: dict[str, bytes] = {}
     for (key_id, agent_id), envelopes in new_approvals.items():
         candidates = _list_approval_paths(request_id, key_id, agent_id)
@@ -193,6 +198,6 @@ def predict_stored_approvals(vault: Vault, request_id: str, new_approvals: _Appr
 
 
 def _list_approval_paths(request_id: str, key_id: str, agent_id: str) -> list[str]:
-    """Return all vault paths at which an agent's approvals of one key can be stored, in order."""
+    """Return, in order, all vault paths at which an agent's approvals to recover one key can be stored."""
     numbers = range(1, vault_contents.MAX_APPROVALS + 1)
     return [paths.approval(request_id, key_id, agent_id, number) for number in numbers]

@@ -52,10 +52,13 @@ class VaultContents:
 def read(
     vault: Vault, request_id: str, key_ids: list[str], for_agent: str | None, envelope: bytes | None = None
 ) -> VaultContents:
-    """Fetch the records, approvals and freezes of a recovery request's keys, with their shares or sealed keys.
+    """Fetch from the vault what is needed to approve or carry out a request to recover these keys.
+
+    That is each key's archive records, the agents' approvals, the reason if its recovery is blocked, and either one
+    agent's encrypted secret shares or the encrypted private key.
 
     Args:
-        for_agent: The name of the agent whose shares are fetched. With None, the sealed keys are fetched instead.
+        for_agent: The name of the agent whose shares are fetched. With None, the encrypted keys are fetched instead.
         envelope: The signed recovery request, if the caller has already read it.
     """
     path = paths.recovery_request(request_id)
@@ -102,7 +105,10 @@ def read(
 
 
 def _find_retired_agents(vault: Vault, all_revisions: RevisionsByKey) -> dict[str, set[str]]:
-    """Return, by key ID, the former agents whose shares were destroyed. Their earlier approvals are not relayed."""
+    """Return, by key ID, the IDs of the former recovery agents whose secret shares were destroyed.
+
+    Approvals that they gave earlier are not sent to the recovering host.
+    """
     valid = {key_id: records.list_valid(series) for key_id, series in all_revisions.items()}
     superseded = current_revisions.find_superseded(vault, valid)
 
@@ -133,7 +139,10 @@ def _find_retired_agents(vault: Vault, all_revisions: RevisionsByKey) -> dict[st
 
 
 def read_for_agent(vault: Vault, revisions_by_key: ValidRevisions, agent: str) -> dict[str, RecordsAndShares]:
-    """Return, by key ID, these revisions and the encrypted shares of the agent with this name or ID, in base64."""
+    """Return, by key ID and in base64, these archive records and one recovery agent's encrypted secret shares.
+
+    ``agent`` is that agent's name or ID.
+    """
     shares = read_shares(vault, revisions_by_key, agent)
     relayed: dict[str, RecordsAndShares] = {}
     for key_id, revisions in revisions_by_key.items():
@@ -157,14 +166,17 @@ def describe_problems(revision_series: Iterable[Iterable[records.RevisionOrProbl
 
 
 def explain_freeze(freeze: freezes.FrozenKey | None) -> str | None:
-    """Return why a frozen key may not be recovered, or None if it is not frozen or a revision was unfrozen."""
+    """Return the message that explains why a key's recovery is blocked (frozen) by evidence that it signs.
+
+    Return None if there is no block, or if a quorum has lifted it for any revision of the key's archive record.
+    """
     if freeze is None or freeze.lifted_for:
         return None
     return f"{freeze.reason}. {_UNFREEZE_HINT}"
 
 
 def _read_sealed_keys(vault: Vault, usable: Mapping[str, list[Record]]) -> dict[str, dict[str, str]]:
-    """Return the sealed keys of these revisions in base64, by key ID and digest, with one bulk read."""
+    """Fetch the encrypted private keys of these archive records in one read, in base64 by key ID and digest."""
     sealed_paths: list[str] = []
     for revisions in usable.values():
         sealed_paths.extend(paths.sealed_key(revision.sealed_key) for revision in revisions)
@@ -180,9 +192,10 @@ def _read_sealed_keys(vault: Vault, usable: Mapping[str, list[Record]]) -> dict[
 
 
 def read_shares(vault: Vault, usable: dict[str, list[Record]], agent_name: str) -> dict[str, dict[str, str]]:
-    """Return an agent's encrypted shares in base64, by key ID and digest.
+    """Return a recovery agent's encrypted secret shares in base64, by key ID and digest.
 
-    A key is left out if this credential may not read its shares, because they are for another certificate of the agent.
+    ``usable`` has the archive records of the keys, by key ID. A key is left out if the vault credential may not read
+    its shares, because they are for another certificate of the agent.
 
     Raises:
         VaultForbidden: The agent has shares of some keys, but none of them may be read.
@@ -226,7 +239,7 @@ def _fetch_shares(vault: Vault, revisions: list[Record], agent_name: str) -> dic
 
 
 def _fetch_by_digest(vault: Vault, object_paths: list[str]) -> dict[str, str]:
-    """Read shares or sealed keys, and return them in base64 by the digest that ends their path."""
+    """Read encrypted secret shares or archived keys, and return them in base64 by the digest that ends their path."""
     encoded = {}
     for path, content in stored_shares.read(vault, object_paths).items():
         digest = path.rsplit("/", 1)[1]
@@ -252,7 +265,7 @@ def _read_approvals(vault: Vault, request_id: str, agents: dict[str, set[str]]) 
 
 
 def create_approval(vault: Vault, request_id: str, key_id: str, agent_id: str, envelope: bytes) -> None:
-    """Store an agent's approval of one key under the first unused sequence number.
+    """Store an agent's signed approval to recover one key under the first unused sequence number.
 
     Raises:
         FormatError: All numbers are used.

@@ -124,7 +124,7 @@ class ArchiveDecision:
 
     @property
     def facts(self) -> ExistingKeyFacts:
-        """The row's facts about the key itself. The caller must know that the key exists."""
+        """The key's ID, algorithm, container and public key, as the host reported them. The key must exist."""
         return cast(ExistingKeyFacts, self.row)
 
 
@@ -135,11 +135,13 @@ def decide(
     spec: ArchiveSpec,
     owners: Mapping[str, str] | None = None,
 ) -> list[ArchiveDecision]:
-    """Decide whether each key is lost, refused, already archived or to be sealed, in the order of ``rows``.
+    """Decide for each key whether it is lost, may not be archived, is already archived, or must be archived now.
 
     Args:
-        rows: The host's facts about each key.
+        rows: The host's report on each key. The result has the same order.
         certificates: The DER certificates, by key ID.
+        vault_facts: What the vault already stores about these keys.
+        spec: The owner, recovery groups and policy that every archive must match.
         owners: The owners by key ID, which replace the single owner in ``spec``.
     """
     decisions = []
@@ -158,7 +160,10 @@ def _decide_for_key(
     vault_facts: KeysInVault,
     spec: ArchiveSpec,
 ) -> ArchiveDecision:
-    """Decide whether one key is lost, refused, already archived or to be sealed."""
+    """Decide whether one key is lost, may not be archived, is already archived, or must be archived now.
+
+    ``row`` is the host's report on the key, and ``index`` is the key's position in the option ``keys``.
+    """
     key_id = row["key_id"]
     if row["lost"]:  # 1
         return ArchiveDecision(index, row, "lost")
@@ -180,7 +185,12 @@ def _decide_for_key(
 
 
 def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, spec: ArchiveSpec) -> ArchiveDecision:
-    """Decide whether an eligible key is already archived, needs a new revision, or must be sealed (rules 3 to 6)."""
+    """Compare a key that may be archived with its existing archives, and decide what remains to be done.
+
+    Either an archive matches, or its record only needs new certificates, or the key must be encrypted and archived
+    anew. The last case is refused if the key's token no longer wraps it, or if the transfer of secret shares to one of
+    the new recovery agents was declined.
+    """
     row = desired.row
     archives = vault_facts.list_intact(desired.key_id)
     own_archives = [archive for archive in reversed(archives) if archive.sealed_key == row["receipt"]]
@@ -225,7 +235,10 @@ def find_new_agents(key_id: str, vault_facts: KeysInVault, agent_ids: Collection
 
 
 def list_to_seal(decisions: Iterable[ArchiveDecision]) -> list[ArchiveDecision]:
-    """Return the decisions to seal an existing key, one per key: copies in several PKCS#12 files are decided alike."""
+    """Return the decisions that say an existing key must be archived now, one per key ID.
+
+    Copies of a key in several PKCS#12 files are decided alike, so only the first is returned.
+    """
     first_by_key_id: dict[str, ArchiveDecision] = {}
     for decision in decisions:
         if decision.state == "seal" and decision.row["key_id"]:
@@ -234,10 +247,10 @@ def list_to_seal(decisions: Iterable[ArchiveDecision]) -> list[ArchiveDecision]:
 
 
 def list_to_register(decisions: Iterable[ArchiveDecision], vault_facts: KeysInVault) -> list[ArchiveDecision]:
-    """Return the refused keys that must be added to the signing register, each once.
+    """Return the keys that were refused because they sign, and must be added to the vault's list of signing keys.
 
-    An archived key is left out: it raises an alarm, and forged evidence must not freeze it. A key type that can only
-    sign is refused everywhere without the register.
+    Each key is returned once. An archived key is left out: it raises an alarm, and forged evidence must not block its
+    recovery. So is a key of a type that can only sign, which is refused everywhere without that list.
     """
     first_by_key_id: dict[str, ArchiveDecision] = {}
     for decision in decisions:
@@ -251,7 +264,7 @@ def list_to_register(decisions: Iterable[ArchiveDecision], vault_facts: KeysInVa
 
 
 def list_invalid_records(decisions: Iterable[ArchiveDecision], vault_facts: KeysInVault) -> list[RecordProblem]:
-    """Return the invalid archive records of these keys, except those of refused keys, which affect nothing."""
+    """Return the invalid archive records of these keys, ignoring keys that may not be archived anyway."""
     problems = []
     visited_key_ids = set()
     for decision in decisions:
@@ -265,7 +278,10 @@ def list_invalid_records(decisions: Iterable[ArchiveDecision], vault_facts: Keys
 
 
 def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> Refusal | None:
-    """Return a refusal if the key's archive was destroyed, or the key is registered as signing or is frozen."""
+    """Return the error class and message if the vault's contents forbid archiving a key, or else None.
+
+    They do if its archive was destroyed, it is registered as a signing key, or its recovery is blocked (frozen).
+    """
     if key_id in vault_facts.destroyed:
         return {"class": _errors.DestroyedRefused.__name__, "message": destroyed_archives.EXPLANATION}
     try:
@@ -276,7 +292,10 @@ def _find_vault_refusal(key_id: str, vault_facts: KeysInVault) -> Refusal | None
 
 
 def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> ArchiveDecision:
-    """Add an alarm or advice to the refusal of a key if the vault already has an archive of that key."""
+    """Add advice to the refusal to archive a key, if the vault already has an archive of that key.
+
+    If the key was refused because it signs, the returned decision is also flagged as an alarm.
+    """
     refusal = decision.refusal
     if refusal is None or not decision.row["key_id"] or not vault_facts.list_valid(decision.key_id):
         return decision
@@ -299,10 +318,11 @@ def _annotate_refusal(decision: ArchiveDecision, vault_facts: KeysInVault) -> Ar
 
 
 def _build_not_wrappable_refusal(reason: str, has_archive: bool) -> Refusal:
-    """Return the refusal of a key with a receipt that must be archived again, but that its token no longer wraps.
+    """Return the error for a key that was archived before and must be again, but that its token no longer wraps.
 
     Args:
-        has_archive: Whether the vault has an archive of the key. If not, the receipt is from another vault.
+        reason: Why the token does not wrap the key.
+        has_archive: Whether this vault has an archive of the key. If not, it was archived in another vault.
     """
     if not has_archive:
         return {"class": _errors.NotWrappable.__name__, "message": reason}
@@ -344,7 +364,10 @@ def _normalize_groups(groups: Iterable[RecoveryGroup | RecordedGroup], wrapping:
 
 
 def _normalize_agent(agent: RecoveryAgent | RecordedAgent, wrapping: str) -> tuple[str | bytes, ...]:
-    """Return an agent's name and certificates, with the wrapping certificate only for a key from a token."""
+    """Return a recovery agent's name and certificates as a tuple, for comparison.
+
+    The agent's key-wrapping certificate is included only if ``wrapping`` is set, as it is for a key from a token.
+    """
     identity = (agent.name, agent.encryption_certificate, agent.signing_certificate)
     if wrapping:
         return (*identity, agent.wrapping_certificate)

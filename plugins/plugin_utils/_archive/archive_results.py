@@ -16,7 +16,7 @@ _MAX_NAMED_KEYS = 5
 
 
 def describe_skipped(refused: list[ArchiveDecision]) -> str:
-    """Return the warning about refused keys, for a task that continues without them."""
+    """Return the warning about keys that may not be archived, for a task that continues without them."""
     named = ", ".join(
         f"{decision.row['key']} ({get_refusal_class(decision)})" for decision in refused[:_MAX_NAMED_KEYS]
     )
@@ -26,22 +26,23 @@ def describe_skipped(refused: list[ArchiveDecision]) -> str:
 
 
 def describe_refused_predecessor(decision: ArchiveDecision) -> str:
-    """Return the warning about an old key that may not be archived."""
+    """Return the warning about an old key, left by a key rotation, that may not be archived."""
     reason = _get_refusal_message(decision)
     return f"{decision.row['key']}: this old key is not archived to today's agents, and may be the only copy: {reason}"
 
 
 def get_refusal_class(decision: ArchiveDecision) -> str:
-    """Return the name of the error class with which a key was refused, or an empty string."""
+    """Return the name of the error class with which archiving a key was refused, or an empty string."""
     return str(decision.refusal["class"]) if decision.refusal else ""
 
 
 def _get_refusal_message(decision: ArchiveDecision) -> str:
+    """Return the message that explains why a key may not be archived, or an empty string."""
     return decision.refusal["message"] if decision.refusal else ""
 
 
 def build_refused_result(decisions: list[ArchiveDecision], refused: list[ArchiveDecision]) -> TaskResult:
-    """Return the result of a task that fails because keys were refused. It names every refusal."""
+    """Return the result of a task that fails because some keys may not be archived. It gives the reason for each."""
     classes = sorted({get_refusal_class(decision) for decision in refused})
     error_class = classes[0] if len(classes) == 1 else "ArchiveRefusal"
     reasons = "; ".join(f"{decision.row['key']}: {_get_refusal_message(decision)}" for decision in refused)
@@ -60,10 +61,10 @@ def build_refused_result(decisions: list[ArchiveDecision], refused: list[Archive
 
 
 def build_result(decisions: list[ArchiveDecision], written: dict[str, Record]) -> TaskResult:
-    """Return the task's result, with a row for each key and a diff for each changed archive.
+    """Return the result of the module key_archive: an entry in ``results`` per key, and a diff per changed archive.
 
     Args:
-        written: The records that the task has stored, by key ID.
+        written: The archive records that the task has stored, by key ID.
     """
     rows = []
     diffs = []
@@ -77,7 +78,7 @@ def build_result(decisions: list[ArchiveDecision], written: dict[str, Record]) -
 
 
 def _get_reported_state(decision: ArchiveDecision) -> str:
-    """Return the ``state`` that the module reports for a key."""
+    """Return a key's ``state`` in the result of key_archive: ``archived``, ``refused``, ``lost`` or ``unknown``."""
     if decision.state != "seal":
         return decision.state
     # In check mode, a key that does not exist yet and has no declared usage may still be refused.
@@ -85,7 +86,7 @@ def _get_reported_state(decision: ArchiveDecision) -> str:
 
 
 def _build_row(decision: ArchiveDecision, state: str, revision: Record | None = None, changed: bool = False) -> Row:
-    """Return the item of the module's ``results`` for one key."""
+    """Return one key's entry in the ``results`` of the module key_archive. ``revision`` is its archive record."""
     return {
         "key": decision.row["key"],
         "key_id": decision.row["key_id"],

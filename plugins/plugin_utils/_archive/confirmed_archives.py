@@ -37,7 +37,7 @@ class ConfirmedArchives:
     revisions: Mapping[tuple[str, str | None], list[Record]] = field(repr=False)
 
     def is_confirmed(self, key_id: str, sealed_key: str | None) -> bool:
-        """Return whether the archive that a host's receipt names is confirmed as recoverable."""
+        """Return whether a key's archive could be recovered. ``sealed_key`` is the digest of the encrypted key."""
         return (key_id, sealed_key) in self.revisions
 
 
@@ -46,7 +46,7 @@ def read(
     key_ids: Iterable[str],
     revisions_by_key: Mapping[str, Iterable[records.RevisionOrProblem]] | None = None,
 ) -> ConfirmedArchives:
-    """Return the archives of these keys that are intact, are not frozen, and could be recovered.
+    """Return the archives of these keys that could be recovered: they are intact, and their recovery is not blocked.
 
     Args:
         revisions_by_key: The result of ``records.read_revisions`` for these keys, if the caller already has it.
@@ -67,12 +67,15 @@ def read(
 
 
 def find_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> set[tuple[str, str]]:
-    """Return the key ID and the sealed key's digest of each of these revisions that a recovery would accept."""
+    """Return the key ID and the encrypted key's digest for each of these archive records that could be recovered."""
     return {(revision.key_id, revision.sealed_key) for revision in _list_confirmed(vault, usable)}
 
 
 def _list_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -> list[Record]:
-    """Return the valid revisions whose agents could form a quorum, and whose sealed key and shares are intact."""
+    """Return the valid archive records that could be recovered.
+
+    Their recovery agents can form a quorum, and the encrypted key and its secret shares are intact in the vault.
+    """
     candidates = [revision for revision in records.list_valid(usable) if revisions.can_reach_quorum(revision)]
     object_paths: list[str] = []
     for revision in candidates:
@@ -92,7 +95,10 @@ def _list_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -
 
 
 def _has_intact_objects(revision: Record, objects: Mapping[str, bytes]) -> bool:
-    """Return whether the sealed key and all shares exist, and each matches the digest in its path."""
+    """Return whether an archive record's encrypted key and secret shares are in ``objects`` and match their digests.
+
+    ``objects`` has vault contents by path. A share with an outer layer of post-quantum encryption only has to exist.
+    """
     for path in records.list_object_paths(revision):
         if path not in objects:
             return False
@@ -111,7 +117,10 @@ def _has_post_quantum_layer(content: bytes) -> bool:
 
 
 def _matches_recipients(revision: Record, objects: Mapping[str, bytes]) -> bool:
-    """Return whether the sealed key and the shares name the record's groups and agents as their CMS recipients."""
+    """Return whether an archive's encrypted key and secret shares have the CMS recipients that its record names.
+
+    These are the recovery groups for the key, and the agents for the shares. ``objects`` has vault contents by path.
+    """
     sealed_key = objects[paths.sealed_key(revision.sealed_key)]
     for group in revision.groups:
         if bytes.fromhex(group.kek_id) not in sealed_key:

@@ -30,22 +30,30 @@ _KEYS_PER_BATCH = 256
 
 
 def read_current(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[Record]]:
-    """Return the valid revisions of these keys' records that are neither superseded by a handover nor retired."""
+    """Return, by key ID, the valid revisions of each key's archive record whose recovery agents are still in charge.
+
+    A revision is left out if its agents handed their secret shares to successors, or if it was retired with its shares.
+    """
     _valid, current = read_valid_and_current(vault, key_ids)
     return current
 
 
 def read_valid_and_current(vault: Vault, key_ids: Iterable[str]) -> tuple[ValidRevisions, ValidRevisions]:
-    """Return all valid revisions of these keys' records, and separately those not superseded or retired."""
+    """Return, by key ID, all valid revisions of each key's archive record, and separately the current ones.
+
+    A revision is not current if its agents handed their secret shares to successors, or if it was retired with its
+    shares.
+    """
     valid = records.read_valid(vault, key_ids)
     superseded = find_superseded(vault, valid)
     return valid, _exclude_superseded(valid, superseded)
 
 
 def iterate_valid_and_current(vault: Vault) -> Iterator[tuple[ValidRevisions, ValidRevisions]]:
-    """Yield, for one batch of the vault's keys at a time, all valid revisions and separately the current ones.
+    """Yield, for one batch of keys at a time, all valid revisions of their archive records and then the current ones.
 
-    A revision is not current if a handover has superseded it, if it was retired, or if its archive was destroyed.
+    A revision is not current if its recovery agents handed their secret shares to successors, if it was retired with
+    its shares, or if its archive was destroyed.
     """
     listing = records.list_objects(vault)
     statements: dict[successions.StatementKey, list[bytes]] = {}
@@ -58,7 +66,7 @@ def iterate_valid_and_current(vault: Vault) -> Iterator[tuple[ValidRevisions, Va
 
 
 def _exclude_superseded(valid: ValidRevisions, superseded: Mapping[str, frozenset[int]]) -> ValidRevisions:
-    """Return each key's revisions, except those whose numbers are listed in ``superseded``."""
+    """Return the revisions of each key's archive record, except those whose numbers are listed in ``superseded``."""
     current = {}
     for key_id, revisions in valid.items():
         current[key_id] = [revision for revision in revisions if revision.number not in superseded[key_id]]
@@ -70,10 +78,13 @@ def find_superseded(
     valid: Mapping[str, Sequence[Record]],
     statements: dict[successions.StatementKey, list[bytes]] | None = None,
 ) -> dict[str, frozenset[int]]:
-    """Return, by key ID, the numbers of the revisions that a handover has superseded or that were retired.
+    """Return, by key ID, the numbers of the archive record revisions that are obsolete.
+
+    A revision is obsolete if its agents handed their secret shares to successors, or if it was retired with its shares.
 
     Args:
-        statements: A cache of the agents' succession statements. Those that are read from the vault are added.
+        valid: By key ID, the valid revisions of the archive record.
+        statements: A cache of the signed statements in which agents name a successor. Those that are read are added.
     """
     if statements is None:
         statements = {}
@@ -99,6 +110,7 @@ def read_succession_statements(
     pairs_by_name = {f"{successor_id}/{agent_id}": (successor_id, agent_id) for successor_id, agent_id in pairs}
 
     def build_path(name: str, number: int) -> str:
+        """Return the vault path of a statement in which an agent names a successor; ``name`` is ``successor/agent``."""
         successor_id, agent_id = pairs_by_name[name]
         return paths.succession(successor_id, agent_id, number)
 

@@ -32,7 +32,10 @@ EXPLANATION = (
 
 
 def mark(vault: Vault, key_ids: Iterable[str], decision_id: str) -> None:
-    """Store a marker in the vault for each key whose archive is about to be destroyed."""
+    """Store a marker in the vault for each key whose archive is about to be destroyed.
+
+    ``decision_id`` identifies the recovery agents' vote that authorizes the destruction.
+    """
     common = {"format": _MARKER_FORMAT, "decision_id": decision_id, "created": times.format_time(times.now())}
     markers = {}
     for key_id in key_ids:
@@ -67,7 +70,7 @@ def find(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
 
 
 def read_decision_ids(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
-    """Return, by key ID, the ID of the quorum's decision under which the destruction of the key's archive began."""
+    """Return, by key ID, the ID of the recovery agents' vote under which the destruction of the key's archive began."""
     marker_paths = [paths.destroyed(key_id) for key_id in find_marked(vault, key_ids)]
     decision_ids = {}
     for path, content in vault.read(marker_paths).items():

@@ -58,7 +58,7 @@ class FrozenKey:
 
     @property
     def reason(self) -> str:
-        """The reason for the key's first freeze."""
+        """The reason that was given when the key's recovery was first blocked."""
         return self.first.reason
 
 
@@ -75,6 +75,7 @@ def freeze(vault: Vault, key_id: str, reason: str, evidence: Iterable[str] = ())
             return existing
 
     def encode_with_number(number: int) -> bytes:
+        """Serialize the new freeze (a block on the key's recovery) with this sequence number."""
         return freeze_format.dump(replace(new_freeze, number=number))
 
     numbers = numbered.add(vault, paths.freeze, {key_id: encode_with_number})
@@ -82,7 +83,7 @@ def freeze(vault: Vault, key_id: str, reason: str, evidence: Iterable[str] = ())
 
 
 def read_evidence(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
-    """Return the evidence in all freezes of each key, whether or not the key has been unfrozen."""
+    """Return, by key ID, the evidence of signing in all freezes (blocks on the key's recovery), even lifted ones."""
     evidence: dict[str, list[str]] = {}
     for key_id, contents in read_contents(vault, key_ids).items():
         evidence[key_id] = []
@@ -92,17 +93,19 @@ def read_evidence(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[str]]:
 
 
 def read_contents(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]]:
-    """Return the stored bytes of each key's freezes, oldest first."""
+    """Return the stored bytes of each key's freezes (blocks on its recovery), oldest first."""
     return numbered.read(vault, paths.freeze, key_ids)
 
 
 def find_frozen(
     vault: Vault, key_ids: Iterable[str], revisions_by_key: RevisionsByKey | None = None
 ) -> dict[str, FrozenKey]:
-    """Return the given keys that are frozen, including those that a quorum has unfrozen for only some revisions.
+    """Return the given keys whose recovery is blocked (frozen), by key ID.
+
+    This includes keys for which a quorum has lifted the block for only some revisions of the archive record.
 
     Args:
-        revisions_by_key: The revisions of these keys, if the caller has already read them.
+        revisions_by_key: The revisions of these keys' archive records, if the caller has already read them.
     """
     return evaluate_freezes(vault, read_contents(vault, key_ids), revisions_by_key)
 
@@ -110,7 +113,12 @@ def find_frozen(
 def evaluate_freezes(
     vault: Vault, contents_by_key: Mapping[str, Sequence[bytes]], revisions_by_key: RevisionsByKey | None = None
 ) -> dict[str, FrozenKey]:
-    """Return the keys that are frozen for at least one revision, given their freezes from ``read_contents``."""
+    """Return the keys whose recovery is still blocked (frozen) for at least one revision of their archive record.
+
+    Args:
+        contents_by_key: By key ID, the stored freezes. The recovery agents' approvals to lift them are read here.
+        revisions_by_key: The revisions of these keys' archive records, if the caller has already read them.
+    """
     freeze_ids = {}
     for key_id, contents in contents_by_key.items():
         if contents:
@@ -136,17 +144,20 @@ def evaluate_freezes(
 def find_fully_frozen(
     vault: Vault, key_ids: Iterable[str], revisions_by_key: RevisionsByKey | None = None
 ) -> dict[str, FrozenKey]:
-    """Return the given keys that are frozen and have not been unfrozen for any revision.
+    """Return the given keys whose recovery is blocked (frozen) for every revision of their archive record.
 
     Args:
-        revisions_by_key: The revisions of these keys, if the caller has already read them.
+        revisions_by_key: The revisions of these keys' archive records, if the caller has already read them.
     """
     frozen = find_frozen(vault, key_ids, revisions_by_key)
     return {key_id: frozen_key for key_id, frozen_key in frozen.items() if not frozen_key.lifted_for}
 
 
 def list_usable(revisions: Iterable[records.RevisionOrProblem], frozen_key: FrozenKey | None) -> list[Record]:
-    """Return a key's valid revisions; if the key is frozen, only those for which a quorum has unfrozen it."""
+    """Return the valid revisions of a key's archive record that may be used to recover it.
+
+    If its recovery is blocked (``frozen_key``), these are only the revisions for which a quorum has lifted the block.
+    """
     valid = records.list_valid(revisions)
     if frozen_key is None:
         return valid
@@ -156,9 +167,9 @@ def list_usable(revisions: Iterable[records.RevisionOrProblem], frozen_key: Froz
 def read_unfreeze_approvals(
     vault: Vault, freeze_ids: Mapping[str, str], agent_ids: Mapping[str, Iterable[str]]
 ) -> dict[str, dict[str, list[bytes]]]:
-    """Return the agents' signed unfreeze approvals by key ID and agent ID, oldest first and unverified.
+    """Return the agents' signed approvals to lift the freezes (blocks on recovery) of keys, by key ID and agent ID.
 
-    All approvals are read in one request.
+    They are oldest first and unverified. All approvals are read in one request.
 
     Args:
         freeze_ids: By key ID, the ID of the key's current set of freezes.
@@ -180,7 +191,7 @@ def read_unfreeze_approvals(
 
 
 def _read_revisions_if_permitted(vault: Vault, key_ids: Iterable[str]) -> RevisionsByKey:
-    """Return the revisions of these keys' records, or none if the credential may not read them."""
+    """Return the revisions of these keys' archive records, or none if the vault credential may not read them."""
     try:
         return records.read_revisions(vault, key_ids)
     except VaultForbidden:
@@ -189,14 +200,19 @@ def _read_revisions_if_permitted(vault: Vault, key_ids: Iterable[str]) -> Revisi
 
 
 def _list_valid_by_key(revisions_by_key: RevisionsByKey, key_ids: Iterable[str]) -> dict[str, list[Record]]:
-    """Return the valid revisions of each of these keys; a key without an entry has none."""
+    """Return the valid revisions of each key's archive record; a key that is not in ``revisions_by_key`` has none."""
     return {key_id: records.list_valid(revisions_by_key.get(key_id, ())) for key_id in key_ids}
 
 
 def _read_unfrozen_revisions(
     vault: Vault, freeze_ids: Mapping[str, str], valid: Mapping[str, Sequence[Record]]
 ) -> dict[str, frozenset[int]]:
-    """Read the unfreeze approvals, and return by key ID the numbers of the revisions that a quorum has unfrozen."""
+    """Return, by key ID, the numbers of the archive record revisions for which a quorum has unblocked recovery.
+
+    Args:
+        freeze_ids: By key ID, the ID of the current set of freezes (blocks on recovery), which an approval must name.
+        valid: By key ID, the valid revisions of the archive record.
+    """
     agent_ids = {key_id: collect_agent_ids(revisions) for key_id, revisions in valid.items()}
     try:
         approvals = read_unfreeze_approvals(vault, freeze_ids, agent_ids)
@@ -213,21 +229,21 @@ def _read_unfrozen_revisions(
 
 
 def collect_agent_ids(revisions: Iterable[Record]) -> set[str]:
-    """Return the IDs of all recovery agents that these revisions name."""
+    """Return the IDs of all recovery agents that these archive records name."""
     return {agent.agent_id for agent in records.list_agents(revisions)}
 
 
 def find_unfrozen_revisions(valid: Sequence[Record], poll: Poll, superseded: Collection[int]) -> frozenset[int]:
-    """Return the numbers of a frozen key's revisions for which the quorum of one group has approved unfreezing.
+    """Return the numbers of the revisions of a key's archive record for which a quorum has voted to unblock recovery.
 
-    The revisions of one sealed key are unfrozen together or not at all. Otherwise attackers could copy a revision with
-    their own certificates, unfreeze the copy, and recover the key with the shares of the genuine revision. A revision
-    whose agents could never form a quorum recovers nothing, so it blocks no other. Neither does one whose agents have
-    handed their shares over (successions.py).
+    Revisions with the same encrypted key are unblocked together or not at all. Otherwise attackers could copy a
+    revision with their own certificates, unblock the copy, and recover the key with the secret shares of the genuine
+    revision. A revision whose agents could never form a quorum recovers nothing, so it holds back no other. Neither
+    does one whose agents have handed their shares to successors (successions.py).
 
     Args:
-        poll: The agents' unfreeze approvals.
-        superseded: The numbers of the revisions that were handed over or retired.
+        poll: The recovery agents' votes to unblock (unfreeze) the key. The quorum of one recovery group suffices.
+        superseded: The numbers of the revisions that were handed to successors or retired.
     """
     approved = set()
     for revision in valid:
@@ -247,7 +263,9 @@ def find_unfrozen_revisions(valid: Sequence[Record], poll: Poll, superseded: Col
 
 
 def raise_alarm(vault: Vault, log: TaskLog, key_ids: list[str]) -> None:
-    """Record an alarm for keys that are both archived and registered as signing, and freeze those with a valid proof.
+    """Record an alarm for keys that are both archived and registered as signing keys, and fail.
+
+    A key's recovery is also blocked (frozen) if its registration has a valid proof of possession.
 
     Raises:
         SigningRegisterRefused: Always.

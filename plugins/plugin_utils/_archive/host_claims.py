@@ -20,9 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def list_event_keys(
     vault: Vault, host: str, keys: Sequence[tuple[str, str]], revisions_by_key: RevisionsByKey | None = None
 ) -> list[tuple[str, str]]:
-    """Return the pairs of key ID and text for a log event, labelling as a claim each text about another host's key.
+    """Return the pairs of key ID and text for a log event, with "the host says:" before texts about others' keys.
 
-    A key is the host's own if the host has archived or registered it. The order of ``keys`` is kept.
+    A key is the host's own if the host has archived it or registered it as a signing key. The order of ``keys`` is
+    kept.
     """
     key_ids = [key_id for key_id, _text in keys]
     own_key_ids = find_keys_of_host(vault, host, key_ids, revisions_by_key)
@@ -44,10 +45,10 @@ def label_as_claim(text: str) -> str:
 def find_keys_of_host(
     vault: Vault, host: str, key_ids: Iterable[str], revisions_by_key: RevisionsByKey | None = None
 ) -> set[str]:
-    """Return the given key IDs that this host has archived or has added to the signing register.
+    """Return the given key IDs that this host has archived, or has registered in the vault as signing keys.
 
     Args:
-        revisions_by_key: The revisions of any keys that the caller has already read.
+        revisions_by_key: By key ID, any archive record revisions that the caller has already read.
     """
     candidates = sorted(set(key_ids))
     if not candidates:
@@ -67,7 +68,7 @@ def find_keys_of_host(
 
 
 def was_at_location(vault: Vault, host: str, key_id: str, key: str) -> bool:
-    """Return whether the vault shows that a key was at the location ``key``, or was generated to replace that key."""
+    """Return whether the vault shows that a key was at the path or URI ``key``, or was to replace the key there."""
     revisions = records.read_valid(vault, [key_id])[key_id]
     locations = [signing_register.find_location(vault, key_id)]
     for revision in revisions:

@@ -86,7 +86,7 @@ class _Cells(ReportRow):
 
 @contextlib.contextmanager
 def open_report(path: str | None, check_mode: bool) -> Iterator[Report]:
-    """Yield an empty import report. Raise OptionError first if the report could not be written to ``path``."""
+    """Yield an empty CSV report for a bulk import of PKCS#12 files; first raise OptionError if ``path`` is unusable."""
     if path is not None:
         path = os.path.abspath(path)
         _check_destination(path)
@@ -95,9 +95,9 @@ def open_report(path: str | None, check_mode: bool) -> Iterator[Report]:
 
 
 def _check_destination(path: str) -> None:
-    """Raise OptionError unless the report can be written to this path.
+    """Raise OptionError unless the CSV report of a key import can be written to this path.
 
-    Only an earlier report is replaced, so that a mistyped path cannot destroy the list or a vault.
+    Only an earlier report is replaced, so that a mistyped path cannot destroy the list of files to import, or a vault.
     """
     try:
         with contextlib.suppress(FileNotFoundError), open(path, "rb") as existing:
@@ -117,6 +117,7 @@ class Report:
     """The rows of an import so far, and their counts. A key in several files has several rows, and counts once."""
 
     def __init__(self, path: str | None, check_mode: bool, spool: IO[bytes]) -> None:
+        """Start an empty report of a key import. Its CSV lines are buffered in ``spool`` until written to ``path``."""
         self._path = path
         self._check_mode = check_mode
         self._spool = spool
@@ -126,7 +127,10 @@ class Report:
         self._owners: set[str] = set()
 
     def add(self, rows: Iterable[ReportRow]) -> None:
-        """Append and count the rows of one batch of files. A batch contains all copies of its keys."""
+        """Append and count the CSV report's rows for one batch of imported PKCS#12 files.
+
+        A batch contains all copies of its keys, so a key in several files is counted once.
+        """
         counted = set()
         for row in rows:
             cells = _add_derived_columns(row)
@@ -139,7 +143,7 @@ class Report:
             self._add_to_summary(cells)
 
     def _add_to_summary(self, cells: _Cells) -> None:
-        """Count a row, and name it in the summary if it is among the first of its state."""
+        """Count a report row under its import outcome, such as ``failed``, and keep the first few as examples."""
         state = cells["state"]
         self._counts[state] += 1
         if cells.get("changed"):
@@ -171,7 +175,7 @@ class Report:
         return {"changed": bool(self._new_count), "counts": counts, "report": path, "lines": lines}
 
     def _summarize(self) -> Iterator[str]:
-        """Yield the lines of the import's summary: the number of keys in each state, and the first rows of each."""
+        """Yield the summary lines of a key import: the count for each outcome, and a few examples of problems."""
         verb = "would be archived" if self._check_mode else "are archived"
         yield f"{self._counts['archived']} key(s) of {len(self._owners)} owner(s) {verb}, {self._new_count} of them new"
 
@@ -218,7 +222,7 @@ class Report:
 
 
 def _add_derived_columns(row: ReportRow) -> _Cells:
-    """Return a row with the report's columns ``state``, ``error_class`` and ``reason`` added."""
+    """Return a row of the import report with the outcome (``state``), ``error_class`` and ``reason`` added."""
     problem = row["error"] or row.get("refusal")
     error_class = None
     reason = None

@@ -46,7 +46,7 @@ class KeyHistory:
 
 
 def read(vault: Vault, key_owner: str) -> KeyHistory:
-    """Return all archived keys that have a valid revision with this owner.
+    """Return all archived keys whose archive record names this owner in any valid revision.
 
     The vault has no index by owner, so all records are read. That takes a few seconds for 10,000 keys.
     """
@@ -88,5 +88,8 @@ def read_selected_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: s
 
 
 def collect_owners(revisions: Iterable[records.RevisionOrProblem]) -> set[str]:
-    """Return the owners in all valid revisions, so that another host's later revision cannot hide an archive."""
+    """Return the owners that any valid revision of a key's archive record names.
+
+    All revisions count, so that another host cannot hide an archive from its owner by adding a later one.
+    """
     return {revision.key_owner for revision in revisions if isinstance(revision, Record)}

@@ -37,12 +37,12 @@ class _OwnedKeyRow(TypedDict):
 
 
 def summarize(vault: Vault, states: Mapping[str, str]) -> list[str]:
-    """Return lines with the owner, location and state of the first few keys, and the number of the others by state.
+    """Return summary lines on what a playbook did to archived keys: a few keys by owner and location, then counts.
 
-    Keys in rare states come first.
+    Keys with rare outcomes come first.
 
     Args:
-        states: The state to report, by key ID.
+        states: The outcome to report, by key ID.
     """
     counts = Counter(states.values())
     key_ids = sorted(states, key=lambda key_id: counts[states[key_id]])
@@ -64,10 +64,13 @@ def summarize(vault: Vault, states: Mapping[str, str]) -> list[str]:
 def build_handover_result(
     rows: Sequence[_KeyRow | _OwnedKeyRow], verb: str, unfinished: Mapping[str, str], remedy: str, check_mode: bool
 ) -> TaskResult:
-    """Return the task result of one step of a share handover. It is a failure if any key is unfinished.
+    """Return the task result of one step in transferring a recovery agent's secret shares to a successor.
+
+    It is a failure if any key is unfinished.
 
     Args:
-        verb: What happened to the rows that changed, for example ``handed over``.
+        rows: The module's ``results``, one entry per key.
+        verb: What happened to the keys that changed, for example ``handed over``.
         unfinished: By key ID, why the step is not done.
         remedy: Who must do what if a key is unfinished.
     """
@@ -87,7 +90,7 @@ def build_handover_result(
 
 
 def format_key_lines(texts: Mapping[str, str]) -> list[str]:
-    """Return a line with the short ID and the text of each of the first few keys, then the number of the others."""
+    """Format texts by key ID as lines of ``short ID: text``; after the first few, only say how many more there are."""
     lines = [f"{key_id[:16]}: {texts[key_id]}" for key_id in sorted(texts)[:_MAX_NAMED_KEYS]]
     if len(texts) > _MAX_NAMED_KEYS:
         lines.append(f"and {len(texts) - _MAX_NAMED_KEYS} more")

@@ -39,11 +39,11 @@ class KeysInVault:
     destroyed: frozenset[str] = frozenset()
 
     def list_valid(self, key_id: str) -> tuple[Record, ...]:
-        """Return the valid revisions of a key's record, oldest first."""
+        """Return the valid revisions of a key's archive record, oldest first."""
         return tuple(revision for revision in self.revisions[key_id] if isinstance(revision, Record))
 
     def list_latest(self) -> list[Record]:
-        """Return the latest valid revision of each key that has one."""
+        """Return the latest valid revision of each key's archive record, skipping keys that have none."""
         latest = []
         for key_id in self.revisions:
             valid = self.list_valid(key_id)
@@ -52,12 +52,12 @@ class KeysInVault:
         return latest
 
     def list_intact(self, key_id: str) -> tuple[Record, ...]:
-        """Return the valid revisions of a key's record whose sealed key and shares all exist, oldest first."""
+        """Return a key's valid archive records whose encrypted key and secret shares all exist, oldest first."""
         return tuple(revision for revision in self.list_valid(key_id) if (key_id, revision.number) in self.intact)
 
 
 def read(vault: Vault, key_ids: Iterable[str]) -> KeysInVault:
-    """Read the records of these keys, and whether each key is registered as signing, frozen or destroyed."""
+    """Read these keys' archive records, and whether each key signs, is barred from recovery, or was destroyed."""
     unique_ids = set(key_ids)
     revisions = records.read_revisions(vault, unique_ids)
     intact = records.list_intact(vault, chain.from_iterable(revisions.values()))

@@ -45,9 +45,9 @@ normalize = _receipts.normalize_location
 
 
 def find_expected(vault: Vault, host: str) -> KeyIdsByLocation:
-    """Return, by key location, the IDs of the archived keys that are expected on a host.
+    """Return, by path or PKCS#11 URI, the IDs of the archived keys that are expected on a host.
 
-    If the vault has no location notes yet, they are created from its records.
+    If the vault has no index of key locations yet, it is created from the archive records.
     """
     try:
         notes = _read_notes(vault, [host])[host]
@@ -123,7 +123,10 @@ def _find_removed_keys(vault: Vault) -> set[tuple[str, str]]:
 
 
 def _create_notes_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
-    """Create the key location notes of all hosts from the archive records, and return each host's expected keys."""
+    """Build and store the vault's index of which key belongs where on each host, from the archive records.
+
+    Return the expected key IDs by host and location, even if the index may not be written.
+    """
     expected_by_host = derive_from_records(vault)
     objects = {}
     for host, keys in [*expected_by_host.items(), (_NO_HOST, {})]:
@@ -142,14 +145,14 @@ def _create_notes_from_records(vault: Vault) -> dict[str, KeyIdsByLocation]:
 
 
 def _read_notes(vault: Vault, hosts: Iterable[str]) -> dict[str, list[bytes]]:
-    """Return the stored key location notes of each host, oldest first."""
+    """Return each host's location notes (stored lists of which key belongs at which path or URI), oldest first."""
     hosts_by_name = {_hash_host_name(host): host for host in hosts}
     notes_by_name = numbered.read(vault, paths.key_locations, hosts_by_name)
     return {hosts_by_name[name]: notes for name, notes in notes_by_name.items()}
 
 
 def _merge_notes(notes: Iterable[bytes]) -> KeyIdsByLocation:
-    """Apply a host's key location notes in order, and return the expected key IDs by location."""
+    """Apply a host's stored updates of which key belongs where, in order, and return the key IDs by path or URI."""
     expected: KeyIdsByLocation = {}
     locations_by_key_id: dict[str, str] = {}
     for content in notes:
@@ -166,7 +169,10 @@ def _merge_notes(notes: Iterable[bytes]) -> KeyIdsByLocation:
 
 
 def _parse_note(content: bytes) -> Iterator[tuple[str, str]]:
-    """Yield the pairs of key location and key ID in one note. An invalid note yields none, and hides no other note."""
+    """Yield the pairs of path or URI and key ID in one stored list of a host's key locations.
+
+    An invalid list yields nothing and raises no error, so it cannot hide the host's other lists.
+    """
     try:
         parsed = canonical.load_object(content, _FORMAT, _FIELDS)
         for entry in parsed["keys"]:
@@ -180,11 +186,15 @@ def _parse_note(content: bytes) -> Iterator[tuple[str, str]]:
 
 
 def _build_note_encoders(host: str, keys: Mapping[str, str]) -> list[Callable[[int], bytes]]:
-    """Split key locations into at least one note, and return for each a function that encodes it with its number."""
+    """Split a host's key IDs by location into lists that each fit one vault object, and return an encoder for each.
+
+    An encoder takes the object's sequence number and returns its bytes. There is always at least one.
+    """
     entries = [{"place": location, "key_id": key_id} for location, key_id in keys.items()]
     common = {"format": _FORMAT, "host": host, "created": times.format_time(times.now())}
 
     def encode(chunk: list[dict[str, str]], number: int) -> bytes:
+        """Serialize one list of a host's key locations and key IDs, with its sequence number."""
         return canonical.dumps({**common, "number": number, "keys": chunk})
 
     starts = range(0, max(len(entries), 1), _MAX_KEYS_PER_NOTE)
@@ -192,7 +202,7 @@ def _build_note_encoders(host: str, keys: Mapping[str, str]) -> list[Callable[[i
 
 
 def _build_marker_path() -> str:
-    """Return the vault path of the marker that the key locations in all older records have been converted to notes."""
+    """Return the vault path of the marker that says the index of key locations was built from older archive records."""
     return paths.key_locations(_hash_host_name(_NO_HOST), 1)
 
 

@@ -72,11 +72,14 @@ class ExpectedKeys:
     in_task: Mapping[str, str]
 
     def merge_receipts(self, expected_by_receipts: Mapping[str, str]) -> ExpectedKeys:
-        """Return a copy that also expects the keys which only the host's receipts name."""
+        """Return a copy that also expects the keys which the host's own archive receipts name but the vault does not.
+
+        ``expected_by_receipts`` has their key IDs by path or PKCS#11 URI.
+        """
         return ExpectedKeys(self.on_host, {**expected_by_receipts, **self.in_task})
 
     def find_lost(self, rows: Iterable[_StateRow | _ActionRow]) -> dict[str, str]:
-        """Return, by key reference, the IDs of the expected keys that a module's result rows report as lost."""
+        """Return, by path or PKCS#11 URI, the IDs of the archived keys that a module's ``results`` report as lost."""
         lost = {}
         for row in rows:
             if self.in_task and row["key"] in self.in_task and _is_lost(row):
@@ -85,21 +88,26 @@ class ExpectedKeys:
 
 
 def _is_lost(row: _StateRow | _ActionRow) -> bool:
+    """Return whether an entry of a module's ``results`` reports that an archived key is missing from its host."""
     return row["state"] == "lost" or ("action" in row and row["action"] == "lost")
 
 
 def read_expected_by_receipts(reply: AnyHostReply) -> dict[str, str]:
-    """Return, by key reference, the IDs of the missing keys that the host's archive receipts expect."""
+    """Return, by path or PKCS#11 URI, the IDs of the keys that a host reports as missing although it archived them.
+
+    The host knows these keys from the receipt files that it keeps after archiving.
+    """
     key_ids = _read_string_mapping(reply, "receipted")
     with explain_malformed_reply("its receipts"):
         return {key: check_digest(key_id) for key, key_id in key_ids.items()}
 
 
 def locate_v1_receipts(vault: Vault, host: str, items: Iterable[_UsageItem], reply: AnyHostReply) -> dict[str, str]:
-    """Match the host's version 1 receipts, which name no location, to items; return the key IDs by key reference.
+    """Work out where previously archived keys belong if the host's receipts for them (version 1) name no location.
 
-    The vault has the location under the name of the host that archived the key. If this vault has no record of a key,
-    any missing key of the same usage may be the lost one.
+    Return their key IDs by the path or PKCS#11 URI of the matching item of ``keys``. The vault has the location under
+    the name of the host that archived the key. If this vault has no record of a key, any missing key of the same usage
+    may be the lost one.
     """
     usages = _read_string_mapping(reply, "unlocated")
     with explain_malformed_reply("its receipts"):
@@ -130,7 +138,7 @@ def locate_v1_receipts(vault: Vault, host: str, items: Iterable[_UsageItem], rep
 
 
 def _read_records(vault: Vault | None, key_ids: Iterable[str]) -> ValidRevisions:
-    """Return the valid revisions of each key's record. Without a vault, no key has any."""
+    """Return the valid revisions of each key's archive record. Without a vault, no key has any."""
     if vault is None:
         return {key_id: [] for key_id in key_ids}
     return records.read_valid(vault, set(key_ids))
@@ -150,10 +158,10 @@ def _read_string_mapping(reply: AnyHostReply, name: str) -> dict[str, str]:
 def find_expected_keys(
     vault: Vault, host: str, keys: Iterable[str], expected: Mapping[str, str] | None = None
 ) -> ExpectedKeys:
-    """Return the archived keys that the vault expects on a host, and at these key references in particular.
+    """Return the archived keys that the vault expects on a host, and at the paths or URIs in ``keys`` in particular.
 
     Args:
-        expected: The result of ``places.find_expected`` for the host, if the caller already has it.
+        expected: The result of ``location_notes.find_expected`` for the host, if the caller already has it.
     """
     if expected is None:
         expected = location_notes.find_expected(vault, host)
@@ -167,7 +175,10 @@ def find_expected_keys(
 
 
 def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous: ExpectedKeys) -> list[str]:
-    """Record in the vault which key ID is now expected at each key reference; return a warning if that is forbidden."""
+    """Record in the vault which key ID is now expected at each path or PKCS#11 URI of a host.
+
+    Only differences from ``previous`` are written. Return a warning if the vault credential may not write them.
+    """
     try:
         location_notes.record_changes(vault, host, keys, previous.on_host)
     except VaultForbidden:
@@ -181,10 +192,11 @@ def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous:
 def require_none(
     vault: Vault | None, host: str, inventory: Sequence[str], lost: Mapping[str, str], result: TaskResult
 ) -> None:
-    """Raise HostFailed with the error class ``KeyLost`` if any key is lost.
+    """Raise HostFailed with the error class ``KeyLost`` if any archived key is missing from the host.
 
     Args:
-        lost: The IDs of the lost keys, by key reference.
+        inventory: The inventory sources, for the recovery command that the message suggests.
+        lost: The IDs of the lost keys, by path or PKCS#11 URI.
         result: The result for the other keys, which the failure includes.
     """
     if lost:

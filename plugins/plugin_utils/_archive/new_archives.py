@@ -43,7 +43,14 @@ def read_sealed_keys(
     owners: Mapping[str, str],
     groups: tuple[RecoveryGroup, ...],
 ) -> dict[str, SealedKey]:
-    """Check the host's answers to the possession challenges, and return its sealed keys. All mappings are by key ID."""
+    """Check the host's proofs of possession, and decode the keys that it has encrypted for the archive.
+
+    All mappings are by key ID.
+
+    Args:
+        relayed: The encrypted keys, secret shares and challenge answers that the host sent.
+        expected_answers: The correct answers to the proof-of-possession challenges.
+    """
     if set(relayed) != set(expected_answers):
         raise RecordMismatch("the host did not seal the requested keys; run again")
     for key_id, key in relayed.items():
@@ -52,7 +59,7 @@ def read_sealed_keys(
 
 
 def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[RecoveryGroup, ...]) -> SealedKey:
-    """Decode a sealed key from the host, and check its digest and that it has one share for each requested agent."""
+    """Decode a key that the host encrypted for the archive, and check its digest and that each agent has a share."""
     message = canonical.decode_base64(relayed["message"])
     if canonical.hash_bytes(message) != relayed["digest"] or len(relayed["groups"]) != len(groups):
         raise DigestMismatch("a sealed key does not match its digest or its recovery groups; nothing was stored")
@@ -80,7 +87,10 @@ def _read_sealed_key(relayed: RelayedKey, key_owner: str, groups: tuple[Recovery
 def build_records(
     host: str, items: list[KeyItem], decisions: list[ArchiveDecision], sealed: Mapping[str, SealedKey]
 ) -> list[Record]:
-    """Return an archive record for each newly sealed key. ``items`` and ``decisions`` are in the same order."""
+    """Return an archive record for each key that the host has just encrypted for the archive (``sealed``, by key ID).
+
+    ``items`` (of the option ``keys``) and ``decisions`` describe the same keys, in the same order.
+    """
     new_records = []
     for item, decision in zip(items, decisions):
         new_record = build_record(
@@ -112,21 +122,27 @@ def build_revision_with_certificates(item: KeyItem, decision: ArchiveDecision) -
 
 
 def _validate_record(new_record: Record) -> Record:
-    """Encode, parse and validate a record as a reader would, and return the parsed record."""
+    """Encode, parse and validate a new archive record as a reader would, and return the parsed record."""
     parsed = record.parse(record.dump(new_record))
     revisions.check(parsed)
     return parsed
 
 
 def _decode_key_facts(decision: ArchiveDecision) -> KeyFacts:
-    """Decode the public facts that the host has reported about a key."""
+    """Return the ID, algorithm, DER public key, usage and container that the host reported for a key to archive."""
     facts = decision.facts
     public_key = canonical.decode_base64(facts["public_key"])
     return KeyFacts(facts["key_id"], facts["algorithm"], public_key, decision.row["usage"], facts["container"])
 
 
 def build_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt:
-    """Return the receipt that the host keeps for an archived key, with the head of the event log."""
+    """Return the receipt that a host keeps as evidence that its key was archived.
+
+    Args:
+        revision: The key's archive record.
+        head: The number and digest of the latest event in the vault's log.
+        row: The host's report on the key.
+    """
     # A PKCS#12 file is a copy that may be removed, so its receipt names no location.
     location = "" if row["container"] == "pkcs12" else location_notes.normalize(row["key"])
     return {
@@ -140,7 +156,10 @@ def build_receipt(revision: Record, head: Head, row: FactsRow) -> RelayedReceipt
 
 
 def build_signing_entry(host: str, refused: ArchiveDecision, proof: str) -> SigningKey:
-    """Return the entry in the signing register for a refused key; ``proof`` is its proof of possession in base64."""
+    """Return the entry in the vault's list of signing keys for a key that may not be archived because it signs.
+
+    ``proof`` is the key's proof of possession in base64.
+    """
     return SigningKey(
         key_id=refused.key_id,
         usage=str(refused.row["signing_usage"]),
@@ -162,16 +181,19 @@ def build_record(
     certificates: Iterable[bytes] = (),
     created: str | None = None,
 ) -> Record:
-    """Return the archive record of a newly sealed key. ``records.add_many`` assigns its revision number.
+    """Return the archive record of a key that was just encrypted for the archive.
+
+    ``records.add_many`` assigns its revision number.
 
     Args:
+        facts: The key's ID, algorithm and public key.
         host: The inventory name of the key's host.
         place: The key's path or PKCS#11 URI on that host.
         certificates: All known DER certificates of the key.
         created: The timestamp, as ``times.format_time`` formats it. The default is the current time.
 
     Raises:
-        RecordMismatch: The sealed key and the facts are not about the same key.
+        RecordMismatch: ``sealed`` and ``facts`` are not about the same key.
         FormatError: The record would be invalid.
     """
     if sealed.key_id != facts.key_id or canonical.hash_bytes(sealed.message) != sealed.digest:
@@ -195,7 +217,7 @@ def build_record(
 
 
 def build_vault_objects(sealed: SealedKey) -> dict[str, bytes]:
-    """Return the sealed key and its shares by vault path. They must be stored before the key's record."""
+    """Return an encrypted key and its secret shares by vault path. Store them before the key's archive record."""
     objects = {paths.sealed_key(sealed.digest): sealed.message}
     for group in sealed.groups:
         for share in group.shares:
@@ -205,7 +227,10 @@ def build_vault_objects(sealed: SealedKey) -> dict[str, bytes]:
 
 
 def _build_recorded_group(group: SealedGroup, from_token: bool) -> RecordedGroup:
-    """Describe a recovery group and the digests of its shares for the archive record."""
+    """Describe a recovery group, its agents and the digests of their secret shares for the archive record.
+
+    The agents' key-wrapping certificates are included only if the archived key comes from a token.
+    """
     agents = []
     for share in group.shares:
         agent = RecordedAgent(

@@ -61,9 +61,9 @@ ValidRevisions = dict[str, list[Record]]
 
 
 def read_revisions(vault: Vault, key_ids: Iterable[str]) -> dict[str, tuple[RevisionOrProblem, ...]]:
-    """Read each key's record revisions in bulk, from number 1 up to the first gap. An unknown key has none.
+    """Read the revisions of each key's archive record in bulk, from number 1 up to the first gap.
 
-    An invalid revision is returned as a ``RecordProblem``.
+    An unknown key has none. An invalid revision is returned as a ``RecordProblem``.
     """
     revisions_by_key = {}
     for key_id, contents in numbered.read(vault, paths.record, key_ids).items():
@@ -79,19 +79,19 @@ def read_valid(vault: Vault, key_ids: Iterable[str]) -> ValidRevisions:
 
 
 def list_valid(revisions_or_problems: Iterable[RevisionOrProblem]) -> list[Record]:
-    """Return the valid record revisions, leaving out each ``RecordProblem``."""
+    """Return the valid revisions of archive records, leaving out each ``RecordProblem``."""
     return [revision for revision in revisions_or_problems if isinstance(revision, Record)]
 
 
 def iterate_all_valid(vault: Vault) -> Iterator[Record]:
-    """Yield every valid record revision in the vault, sorted by key ID."""
+    """Yield every valid revision of every archive record in the vault, sorted by key ID."""
     listing = list_objects(vault)
     while chunk := dict(islice(listing, _KEYS_PER_BATCH)):
         yield from chain.from_iterable(read_valid(vault, chunk).values())
 
 
 def list_agents(valid: Iterable[Record]) -> Iterator[RecordedAgent]:
-    """Yield the recovery agents of all groups of these revisions, including repetitions."""
+    """Yield the agents of all recovery groups in these archive records, including repetitions."""
     for revision in valid:
         for group in revision.groups:
             yield from group.agents
@@ -100,13 +100,14 @@ def list_agents(valid: Iterable[Record]) -> Iterator[RecordedAgent]:
 def read_listed_revisions(
     vault: Vault, paths_by_key: Mapping[str, Sequence[str]]
 ) -> dict[str, tuple[RevisionOrProblem, ...]]:
-    """Read each key's record revisions in one request, given their paths from ``list_objects``.
+    """Read the revisions of each key's archive record in one request, given their paths from ``list_objects``.
 
-    The result is the same as that of ``walk``.
+    The result is the same as that of ``read_revisions``: revisions from number 1 up to the first gap.
     """
     objects = vault.read(chain.from_iterable(paths_by_key.values()))
 
     def parse_consecutive(key_id: str) -> Iterator[RevisionOrProblem]:
+        """Yield the parsed revisions of a key's archive record, from number 1 up to the first gap."""
         number = 1
         path = paths.record(key_id, number)
         while path in objects:
@@ -142,7 +143,7 @@ def list_objects(vault: Vault, after: str | None = None) -> Iterator[tuple[str, 
 
 
 def find_path_problems(object_paths: Iterable[str], last_number: int) -> list[RecordProblem]:
-    """Return a problem for each of a key's record paths that does not name a revision from 1 to ``last_number``."""
+    """Report each vault path below a key's ``records/`` directory that is not a revision from 1 to ``last_number``."""
     problems = []
     for path in object_paths:
         number = path.rsplit("/", 1)[1]
@@ -155,7 +156,7 @@ def find_path_problems(object_paths: Iterable[str], last_number: int) -> list[Re
 
 
 def add_many(vault: Vault, new_records: Sequence[Record]) -> dict[str, Record]:
-    """Store each record as the next revision of its key, in bulk, and return the numbered records by key ID.
+    """Store each archive record as its key's next revision, in bulk, and return the numbered records by key ID.
 
     Raises:
         DestroyedRefused: A key's records were destroyed under dual control.
@@ -175,10 +176,10 @@ def _encode_with_number(revision: Record, number: int) -> bytes:
 
 
 def list_intact(vault: Vault, revisions_or_problems: Iterable[RevisionOrProblem]) -> list[Record]:
-    """Return the valid revisions whose sealed key and shares all exist in the vault. Only these count as archives.
+    """Return the valid archive records whose encrypted key and secret shares all exist in the vault.
 
-    All revisions are checked in one bulk query. Code that is about to remove the last copy of a key outside the vault
-    must check more (confirmed_archives.py).
+    Only these count as archives. All are checked in one bulk query. Code that is about to remove the last copy of a key
+    outside the vault must check more (confirmed_archives.py).
     """
     valid = list_valid(revisions_or_problems)
     required = {(revision.key_id, revision.number): list_object_paths(revision) for revision in valid}
@@ -196,7 +197,10 @@ def list_intact(vault: Vault, revisions_or_problems: Iterable[RevisionOrProblem]
 
 
 def list_object_paths(revision: Record, group_name: str | None = None) -> frozenset[str]:
-    """Return the vault paths of a revision's sealed key and shares; with a name, only that group's shares."""
+    """Return the vault paths of the encrypted key and the secret shares that an archive record names.
+
+    With ``group_name``, only the shares of that recovery group are included.
+    """
     object_paths = [paths.sealed_key(revision.sealed_key)]
     for group in revision.groups:
         if group_name is None or group.name == group_name:
@@ -206,7 +210,10 @@ def list_object_paths(revision: Record, group_name: str | None = None) -> frozen
 
 
 def find_deposited_group(vault: Vault) -> str | None:
-    """Return the name of the group whose shares an escrow deposit contains, or None if the vault is not a deposit."""
+    """Return the name of the recovery group for which this vault is an escrow deposit, or None for an ordinary vault.
+
+    An escrow deposit is a copy of the archive for a third party, with the secret shares of only one recovery group.
+    """
     try:
         content = vault.read([paths.MANIFEST]).get(paths.MANIFEST)
         if not content:

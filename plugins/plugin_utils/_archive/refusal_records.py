@@ -22,7 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def log_refusals(vault: Vault, log: TaskLog, refused: Sequence[ArchiveDecision], detail: str) -> None:
-    """Log refused keys, with one event for the alarms and one for the other refusals, and store each alarm."""
+    """Write the keys that may not be archived to the event log, with ``detail`` as the events' text.
+
+    Keys that sign although they are already archived get a separate alarm event, and an alarm is stored for each.
+    """
     alarm_entries = []
     refusal_entries = []
     for decision in refused:
@@ -39,14 +42,17 @@ def log_refusals(vault: Vault, log: TaskLog, refused: Sequence[ArchiveDecision],
 
 
 def _describe_refusal(decision: ArchiveDecision) -> str:
-    """Return the error class and the location of a refused key, for the event log."""
+    """Return the error class and the location of a key that may not be archived, for the event log."""
     return f"{archive_results.get_refusal_class(decision)}: {decision.row['key']}"
 
 
 def register_signing_keys(
     vault: Vault, log: TaskLog, signing_keys: Sequence[ArchiveDecision], proofs: Mapping[str, str]
 ) -> list[str]:
-    """Add refused signing keys to the signing register, and return a warning for each without a proof of possession.
+    """Add keys that may not be archived because they sign to the vault's list of signing keys.
+
+    ``proofs`` has their proofs of possession, by key ID. A key without one is skipped, and a warning is returned for
+    it.
 
     Raises:
         PossessionNotProven: A proof is invalid.

@@ -23,7 +23,10 @@ _FORMAT = "keyops-retired-revision/1"
 
 
 def mark(vault: Vault, revisions: Iterable[Record], decision_id: str) -> None:
-    """Store a retirement marker for each of these record revisions, whose shares were destroyed."""
+    """Mark these archive record revisions as retired in the vault, because their secret shares were destroyed.
+
+    ``decision_id`` identifies the recovery agents' vote that authorized this.
+    """
     objects = {}
     for revision in revisions:
         content = notes.dump(_FORMAT, key_id=revision.key_id, sealed_key=revision.sealed_key, decision_id=decision_id)
@@ -32,7 +35,7 @@ def mark(vault: Vault, revisions: Iterable[Record], decision_id: str) -> None:
 
 
 def find_marked(vault: Vault, revisions: Iterable[tuple[str, int]]) -> set[tuple[str, int]]:
-    """Return the given pairs of key ID and revision number that have a retirement marker."""
+    """Return the given (key ID, archive record revision) pairs that are marked as retired, with shares destroyed."""
     pairs_by_path = {paths.retired_revision(key_id, number): (key_id, number) for key_id, number in revisions}
     if not pairs_by_path:
         return set()
@@ -45,7 +48,10 @@ def find_marked(vault: Vault, revisions: Iterable[tuple[str, int]]) -> set[tuple
 
 
 def find(vault: Vault, valid: Mapping[str, Sequence[Record]]) -> dict[str, frozenset[int]]:
-    """Return the numbers of the retired revisions, by the IDs of the keys that have any."""
+    """Return, by key ID, the numbers of the archive record revisions that are retired; other keys are left out.
+
+    A revision is retired if it is marked as such, and none of its recovery groups has enough secret shares left.
+    """
     # Only a key that has been sealed more than once can have a retired revision.
     candidates = {}
     for key_id, revisions in valid.items():
@@ -65,7 +71,10 @@ def find(vault: Vault, valid: Mapping[str, Sequence[Record]]) -> dict[str, froze
 
 
 def list_share_paths(revisions: Iterable[Record]) -> set[str]:
-    """Return the vault paths of all shares that these revisions name, in the form without a post-quantum layer."""
+    """Return the vault paths of all secret shares that these archive records name.
+
+    These are the ``shares/`` paths, not those of copies with additional post-quantum encryption.
+    """
     share_paths = set()
     for revision in revisions:
         for group in revision.groups:
@@ -75,7 +84,7 @@ def list_share_paths(revisions: Iterable[Record]) -> set[str]:
 
 
 def _find_stored_shares(vault: Vault, revisions: Sequence[Record]) -> frozenset[str]:
-    """Return the paths of these revisions' shares that still exist; none if the credential may not check that."""
+    """Return the paths of these archive records' secret shares that still exist; none if checking is forbidden."""
     if not revisions:
         return frozenset()
     try:
@@ -85,7 +94,7 @@ def _find_stored_shares(vault: Vault, revisions: Sequence[Record]) -> frozenset[
 
 
 def _has_enough_shares(revision: Record, stored: frozenset[str]) -> bool:
-    """Return whether the stored shares reach the threshold of any of the revision's recovery groups."""
+    """Return whether any recovery group of an archive record has enough secret shares among the ``stored`` paths."""
     for group in revision.groups:
         share_count = sum(paths.share(agent.agent_id, agent.share) in stored for agent in group.agents)
         if share_count >= group.threshold:

@@ -59,11 +59,13 @@ class SigningKey:
 
 
 def register(vault: Vault, entries: Iterable[SigningKey]) -> frozenset[str]:
-    """Add keys to the signing register, and return the IDs of those that were new. Existing entries are not changed.
+    """Add keys to the vault's list of signing keys, which may never be archived, and return the IDs of the new ones.
+
+    Existing entries are not changed.
 
     Raises:
         FormatError: An entry is malformed; nothing was registered.
-        PossessionNotProven: An entry's proof was not signed by its key; nothing was registered.
+        PossessionNotProven: An entry's proof of possession was not signed by its key; nothing was registered.
     """
     objects = {paths.signing_key(entry.key_id): _encode_entry(entry) for entry in entries}
     created_paths = vault.create(objects)
@@ -71,7 +73,7 @@ def register(vault: Vault, entries: Iterable[SigningKey]) -> frozenset[str]:
 
 
 def register_and_log(vault: Vault, log: TaskLog, entries: Sequence[SigningKey]) -> None:
-    """Add keys to the signing register, and log one event for those that were new."""
+    """Add keys to the vault's list of signing keys, and log one event for those that were new."""
     if not entries:
         return
     event_log.require_not_migrated(vault)
@@ -82,13 +84,16 @@ def register_and_log(vault: Vault, log: TaskLog, entries: Sequence[SigningKey]) 
 
 
 def find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
-    """Return the given key IDs that have an entry in the signing register, whether or not it is valid."""
+    """Return the given key IDs that have an entry in the vault's list of signing keys, whether or not it is valid."""
     existing_paths = vault.exists(paths.signing_key(key_id) for key_id in key_ids)
     return frozenset(_get_key_id(path) for path in existing_paths)
 
 
 def read_usages(vault: Vault, key_ids: Iterable[str]) -> dict[str, str | None]:
-    """Return the registered signing usage of each key with an entry; None if its proof of possession is invalid."""
+    """Return the usage of each of these keys that is in the vault's list of signing keys, by key ID.
+
+    The usage is None if the entry's proof of possession is invalid.
+    """
     usages: dict[str, str | None] = {}
     for key_id, content in _read_entries(vault, key_ids).items():
         if _has_valid_proof(key_id, content):
@@ -99,7 +104,7 @@ def read_usages(vault: Vault, key_ids: Iterable[str]) -> dict[str, str | None]:
 
 
 def find_proven(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
-    """Return the given key IDs whose entry in the signing register has a valid proof of possession."""
+    """Return the given key IDs whose entry in the vault's list of signing keys has a valid proof of possession."""
     entries = _read_entries(vault, key_ids)
     return frozenset(key_id for key_id, content in entries.items() if _has_valid_proof(key_id, content))
 
@@ -114,7 +119,7 @@ def read_hosts(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
 
 
 def find_location(vault: Vault, key_id: str) -> str:
-    """Return a signing key's path or URI at its registration, or "" without an entry that has a valid proof."""
+    """Return the path or URI at which a signing key was registered; "" if no entry has a valid proof of possession."""
     entries = _read_entries(vault, [key_id])
     if not entries or not _has_valid_proof(key_id, entries[key_id]):
         return ""
@@ -122,7 +127,7 @@ def find_location(vault: Vault, key_id: str) -> str:
 
 
 def _read_entries(vault: Vault, key_ids: Iterable[str]) -> dict[str, bytes]:
-    """Return the stored, unverified entries of these keys in the signing register, by key ID."""
+    """Return the stored, unverified entries of these keys in the vault's list of signing keys, by key ID."""
     objects = vault.read(paths.signing_key(key_id) for key_id in key_ids)
     return {_get_key_id(path): content for path, content in objects.items()}
 
@@ -132,7 +137,7 @@ def _get_key_id(entry_path: str) -> str:
 
 
 def _has_valid_proof(key_id: str, content: bytes) -> bool:
-    """Return whether a stored entry is well-formed and has a valid proof of possession for this key."""
+    """Return whether a signing key's stored registration is well-formed and has a valid proof of possession."""
     try:
         entry = canonical.load_object(content, VERSION, _FIELDS)
         signing_proof.verify(
@@ -144,7 +149,7 @@ def _has_valid_proof(key_id: str, content: bytes) -> bool:
 
 
 def _encode_entry(entry: SigningKey) -> bytes:
-    """Validate an entry, including its proof of possession, and serialize it for the vault."""
+    """Validate a signing key's registration, including its proof of possession, and serialize it for the vault."""
     check_digest(entry.key_id)
     times.parse(entry.created)
     if entry.usage not in SIGNING_USAGES:

@@ -35,14 +35,14 @@ _LAYERED_PREFIX = "layered/"
 
 
 def find(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
-    """Return the given vault paths that exist. A share counts with or without its post-quantum layer."""
+    """Return the given vault paths that exist. A secret share also counts if only its ML-KEM-encrypted copy exists."""
     unique_paths = set(object_paths)
     existing = vault.exists(unique_paths)
     return existing | find_layered(vault, unique_paths - existing)
 
 
 def find_layered(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
-    """Return the given share paths whose shares are stored with a post-quantum layer."""
+    """Return the given vault paths of secret shares that are stored with an extra layer of ML-KEM encryption."""
     plain_by_layered = _map_layered_to_plain(object_paths)
     try:
         existing = vault.exists(plain_by_layered)
@@ -52,7 +52,10 @@ def find_layered(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
 
 
 def read(vault: Vault, object_paths: Iterable[str]) -> dict[str, bytes]:
-    """Return the existing objects by path. A share that exists only with a post-quantum layer is returned with it."""
+    """Return the existing vault objects by path.
+
+    If a secret share exists only with an extra layer of ML-KEM encryption, that copy is returned under the given path.
+    """
     unique_paths = set(object_paths)
     contents = dict(vault.read(unique_paths))
     plain_by_layered = _map_layered_to_plain(unique_paths - contents.keys())
@@ -67,39 +70,39 @@ def read(vault: Vault, object_paths: Iterable[str]) -> dict[str, bytes]:
 
 
 def include_layered_paths(object_paths: Iterable[str]) -> frozenset[str]:
-    """Return the given vault paths, and for each share also the path of its copy with a post-quantum layer."""
+    """Return the given vault paths, and for each secret share also the path of its copy with ML-KEM encryption."""
     unique_paths = frozenset(object_paths)
     return unique_paths | _map_layered_to_plain(unique_paths).keys()
 
 
 def has_layers(vault: Vault, object_paths: Iterable[str]) -> bool:
-    """Return whether any of these shares is stored with a post-quantum layer."""
+    """Return whether any secret share at these vault paths is stored with an extra layer of ML-KEM encryption."""
     return bool(find_layered(vault, object_paths))
 
 
 def find_without_layer(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
-    """Return the given share paths that have no copy with a post-quantum layer in the vault."""
+    """Return the given vault paths of secret shares that have no copy with an extra layer of ML-KEM encryption."""
     plain_by_layered = _map_layered_to_plain(object_paths)
     missing = plain_by_layered.keys() - vault.exists(plain_by_layered)
     return frozenset(plain_by_layered[path] for path in missing)
 
 
 def find_stored_in_both_forms(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
-    """Return the given share paths whose shares are stored both with and without a post-quantum layer."""
+    """Return the given paths of secret shares that are stored both with and without extra ML-KEM encryption."""
     share_paths = frozenset(_map_layered_to_plain(object_paths).values())
     with_layer = share_paths - find_without_layer(vault, share_paths)
     return vault.exists(with_layer)
 
 
 def convert_to_plain_path(path: str) -> str:
-    """Convert the path of a share with a post-quantum layer to its ``shares/`` path; leave other paths unchanged."""
+    """Convert the vault path of a secret share's ML-KEM-encrypted copy to its ``shares/`` path; keep other paths."""
     if path.startswith(_LAYERED_PREFIX):
         return _PLAIN_PREFIX + path.removeprefix(_LAYERED_PREFIX)
     return path
 
 
 def _map_layered_to_plain(object_paths: Iterable[str]) -> dict[str, str]:
-    """Map the path that each share has with a post-quantum layer to its plain path. Other objects are left out."""
+    """Map the vault path of each secret share's ML-KEM-encrypted copy to its ``shares/`` path; skip other objects."""
     return {
         _LAYERED_PREFIX + path.removeprefix(_PLAIN_PREFIX): path
         for path in object_paths
@@ -180,11 +183,11 @@ def _require_issued_by_agent(certificate: bytes, where: str, signing_certificate
 def read_recipient(
     text: str, where: str, now: datetime.datetime | None, signing_certificate: bytes | None = None
 ) -> KemRecipient:
-    """Parse an ML-KEM certificate in PEM format, and return it as the recipient of a post-quantum layer.
+    """Parse a PEM ML-KEM certificate, and return it as a recipient for the post-quantum encryption of secret shares.
 
     Args:
         where: The option's name, for error messages.
-        signing_certificate: The DER signing certificate of the agent who must own the ML-KEM certificate.
+        signing_certificate: The DER signing certificate of the recovery agent who must own the ML-KEM certificate.
 
     Raises:
         OptionError: The text is not an ML-KEM certificate, or the certificate is unsuitable.
@@ -199,7 +202,10 @@ def read_recipient(
 
 
 def add_layers(objects: Mapping[str, bytes], recipients: Mapping[str, KemRecipient]) -> dict[str, bytes]:
-    """Return the vault objects, with the shares of these agents encrypted again inside a post-quantum layer."""
+    """Return the vault objects by path, with an extra layer of ML-KEM encryption around some agents' secret shares.
+
+    ``recipients`` has the ML-KEM keys of these recovery agents, by agent ID. Their shares move to ``layered/`` paths.
+    """
     if not recipients:
         return dict(objects)
     # Imported here, because the post-quantum modules take about 30 ms to load.

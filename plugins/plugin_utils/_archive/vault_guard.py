@@ -48,6 +48,10 @@ class VaultGuard:
     """Wraps ``ControllerTask.send`` for one task on one host, to check that the host's receipts match the vault."""
 
     def __init__(self, call: SendStep, host: str, inventory: Sequence[str]) -> None:
+        """Prepare to check that a host's receipts for archived keys match the task's vault.
+
+        ``call`` runs the task's module on the host. ``inventory`` has the ``-i`` values for commands in error messages.
+        """
         self._send = call
         self._host = host
         self._inventory = inventory
@@ -55,7 +59,7 @@ class VaultGuard:
         self._archives: dict[str, list[str]] = {}
 
     def require_no_receipts(self, path: str) -> None:
-        """Raise WrongVault if the host has receipts. Call this before a vault is created at ``path``."""
+        """Raise WrongVault if the host has receipts for archived keys; call before creating a vault at ``path``."""
         reply = self._send(MATCH_VAULT.name, MatchRequest(archives={}, wrapped=None), False)
         if _read_heads(reply):
             raise self._explain_mismatch(f"there is no vault at {path}")
@@ -75,7 +79,10 @@ class VaultGuard:
     def call(
         self, step: str | None, relay: object = None, predicting: bool = False, **option_overrides: object
     ) -> AnyHostReply:
-        """Run a step on the host. The first call also checks that the host's archive receipts match the vault.
+        """Run a step of the task's module on the host, and return its reply.
+
+        The first call also checks that the host's receipts for archived keys match the vault. ``relay`` is the step's
+        input, and ``predicting`` forces check mode.
 
         Raises:
             WrongVault: This is the first call, and the vault does not match. The host was not changed.
@@ -96,7 +103,10 @@ class VaultGuard:
         return self._send(step, relay, predicting, **option_overrides)
 
     def _require_match(self, vault: Vault, heads: Sequence[Head]) -> None:
-        """Raise WrongVault unless the event log has one of the receipts' events, or an operator has accepted it."""
+        """Raise WrongVault unless this is the vault in which the host archived its keys, or an operator accepted it.
+
+        ``heads`` are the log events that the host's archive receipts name. The vault's log must contain at least one.
+        """
         if isinstance(vault, EmptyVault):
             _backend, _space, address = vault.address.partition(" ")
             raise self._explain_mismatch(f"there is no vault at {address}")
@@ -113,7 +123,10 @@ class VaultGuard:
             raise self._explain_mismatch(f"the vault ({vault.address}) has none of the events that they name")
 
     def _explain_mismatch(self, finding: str) -> WrongVault:
-        """Return the error for a vault that the host's receipts do not match, with the command that accepts it."""
+        """Return the error for a host whose keys were archived in another vault, with the command to accept this one.
+
+        ``finding`` is a clause that says what is wrong with this vault.
+        """
         command = format_command(self._inventory, "merge", "keyops_accept_new_vault=REASON")
         return WrongVault(
             f"vault: {escape_controls(self._host)} has receipts for archived keys, but {finding}. Nothing was "
@@ -131,7 +144,7 @@ class VaultGuard:
 
 
 def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> list[str]:
-    """Return a warning if the event log lacks some of the events that the receipts of a task's keys name.
+    """Return a warning if the vault's log lacks events that a host noted in its receipts when it archived keys.
 
     Args:
         heads: The number and digest of each such event, as the host has reported them.
@@ -154,7 +167,7 @@ def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> lis
 
 
 def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str]]:
-    """Return, by key ID, the digests of the sealed keys that the first few records of each key name."""
+    """Return, by key ID, the digests of the encrypted keys that the first few archive records of each key name."""
     archives: dict[str, list[str]] = {}
     for key_id in key_ids:
         archives[key_id] = []
@@ -166,7 +179,10 @@ def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str
 
 
 def _read_heads(reply: AnyHostReply) -> list[Head]:
-    """Return the event log heads of the host's unmatched receipts; none if the host has run the wrapped step."""
+    """Return the log events (number and digest) in the host's archive receipts, if it could not match the vault.
+
+    The list is empty if the host found no mismatch, in which case it has already run any requested module step.
+    """
     if not isinstance(reply.relay, dict):
         return []
     listed = reply.relay.get(_vault_match.UNMATCHED, [])
@@ -177,7 +193,7 @@ def _read_heads(reply: AnyHostReply) -> list[Head]:
 
 
 def _read_head(pair: object) -> Head:
-    """Validate the event number and digest that a host has sent, and return them as an event log head."""
+    """Validate and return the number and digest with which a host refers to an event in the vault's log."""
     if not isinstance(pair, list) or len(pair) != 2:
         raise FormatError("a head is not a pair")
     number, digest = pair

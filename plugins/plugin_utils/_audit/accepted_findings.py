@@ -49,7 +49,7 @@ class Acceptance:
     expires: datetime.date
 
     def matches(self, finding: Finding) -> bool:
-        """Return whether this acceptance covers the finding, regardless of its expiry date."""
+        """Return whether this exemption by the operator covers an audit finding, regardless of its expiry date."""
         return (
             finding.kind is self.kind
             and self.host in (None, finding.host)
@@ -86,7 +86,7 @@ def read_acceptances(options: Sequence[AcceptedItem], today: datetime.date) -> l
 
 
 def _read_acceptance(item: AcceptedItem, option_name: str, today: datetime.date) -> Acceptance:
-    """Validate and parse one item of the option ``accepted``."""
+    """Validate and parse one item of the option ``accepted``: an audit finding that the operator tolerates."""
     kind_name = str(item["id"])
     kind = finding_kinds.BY_NAME.get(kind_name)
     if kind is None:
@@ -104,10 +104,10 @@ def _read_acceptance(item: AcceptedItem, option_name: str, today: datetime.date)
 
 
 def _read_scope(item: AcceptedItem, option_name: str) -> _Scope:
-    """Return the host, location, key ID and fingerprint that an acceptance is limited to.
+    """Return the host, location, key ID and fingerprint for which the operator tolerates a kind of audit finding.
 
     Raises:
-        OptionError: The acceptance is too broad.
+        OptionError: The item would cover too many findings.
     """
     scope = _Scope(
         host=_read_optional_text(item.get("host")),
@@ -138,7 +138,7 @@ def _read_optional_text(value: object) -> str | None:
 
 
 def _read_expiry_date(item: AcceptedItem, option_name: str, today: datetime.date) -> datetime.date:
-    """Return the last day on which an acceptance applies; raise OptionError if that is more than a year away."""
+    """Return the last day on which an audit finding is tolerated; raise OptionError if it is more than a year away."""
     text = str(item["expires"])
     try:
         if not _DATE.fullmatch(text):

@@ -96,10 +96,11 @@ def find_agent_problems(
 
 
 def _collect_routes_by_group(vault: ObservedVault) -> list[list[Route]]:
-    """Return one list per recovery group, with the best way in which that group can recover each of its keys.
+    """Return one list per recovery group, with an entry (``Route``) for each archived key that it can recover.
 
-    Groups count as the same if they have the same name, threshold and agents. A key that no group can recover is left
-    out, because it gets a separate finding.
+    If a key's archive record has several revisions with the group, the entry is for the best one. Groups count as the
+    same if they have the same name, threshold and agents. A key that no group can recover is left out, because it gets
+    a separate audit finding.
     """
     routes_by_group: dict[tuple[str, int, str], list[Route]] = {}
     for assessment in vault.survey.keys.values():

@@ -209,7 +209,7 @@ def _find_banned_or_replaced_keys(all_keys: Sequence[ObservedKey], vault: Observ
 
 
 def _find_register_evidence(key_id: str, vault: ObservedVault) -> Iterator[Evidence]:
-    """Yield the key's entry in the vault's register of signing keys, if there is one, as evidence that it signs."""
+    """Yield the key's entry in the vault's list of signing keys, if there is one, as evidence that it signs."""
     if key_id not in vault.registered:
         return
     proof = None
@@ -242,7 +242,11 @@ def _find_archived_keys_that_sign(
 def _locate_weak_keys(
     hosts: Sequence[ObservedHost], all_keys: Sequence[ObservedKey], weaknesses: weak_keys.WeakKeys
 ) -> Iterator[Finding]:
-    """Yield a finding for each copy of a weak private key, or, if no host has it, each certificate and SSH entry."""
+    """Yield an audit finding for each copy of a weak private key.
+
+    If no host has the private key, yield one for each certificate and authorized_keys entry with its public key
+    instead.
+    """
     located_key_ids = set()
     for key in all_keys:
         if key.key_id is not None and key.key_id in weaknesses.by_key_id:

@@ -104,9 +104,10 @@ def find_keys_without_post_quantum_layer(vault: ObservedVault, policy: Policy | 
 
 
 def find_outdated_deposits(vault: ObservedVault) -> Iterator[Finding]:
-    """Yield a finding for each escrow group whose last confirmed deposit is out of date.
+    """Yield an audit finding for each outdated escrow deposit (a copy of the archive that a third party keeps).
 
-    Such a deposit lacks revisions of archive records, or the current escrow agents cannot use it.
+    The last confirmed deposit of a recovery group is outdated if it lacks revisions of archive records, or if the
+    group's current agents cannot use it.
     """
     for deposit in vault.survey.deposits:
         outdated = []
@@ -129,9 +130,10 @@ def find_outdated_deposits(vault: ObservedVault) -> Iterator[Finding]:
 
 
 def find_unrecoverable(vault: ObservedVault) -> Iterator[Finding]:
-    """Yield a finding for each archived key for which the current recovery agents have no quorum.
+    """Yield an audit finding for each archived key for which the current recovery agents have no quorum.
 
-    Keys that are approved for destruction are included. Frozen keys and damaged archives have separate findings.
+    Keys that are approved for destruction are included. Damaged archives, and keys whose recovery is blocked (frozen),
+    have separate findings.
     """
     for key_id, assessment in vault.survey.keys.items():
         if assessment.obstacle in (NO_QUORUM, APPROVED_FOR_DESTRUCTION) and not assessment.is_written_off:

@@ -133,7 +133,7 @@ def build_outcome(
 
 
 def _count_verified_keys(all_keys: Iterable[ObservedKey], evaluation: Evaluation) -> int:
-    """Count the distinct key IDs that are confirmed by a public key."""
+    """Count the distinct keys on the hosts, ignoring each reported key ID that no matching public key confirms."""
     key_ids = set()
     for key in all_keys:
         if _is_key_id_verified(key.host, key.location, key.key_id, evaluation):
@@ -154,7 +154,7 @@ def reaches_severity(outcome: protocol.Outcome, fail_at: str) -> bool:
 
 
 def _describe_finding(finding: Finding, match: AcceptanceMatch | None) -> protocol.FindingRow:
-    """Build a finding's row in audit.json, including the operator's acceptance of the finding, if any."""
+    """Build an entry of ``findings`` in audit.json. ``match`` is the operator's exemption for the finding, if any."""
     # Text that hosts sent is already escaped, but records and freezes in the vault also contain text from hosts.
     location = names.escape_controls(finding.location)
     detail = names.escape_controls(finding.detail)
@@ -190,7 +190,10 @@ def _build_key_rows(
     evaluation: Evaluation,
     finding_rows: Iterable[protocol.FindingRow],
 ) -> list[protocol.KeyRow]:
-    """Build one row of audit.json for each location of a private key. The findings must be sorted by severity."""
+    """Build the list ``keys`` of audit.json, with one entry for each location of a private key.
+
+    ``finding_rows`` must be sorted by severity, the highest first.
+    """
     unaccepted_by_host: dict[str, list[protocol.FindingRow]] = {}
     for row in finding_rows:
         if row["accepted"] is None:
@@ -213,7 +216,7 @@ def _build_key_rows(
 def _describe_key(
     key: ObservedKey, usage: Usage, vault: ObservedVault | None, settings: AuditSettings, severities: list[str]
 ) -> protocol.KeyRow:
-    """Build a key's row in audit.json. ``severities`` has one item per finding for the key, the highest first."""
+    """Build an entry of ``keys`` in audit.json. ``severities`` has those of the key's findings, the highest first."""
     mode = None
     if key.mode is not None:
         mode = _format_mode(key.mode)
@@ -256,7 +259,7 @@ def _describe_key(
 
 
 def _describe_certificate(certificate: ObservedCertificate) -> protocol.CertificateRow:
-    """Build the row of a certificate or CSR in audit.json."""
+    """Build the entry for a certificate or CSR in audit.json: its kind, subject, expiry and location."""
     row = _CertificateRow(certificate.kind, certificate.subject, certificate.not_after, certificate.source)
     return cast(protocol.CertificateRow, vars(row))
 
@@ -335,7 +338,7 @@ def _count_certificates(host: ObservedHost) -> int:
 
 
 def _describe_host(host: ObservedHost) -> protocol.HostRow:
-    """Build a host's row in audit.json."""
+    """Build an entry of ``hosts`` in audit.json: whether the host was audited, and counts of what was found on it."""
     return {
         "host": host.name,
         "audited": host.problem is None,

@@ -80,7 +80,10 @@ def determine_usage(key: ObservedKey, vault: ObservedVault | None) -> Usage:
 
 @functools.lru_cache(maxsize=1024)  # Keys with the same usage share one instance.
 def _choose_usage(statements: tuple[tuple[str, str], ...], derived: frozenset[str]) -> Usage:
-    """Choose a key's usage, preferring a stated one to one derived from certificates. A dual-use key gets none."""
+    """Choose a key's usage, preferring a stated one to one derived from certificates. A dual-use key gets none.
+
+    ``statements`` are pairs of a source, such as the inventory or the archive record, and the usage that it states.
+    """
     stated = dict(statements)
     undetermined = Usage(None, stated, derived)
     if undetermined.is_dual:

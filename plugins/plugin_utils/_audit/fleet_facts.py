@@ -57,6 +57,7 @@ class Finding:
     remedy: str = ""
 
     def __post_init__(self) -> None:
+        """Capitalize the finding's ``detail``, and let equal texts share their memory."""
         # Capitalizing here rather than on output keeps one copy of each text in memory instead of two.
         object.__setattr__(self, "detail", _capitalize_first(self.detail))
         object.__setattr__(self, "subject", _intern(self.subject))

@@ -233,7 +233,7 @@ def _check_expiry(certificate: ObservedCertificate, audit_time: AuditTime) -> tu
 
 
 def find_receipts_without_record(hosts: Sequence[ObservedHost], vault: ObservedVault) -> Iterator[Finding]:
-    """Yield a finding for each host's archive receipt that no valid archive record in the vault matches."""
+    """Yield an audit finding for each key that a host's receipt says was archived, if the vault lacks that archive."""
     for host in hosts:
         for receipt in host.receipts:
             revisions = vault.records.get(receipt.key_id, ())
@@ -251,7 +251,7 @@ def find_receipts_without_record(hosts: Sequence[ObservedHost], vault: ObservedV
 
 
 def find_frozen_keys(vault: ObservedVault, already_reported: frozenset[str]) -> Iterator[Finding]:
-    """Yield a finding for each archived key whose recovery is blocked by a freeze.
+    """Yield an audit finding for each archived key whose recovery is blocked (frozen) in the vault.
 
     Args:
         already_reported: The IDs of keys to skip, because the evidence that they sign is a finding already.

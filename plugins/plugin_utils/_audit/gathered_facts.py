@@ -121,7 +121,10 @@ def _identify_content(certificate: ObservedCertificate) -> tuple[object, ...]:
 
 
 def _load_host(name: str, result: Any, declared: Any) -> ObservedHost:
-    """Load and parse one host's result of private_key_info. If it has no facts, return a host with only the reason."""
+    """Parse one host's result of the module private_key_info, first loading any part that was moved to disk.
+
+    ``declared`` is the host's variable ``keyops_keys``. If the module failed, the returned host has only the reason.
+    """
     try:
         result = spool.take(result)
     except FileError as error:
@@ -136,7 +139,7 @@ def _load_host(name: str, result: Any, declared: Any) -> ObservedHost:
 
 
 def explain_failure(result: Any) -> str | None:
-    """Return the reason why a module result contains no facts, or None if the module succeeded.
+    """Return why a module gave no usable result on a host, or None if it succeeded.
 
     With ``failed_when: false``, a failed result is not marked as failed. However, every failure of a module of this
     collection has an ``error_class``.
@@ -150,7 +153,10 @@ def explain_failure(result: Any) -> str | None:
 
 
 def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedHost:
-    """Parse a successful result of private_key_info, skipping and counting malformed rows."""
+    """Parse a host's successful result of the module private_key_info, skipping and counting malformed entries.
+
+    ``declared`` is the host's variable ``keyops_keys``.
+    """
     reader = host_rows.RowReader(result)
     certificates = reader.read_rows("certificates", lambda row: _read_certificate(name, row, "certificate"))
     certificates += reader.read_rows(
@@ -167,7 +173,7 @@ def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedH
             declared_by_path[path] = _read_declared_key(item)
 
     def read_existing_key(row: protocol.Row) -> ObservedKey | None:
-        """Parse a key's row, or return None if the key does not exist."""
+        """Parse an entry of the ``results`` of private_key_info, or return None if its key does not exist."""
         if not _exists(row):
             return None
         return _read_key(name, row, certificates_by_key, declared_by_path)
@@ -199,7 +205,7 @@ def _read_host(name: str, result: Mapping[str, Any], declared: Any) -> ObservedH
 
 
 def _merge_receipts(listed: Iterable[ObservedReceipt], keys: Iterable[ObservedKey]) -> tuple[ObservedReceipt, ...]:
-    """Return one archive receipt per key ID: those that the host listed, then those found only in the keys' rows."""
+    """Return a host's receipts for archived keys, one per key ID: those ``listed``, then others from ``keys``."""
     receipts = {receipt.key_id: receipt for receipt in listed}
     unlisted = {}
     for key in keys:
@@ -222,9 +228,10 @@ def _read_absent_key(row: protocol.Row) -> str | None:
 
 
 def _limit_algorithms(keys: Sequence[ObservedKey], reader: host_rows.RowReader) -> list[ObservedKey]:
-    """Replace the algorithms beyond the limit for one host with ``unknown``, and count their rows as malformed.
+    """Return a host's keys, with the algorithm set to ``unknown`` once the host has reported too many different ones.
 
-    Each algorithm becomes a time series in the metrics and a filter choice in the report, so their number is bounded.
+    ``reader`` counts such keys as malformed. Each algorithm becomes a time series in the metrics and a filter choice in
+    the report, so their number is bounded.
     """
     accepted: set[str | None] = set()
     limited = []
@@ -271,7 +278,7 @@ def _read_key(
     certificates_by_key: Mapping[str, list[ObservedCertificate]],
     declared_by_path: Mapping[str, DeclaredKey],
 ) -> ObservedKey:
-    """Parse a host's row for one private key, and attach its certificates and its item in ``keyops_keys``."""
+    """Parse a host's report on one private key, and attach its certificates and its item in ``keyops_keys``."""
     path = host_rows.read_text(row.get("key")) or ""
     key_id = _read_digest(row.get("key_id"))
     location = path
@@ -324,7 +331,7 @@ def _read_key(
 
 
 def _read_nearby_certificates(host: str, key_id: str, rows: object) -> list[ObservedCertificate]:
-    """Parse the certificates and CSRs that a host lists in a key's own row, skipping those for other keys."""
+    """Parse the certificates and CSRs that a host reports together with a key, skipping those for other keys."""
     certificates = []
     for row in host_rows.read_dicts(rows)[: host_rows.MAX_ITEMS_PER_ROW]:
         if row.get("for_this_key", True):
@@ -389,7 +396,7 @@ def _merge_certificates(
 
 
 def _read_certificate(host: str, row: Mapping[str, object], kind: str) -> ObservedCertificate:
-    """Parse a host's row for one certificate or CSR."""
+    """Parse a host's untrusted description of one certificate or CSR; ``kind`` says which of the two it is."""
     key_usage = row.get("key_usage")
     extended_key_usage = row.get("extended_key_usage")
     paths = host_rows.require_texts(row.get("paths"))
@@ -430,7 +437,10 @@ def _read_der(text: object) -> bytes:
 
 
 def _read_receipt(host: str, row: Mapping[str, object]) -> ObservedReceipt | None:
-    """Parse a host's receipt for an archived key. Return None unless it has a valid key ID and sealed key digest."""
+    """Parse the receipt that a host keeps for an archived key.
+
+    Return None unless it has a valid key ID and a valid digest of the encrypted key.
+    """
     key_id = _read_digest(row.get("key_id"))
     sealed_key = _read_digest(row.get("sealed_key"))
     if key_id is None or sealed_key is None:

@@ -44,12 +44,13 @@ class RowReader:
     """
 
     def __init__(self, result: Mapping[str, Any]) -> None:
+        """Prepare to parse a host's untrusted module result, counting the list entries that have to be skipped."""
         self._result = result
         self.malformed_count = 0
         self.excess_count = 0
 
     def read_rows(self, name: str, parse: Callable[[Any], _ValueT | None]) -> list[_ValueT]:
-        """Parse each row of the result's list ``name``, skipping malformed rows and those that parse to None."""
+        """Parse each entry of the list ``name`` in a module's result, skipping malformed ones and None results."""
         return self._read_all(self._result.get(name), parse)
 
     def list_dicts(self, row: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
@@ -57,7 +58,7 @@ class RowReader:
         return self._read_all(row.get(name), dict, MAX_ITEMS_PER_ROW)
 
     def _read_all(self, rows: Any, parse: Callable[[Any], _ValueT | None], limit: int | None = None) -> list[_ValueT]:
-        """Parse up to ``limit`` rows, and count those that are malformed or beyond the limit."""
+        """Parse up to ``limit`` entries of an untrusted list, and count the malformed and the excess ones."""
         if rows is None:
             return []
         if not isinstance(rows, (list, tuple)):
@@ -84,7 +85,7 @@ class RowReader:
 
     @property
     def problem(self) -> str | None:
-        """A description of the rows that were skipped, or None if there were none."""
+        """A message on how many entries of the host's result were skipped as malformed or too many; None if none."""
         problems = []
         if self.malformed_count:
             problems.append(f"{self.malformed_count} of the rows that it sent are malformed and were left out")

@@ -268,7 +268,7 @@ def _list_certificate_violations(
 
 
 def _evaluate_archive(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
-    """Yield a finding if an encryption key should be archived but is not."""
+    """Yield an audit finding if an encryption key should be archived but is not."""
     archived = is_archived(key.key_id, context.vault)
     if archived is None or archived or usage.name not in NONSIGNING:
         return

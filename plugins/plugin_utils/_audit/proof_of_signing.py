@@ -69,7 +69,7 @@ class Evidence:
     is_ssh_use: bool = False
 
     def describe(self) -> str:
-        """Return the description of the evidence, followed by the reason why it cannot be forged, if there is one."""
+        """Describe this evidence that a key signs, followed by the reason why it cannot be forged, if there is one."""
         if self.proof:
             return f"{self.text} ({self.proof})"
         return self.text
@@ -202,7 +202,10 @@ def build_ssh_evidence(host: str, location: str) -> Evidence:
 def _build_certificate_evidence(
     certificate: ObservedCertificate, signing_uses: Sequence[str], anchors: TrustStore
 ) -> Evidence:
-    """Build the evidence from a certificate or CSR that allows signing, with a proof if it can be verified."""
+    """Describe a certificate or CSR that allows signing, as evidence that its key signs.
+
+    If the key itself or a trusted CA has signed it, the result says so in ``proof`` and includes the DER certificates.
+    """
     text = f"{certificate.kind} {certificate.host}:{certificate.source} allows {', '.join(signing_uses)}"
     if not certificate.der:
         return Evidence(text)

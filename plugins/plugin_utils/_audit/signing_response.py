@@ -54,7 +54,9 @@ class Response:
 def plan(
     evidence_by_key: Mapping[str, Sequence[Evidence]], stored_by_key: Mapping[str, Sequence[str]], vault: ObservedVault
 ) -> Response:
-    """Decide which archived keys to freeze and which alarms to raise, given the evidence that these keys sign.
+    """Decide which alarms to raise for archived keys that sign, and for which of them to block (freeze) recovery.
+
+    A key is frozen only on new evidence that cannot be forged, and an alarm that is already logged is not repeated.
 
     Args:
         stored_by_key: By key ID, the evidence that existing freezes already contain.
@@ -80,7 +82,10 @@ def plan(
 
 
 def _build_alarm_detail(proven: Sequence[Evidence], evidence: Sequence[Evidence]) -> str:
-    """Build an alarm's text: whether signing is proven, a digest of all evidence, and one example of the evidence."""
+    """Build the text of the alarm that an archived key signs: whether that is proven, a digest, and one example.
+
+    The digest covers all ``evidence``. ``proven`` is the part of it that cannot be forged.
+    """
     if proven:
         verdict = "proven"
         example = proven[0]
@@ -95,22 +100,23 @@ def _build_alarm_detail(proven: Sequence[Evidence], evidence: Sequence[Evidence]
 
 
 def _list_new_evidence(key_id: str, proven: Sequence[Evidence], stored: Sequence[str]) -> list[Evidence]:
-    """Return the verified evidence of signing that none of the key's existing freezes lists.
+    """Return the verified evidence that a key signs, except what was ``stored`` when its recovery was blocked before.
 
-    Once agents have unfrozen a key, the same evidence therefore does not freeze it again, but new evidence does.
+    Once agents have lifted a block, the same evidence therefore does not block the key again, but new evidence does.
     """
     stored_ids = {text.split(_FIELD_SEPARATOR)[0] for text in stored}
     return [piece for piece in _select_evidence(key_id, proven) if _identify_evidence(key_id, piece) not in stored_ids]
 
 
 def _select_evidence(key_id: str, proven: Sequence[Evidence]) -> list[Evidence]:
-    """Select as much evidence as a freeze can list, in an order that does not depend on where it was found.
+    """Select a bounded amount of the evidence that a key signs, to store with the block on its recovery.
 
-    Self-signed evidence comes last, because the key's holder can create any amount of it.
+    The order does not depend on where it was found. Self-signed evidence comes last, because the key's holder can
+    create any amount of it.
     """
 
     def rank(piece: Evidence) -> tuple[bool, str]:
-        """Return the sort key for a piece of evidence."""
+        """Return the sort key that puts self-signed evidence of signing last, and otherwise orders it by ID."""
         is_self_signed = len(piece.attachments) == 1
         return is_self_signed, _identify_evidence(key_id, piece)
 
@@ -118,16 +124,20 @@ def _select_evidence(key_id: str, proven: Sequence[Evidence]) -> list[Evidence]:
 
 
 def _format_for_freeze(key_id: str, evidence: Sequence[Evidence]) -> list[str]:
-    """Format evidence for storage in a freeze: the first few pieces in full for later review, the others by ID."""
+    """Format the evidence that a key signs, to store with the block on its recovery.
+
+    The first few pieces are given in full for later review, and the others only by ID.
+    """
     texts = [_format_in_full(key_id, piece) for piece in evidence[:_MAX_FULL_EVIDENCE]]
     texts += [_identify_evidence(key_id, piece) for piece in evidence[_MAX_FULL_EVIDENCE:]]
     return texts
 
 
 def _identify_evidence(key_id: str, piece: Evidence) -> str:
-    """Return a stable ID for verified evidence: the digest of its certificate or CSR, or its signing register path.
+    """Return a stable ID for verified evidence that a key signs.
 
-    The ID depends neither on where the certificate was found nor on its chain.
+    This is the digest of the certificate or CSR, or else the vault path of the key's registration as a signing key. It
+    depends neither on where the certificate was found nor on its chain.
     """
     if piece.attachments:
         return f"SHA-256 {canonical.hash_bytes(piece.attachments[0])}"
@@ -135,7 +145,7 @@ def _identify_evidence(key_id: str, piece: Evidence) -> str:
 
 
 def _format_in_full(key_id: str, piece: Evidence) -> str:
-    """Format a piece of evidence as its ID, its description and, unless they are too large, its certificates."""
+    """Format evidence that a key signs as its ID, its description and, unless they are too large, its certificates."""
     encoded = " ".join(canonical.encode_base64(der) for der in piece.attachments)
     fields = [_identify_evidence(key_id, piece), piece.describe()]
     if 0 < len(encoded) <= _MAX_ATTACHMENT_LENGTH:

@@ -27,7 +27,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def find_unfinished_resharings(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]) -> Iterator[Finding]:
-    """Yield a finding for each recovery group that has new shares while the archive records still name the old agents.
+    """Yield an audit finding for each recovery group whose change of agents or threshold was begun but not completed.
+
+    Such a group has new secret shares, while the archive records still name the old agents.
 
     Args:
         revisions_by_key: By key ID, the valid revisions of the archive record.
@@ -74,10 +76,11 @@ def find_unfinished_resharings(vault: Vault, revisions_by_key: Mapping[str, Sequ
 def _find_pending_archives(
     vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]], new_group: NewGroup, signer_id: str
 ) -> set[GroupRef]:
-    """Return the key ID, revision and group name of each archive that has new shares but no record of the new group.
+    """Return the archives that have secret shares for a new recovery group, but no archive record that names it yet.
 
-    The keys are identified from the shares. Comparing agents is not enough: some agents of the new group may have been
-    replaced by now, and further keys may have been archived for the resulting group.
+    Each is a key ID, the revision number of its record, and a group name. ``signer_id`` is the agent who created the
+    shares. The keys are identified from the shares. Comparing agents is not enough: some agents of the new group may
+    have been replaced by now, and further keys may have been archived for the resulting group.
     """
     affected_key_ids = set()
     for key_id, revisions in revisions_by_key.items():
@@ -106,7 +109,10 @@ def _collect_key_ids(references: set[GroupRef]) -> set[str]:
 
 
 def _is_resharing_pending(revisions: Sequence[Record], number: int, new_group: NewGroup) -> bool:
-    """Return whether revision ``number`` exists, and no later revision assigns its sealed key to the new group."""
+    """Return whether revision ``number`` of a key's archive record has yet to move to a new recovery group.
+
+    That is so if it exists, and no later revision with the same encrypted key names the new group.
+    """
     sealed_keys = {revision.sealed_key for revision in revisions if revision.number == number}
     if not sealed_keys:
         return False
@@ -121,7 +127,9 @@ def _is_resharing_pending(revisions: Sequence[Record], number: int, new_group: N
 def _read_resharing_statements(
     vault: Vault, statement_paths: list[str], certificates: dict[str, bytes]
 ) -> Iterator[tuple[str, Handover]]:
-    """Yield the signer's ID and each verified statement in which an agent declares having created a new group's shares.
+    """Yield each verified statement in which an agent declares having created secret shares for a new recovery group.
+
+    Each comes after the ID of the agent who signed it.
 
     Args:
         certificates: By agent ID, the signing certificate. Statements of other signers are not read.

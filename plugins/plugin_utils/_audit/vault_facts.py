@@ -58,11 +58,13 @@ def read_vault(
     recovery_groups: Sequence[Mapping[str, Any]] = (),
     hosts: frozenset[str] = frozenset(),
 ) -> ObservedVault:
-    """Read the archive records, signing register and freezes for the audit, and verify the vault's objects and log.
+    """Read what the audit needs from the vault, and verify the vault's objects and its event log.
+
+    That includes the archive records, the list of signing keys, and the keys whose recovery is blocked.
 
     Args:
-        receipts: The receipts of all hosts. Each names an event that the log must still contain.
-        expected_heads: Further events that the log must contain.
+        receipts: The hosts' receipts for archived keys. Each names an event that the log must still contain.
+        expected_heads: The number and digest of further events that the log must contain.
         known_problems: The identifiers of event log problems that the operator has acknowledged.
         signing_certificates: The DER certificates of the keys that sign events.
         recovery_groups: The recovery groups in the current inventory.
@@ -109,7 +111,7 @@ def read_vault(
 
 
 def _collect_referenced_paths(keys: Iterable[ArchivedKey]) -> set[str]:
-    """Return the vault paths of all sealed keys and shares that the archive records refer to."""
+    """Return the vault paths of all encrypted keys and secret shares that the archive records refer to."""
     referenced: set[str] = set()
     for key in keys:
         for revision in key.revisions:
@@ -153,9 +155,9 @@ def _find_keys_without_post_quantum_layer(
 
 
 def _explain_freeze(freeze: freezes.FrozenKey) -> str:
-    """Return the reason why a key's recovery is blocked, and name any revisions that are already unfrozen.
+    """Return why a key's recovery is blocked, and name any revisions of its archive record that are unblocked.
 
-    A key counts as frozen until all revisions of its archive record are unfrozen, regardless of who wrote them.
+    A key counts as blocked (frozen) until all revisions are unblocked, regardless of who wrote them.
     """
     if not freeze.lifted_for:
         return freeze.reason
@@ -164,9 +166,10 @@ def _explain_freeze(freeze: freezes.FrozenKey) -> str:
 
 
 def _list_incomplete_revisions(vault: Vault, keys: Iterable[ArchivedKey]) -> list[Record]:
-    """Return the revisions of archive records whose sealed key or shares are missing from the vault.
+    """Return the revisions of archive records whose encrypted key or secret shares are missing from the vault.
 
-    If the vault is an escrow deposit, only the shares of the deposit's own group are expected.
+    If the vault is an escrow deposit (a copy for a third party), only the shares of its own recovery group are
+    expected.
     """
     damaged_keys = [key for key in keys if key.missing]
     if not damaged_keys:
@@ -182,7 +185,11 @@ def _list_incomplete_revisions(vault: Vault, keys: Iterable[ArchivedKey]) -> lis
 
 
 def _find_damaged_records(vault: Vault, survey: Survey, incomplete: Sequence[Record]) -> Iterator[Finding]:
-    """Yield findings for archive records that are incomplete, invalid or unreachable."""
+    """Yield audit findings for archive records that are invalid, misnamed or misnumbered, or ``incomplete``.
+
+    An incomplete record lacks its encrypted key or secret shares. It is not reported if it is obsolete, or if the key
+    was destroyed or declared unrecoverable. ``survey`` has the state of all archived keys.
+    """
     still_needed = {}
     for revision in incomplete:
         assessment = survey.keys[revision.key_id]
@@ -205,7 +212,7 @@ def _find_damaged_records(vault: Vault, survey: Survey, incomplete: Sequence[Rec
 
 
 def _build_incomplete_finding(record: Record) -> Finding:
-    """Build the finding for an archive record whose sealed key or shares are missing."""
+    """Build the audit finding for an archive record whose encrypted key or secret shares are missing."""
     return _build_finding(
         finding_kinds.ARCHIVE_INCOMPLETE,
         paths.record(record.key_id, record.number),
@@ -215,7 +222,7 @@ def _build_incomplete_finding(record: Record) -> Finding:
 
 
 def _find_orphans(vault: Vault, referenced: set[str]) -> Iterator[Finding]:
-    """Yield a finding for each sealed key or share in the vault that no archive record refers to."""
+    """Yield an audit finding for each encrypted key or secret share in the vault that no archive record refers to."""
     for prefix in ("sealed/", "shares/", "layered/"):
         unreferenced = []
         try:
@@ -250,11 +257,11 @@ def _find_invalid_names(vault: Vault) -> Iterator[Finding]:
 def _read_signing_register(
     vault: Vault, revisions_by_key: dict[str, tuple[Record, ...]]
 ) -> tuple[frozenset[str], frozenset[str], dict[str, str]]:
-    """Read the vault's register of signing keys.
+    """Read the vault's list of signing keys. ``revisions_by_key`` has the records of the archived keys.
 
     Returns:
-        All registered key IDs; the archived keys among them whose entry has a proof by the key itself; and the creation
-        time of each entry, by key ID.
+        All registered key IDs; the archived keys among them whose entry has a valid proof of possession; and the
+        creation time of each entry, by key ID.
     """
     registered = set()
     try:
@@ -279,7 +286,7 @@ def _read_signing_register(
 
 
 def _read_creation_time(content: bytes) -> str:
-    """Return the creation time in an entry of the signing register, or an empty string if the entry is malformed."""
+    """Return the creation time in a signing key's stored registration, or an empty string if it is malformed."""
     try:
         entry = canonical.loads(content)
     except FormatError:
@@ -294,7 +301,7 @@ def _read_creation_time(content: bytes) -> str:
 
 
 def _list_receipt_heads(receipts: Iterable[ObservedReceipt]) -> list[Head]:
-    """Return the distinct event log heads (event number and digest) that the hosts' receipts contain, in order."""
+    """Return the distinct log events (number and digest) that the hosts noted when they archived keys, in order."""
     distinct = {(receipt.log_number, receipt.log_digest) for receipt in receipts}
     heads = []
     for number, digest in sorted(distinct):
