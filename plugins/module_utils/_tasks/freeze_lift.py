@@ -36,7 +36,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UnfreezeReply, protocol.UnfreezeRow]:
-    """Sign the agent's approval to unfreeze a key, under each of their agent IDs that has no valid one yet."""
+    """Sign a recovery agent's approval to unfreeze an archived key, which means to lift the block on its recovery.
+
+    An agent has one ID per encryption key. An approval is signed for each of their IDs that has no valid one yet.
+    """
     params = task.params
     relay = task.read_relay(protocol.UNFREEZE)
     key_id = params["key_id"]
@@ -74,7 +77,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UnfreezeReply, 
 
 
 def _require_expected_freezes(key_id: str, freeze_id: str, contents: list[bytes]) -> None:
-    """Raise ApprovalMismatch unless ``freeze_id`` is the digest of exactly the key's stored freezes."""
+    """Raise ApprovalMismatch unless ``freeze_id`` is the digest of exactly the stored blocks on a key's recovery.
+
+    ``contents`` has these blocks (freezes) as they are stored.
+    """
     current_id = freeze.compute_freeze_id(key_id, contents)
     if current_id != freeze_id:
         raise ApprovalMismatch(
@@ -93,7 +99,9 @@ def _parse_records(texts: list[str], key_id: str) -> list[record.Record]:
 
 
 def _find_agent_entries(records: list[record.Record], name: str, signer_id: str) -> dict[str, record.RecordedAgent]:
-    """Return the records' entries for the agent with this name and signing key, by agent ID, newest first.
+    """Return the entries of the recovery agent with this name and signing key in a key's archive records.
+
+    The result is by agent ID, newest first.
 
     An agent whose encryption key was renewed has several agent IDs.
     """
@@ -109,7 +117,10 @@ def _find_agent_entries(records: list[record.Record], name: str, signer_id: str)
 
 
 def _sign_approval(params: protocol.Options, agent_id: str, head: LogHead, signing_key: object) -> bytes:
-    """Return the agent's signed approval to unfreeze the key."""
+    """Return a recovery agent's signed approval to lift the block on an archived key's recovery (to unfreeze it).
+
+    ``head``, the number and digest of the last log event, is included in what is signed.
+    """
     approval = lifts.Lift(
         key_id=params["key_id"],
         freeze_id=params["freeze_id"],
@@ -122,7 +133,10 @@ def _sign_approval(params: protocol.Options, agent_id: str, head: LogHead, signi
 
 
 def _build_freeze_row(entry: freeze.Freeze) -> protocol.FreezeRow:
-    """Return the result row for one freeze of a key. Its texts are untrusted, so they are sanitized for display."""
+    """Describe one freeze (a block on an archived key's recovery) for the module's result.
+
+    Its texts are untrusted, so they are sanitized for display.
+    """
     return {
         "number": entry.number,
         "reason": names.escape_controls(entry.reason),

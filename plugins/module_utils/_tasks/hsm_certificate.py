@@ -69,7 +69,10 @@ class _KeyAndCertificate:
         return bytes(self.certificate.public_bytes(Encoding.DER))
 
     def list_stored_certificates(self) -> Iterator[tuple[TokenObject, bool]]:
-        """Yield each stored certificate of this key or its removed predecessor, and whether it is the desired one."""
+        """Yield each certificate on the token that belongs to this key, and whether it is the desired one.
+
+        Certificates of a removed key that had the same label are included.
+        """
         if self.token is None or self.key is None:
             return
         private_ids = {private.object_id for private in self.token.list_private_keys(None)}
@@ -85,7 +88,9 @@ class _KeyAndCertificate:
 
 
 def _has_derived_id(item: TokenObject, der: bytes) -> bool:
-    """Return whether a certificate object's ID is a prefix of its key ID, as for the keys of this collection.
+    """Return whether a certificate object's CKA_ID is the start of the SHA-256 digest of its public key.
+
+    This collection gives its keys such IDs.
 
     Other certificates on the token, such as a CA's, have other IDs.
     """
@@ -126,7 +131,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 
 def _read_item(item: protocol.KeyItem) -> RequestedKey:
-    """Return the PKCS#11 URI and the PIN of one item of ``keys``."""
+    """Return the PKCS#11 URI and the PIN of one item of the module option ``keys``."""
     with key_in_errors(item["key"]):
         uri = reference.parse(item["key"]).uri
         if uri is None:
@@ -135,7 +140,10 @@ def _read_item(item: protocol.KeyItem) -> RequestedKey:
 
 
 def _find_key_and_certificate(item: protocol.KeyItem, token: OpenToken | None, check_mode: bool) -> _KeyAndCertificate:
-    """Read the item's certificate, find its key on the token, and check that they match."""
+    """Read the certificate that an item of the option ``keys`` names, and find its private key on the token.
+
+    Raise an error if they do not match, or if the key is missing outside check mode.
+    """
     with key_in_errors(item["key"]):
         certificate = _read_certificate(item["certificate"])
         key_pair = None
@@ -164,7 +172,7 @@ def _read_certificate(path: str) -> Any:
 
 
 def _store_certificate(pair: _KeyAndCertificate, check_mode: bool) -> bool:
-    """Store the certificate unless the token has it, and remove those that it replaces.
+    """Store a key's certificate on its token unless it is there, and remove the certificates that it replaces.
 
     Returns:
         Whether the token changes. In check mode, nothing is written or removed.
@@ -195,11 +203,13 @@ def _store_certificate(pair: _KeyAndCertificate, check_mode: bool) -> bool:
 
 
 def _remove_certificates(certificates: list[TokenObject]) -> None:
+    """Delete these certificate objects from their token."""
     for certificate in certificates:
         key_pairs.destroy_object(certificate)
 
 
 def _build_result_row(pair: _KeyAndCertificate, changed: bool, state_dir: str) -> protocol.Row:
+    """Return the entry of the module's ``results`` that describes a certificate, its key and their token."""
     token = pair.token
     key = pair.key
     key_id = identity.key_id_of_public_key(pair.certificate.public_key())

@@ -53,7 +53,9 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 @contextlib.contextmanager
 def locked_for_logins(logins: Sequence[tuple[str, str | None]], task: HostTask[StateDirOptions]) -> Iterator[None]:
-    """Lock the PKCS#11 libraries of the tokens that the task logs in to, against other users of the state directory.
+    """Lock the PKCS#11 libraries of the tokens that the task logs in to, against concurrent tasks on this host.
+
+    The locks are files in this collection's state directory.
 
     Check mode does not create the state directory, so it takes the locks only if an earlier run has created it.
 
@@ -89,7 +91,7 @@ def _inspect_item(item: protocol.TokenItem, token_uri: TokenUri, pin: str | None
 
 
 def _inspect_token(facts: TokenFacts, token: Any, item: protocol.TokenItem, pin: str | None) -> protocol.TokenRow:
-    """Return a token's mechanisms and objects and, if requested, test which key attributes it enforces."""
+    """Return a token's mechanisms and objects and, if ``item`` sets ``probe``, test the key attributes it enforces."""
     row: protocol.TokenRow = {
         **build_token_facts_row(facts),
         "mechanisms": _list_mechanisms(token),
@@ -131,6 +133,7 @@ def _list_mechanisms(token: Any) -> list[str]:
 
 
 def _describe_object(token_object: TokenObject) -> protocol.ObjectRow:
+    """Return a PKCS#11 object's kind, label, IDs, key type and attributes, for the module's result."""
     return {
         "kind": token_object.kind,
         "label": token_object.label,

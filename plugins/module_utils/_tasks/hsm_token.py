@@ -73,7 +73,8 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """Initialize the tokens in the option ``tokens``, and set or change their PINs.
 
     Raises:
-        KeyopsError: The message names the item or its token. Nothing is changed before step 3.
+        KeyopsError: The message names the item or its token. Nothing is changed until all items are validated and their
+            tokens are found.
     """
     specs = []
     for number, item in enumerate(task.params["tokens"]):  # 1
@@ -172,13 +173,19 @@ def _decide(spec: _TokenSpec) -> _Decision:
 
 
 def _refuse_mistaken_secrets(decision: _Decision) -> None:
-    """Refuse to set a PIN with an evident mistake, such as a line break. A token's existing PINs are not checked."""
+    """Refuse a token's planned action if it would set a PIN with an evident mistake, such as a line break.
+
+    A token's existing PINs are not checked.
+    """
     for name in _NEW_PINS.get(decision.action, ()):
         _mistaken_secrets.check_new_secret(name, decision.spec.pins[name])
 
 
 def _decide_for_new_token(spec: _TokenSpec, tokens: list[tuple[TokenFacts, Any]]) -> _Decision:
-    """Return the decision to initialize the only uninitialized token that matches the serial number, if given."""
+    """Plan to initialize the only uninitialized token in ``tokens``, or the one with the requested serial number.
+
+    Raise an error if there is no such token or several, or if a PIN for it is missing.
+    """
     candidates = []
     for facts, token in tokens:
         if not facts.initialized and spec.serial in (None, facts.serial):
@@ -199,13 +206,13 @@ def _decide_for_new_token(spec: _TokenSpec, tokens: list[tuple[TokenFacts, Any]]
 
 
 def _require_pin(spec: _TokenSpec, name: _PinName, purpose: str) -> None:
-    """Raise OptionError unless the PIN option with this name is given."""
+    """Raise OptionError unless the PIN option with this name is given; ``purpose`` says what it is needed for."""
     if spec.pins[name] is None:
         raise OptionError(f"{name}: is needed {purpose} {spec.label!r}")
 
 
 def _check_may_erase(spec: _TokenSpec, facts: TokenFacts, token: Any) -> None:
-    """Refuse to erase a token unless it is known to be empty, or ``destroy_objects`` has its serial number."""
+    """Refuse to erase a token unless it is known to be empty or the option ``destroy_objects`` is its serial number."""
     if spec.destroy_objects == facts.serial:
         return
     if spec.destroy_objects is not None:
@@ -228,7 +235,7 @@ def _check_may_erase(spec: _TokenSpec, facts: TokenFacts, token: Any) -> None:
 
 
 def _predict(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
-    """Return the result row and diff for check mode.
+    """Return the result entry and Ansible diff that a token's planned action would have, for check mode.
 
     A change of PIN is not predicted: that needs a login, and the token would count a wrong PIN.
     """
@@ -236,7 +243,9 @@ def _predict(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
 
 
 def _reselect_new_token(decision: _Decision) -> _Decision:
-    """Select an uninitialized token again, because an earlier item may have initialized the one that was chosen.
+    """If the plan is to initialize a new token, select that token again, and return the updated plan.
+
+    An earlier item of the option ``tokens`` may have initialized the one that was chosen.
 
     Initializing that token a second time would erase it. SoftHSM offers only one uninitialized token at a time.
     """
@@ -247,7 +256,7 @@ def _reselect_new_token(decision: _Decision) -> _Decision:
 
 
 def _apply_decision(decision: _Decision) -> tuple[protocol.Row, Diff | None]:
-    """Initialize the token, or set or change its PINs, and return the result row and diff."""
+    """Initialize a token, or set or change its PINs, as planned; return its result entry and Ansible diff."""
     action = decision.action
     spec = decision.spec
     token = decision.token
@@ -347,7 +356,10 @@ def _change_pins(spec: _TokenSpec, token: Any) -> str:
 
 
 def _build_row_and_diff(decision: _Decision, action: str, after: TokenFacts) -> tuple[protocol.Row, Diff | None]:
-    """Return a token's result row, and its diff if it changes."""
+    """Return a token's entry in the module's ``results``, and its Ansible diff if ``action`` is not ``keep``.
+
+    ``decision`` has the token's options and its state before the action, and ``after`` its state afterwards.
+    """
     spec = decision.spec
     row: protocol.Row = {
         "uri": spec.text,

@@ -40,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Run the requested step of archiving keys."""
+    """Run the requested archiving step: examine keys, encrypt them, prove possession, or save receipts."""
     if task.step == protocol.FACTS.name:
         return _gather_facts(task)
     if task.step == protocol.SEAL.name:
@@ -57,7 +57,10 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def store_receipts(task: HostTask[StateDirOptions]) -> FlowResult[None, None]:
-    """Run the step ``receipt``, which key_import shares; raise OptionError for any other step."""
+    """Save on the host the controller's receipts that keys were archived; also used by key_import.
+
+    Raise OptionError unless the requested step is ``receipt``.
+    """
     if task.step != protocol.RECEIPT.name:
         raise OptionError("step: this module is called by its action plugin only")
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
@@ -67,7 +70,7 @@ def store_receipts(task: HostTask[StateDirOptions]) -> FlowResult[None, None]:
 
 
 def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.FactsReply, protocol.FactsRow]:
-    """Examine the task's keys and their predecessors, and report whether each may be archived."""
+    """Examine the task's keys and the old keys that they replaced, and report whether each may be archived."""
     request = task.read_relay(protocol.FACTS)
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     without_file = [item["key"] for item in task.params["keys"] if not os.path.exists(item["key"])]
@@ -98,7 +101,10 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
 
 
 def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:
-    """Update the location in the receipts of eligible keys that have moved. A PKCS#12 file is only a copy."""
+    """Update the key path in the host's archive receipts for archivable keys that have moved.
+
+    A PKCS#12 file is only a copy, and is skipped.
+    """
     locations = []
     for key in examined:
         if key.evidence and not key.refusal and key.evidence.facts.container != "pkcs12":
@@ -107,7 +113,7 @@ def _relocate_receipts(state_dir: str, examined: list[ExaminedKey]) -> None:
 
 
 def describe_evidence(examined: list[ExaminedKey]) -> protocol.FactsReply:
-    """Return the keys' certificates, and the event log heads that their receipts name."""
+    """Return the keys' certificates, and the number and digest of each log event in their archive receipts."""
     certificates = {}
     heads = set()
     for key in examined:
@@ -119,7 +125,7 @@ def describe_evidence(examined: list[ExaminedKey]) -> protocol.FactsReply:
 
 
 def _list_certificates(evidence: Evidence) -> list[str]:
-    """Return the key's certificates in base64. CSRs come after archiving, and would need another revision."""
+    """Return the key's certificates in base64. CSRs come after archiving, and would need another archive record."""
     certificates = set()
     for facts in (*evidence.named, *evidence.nearby):
         if facts.key_id == evidence.facts.key_id and facts.kind == certificate_parts.CERTIFICATE:
@@ -128,7 +134,7 @@ def _list_certificates(evidence: Evidence) -> list[str]:
 
 
 def build_facts_row(key: ExaminedKey) -> protocol.FactsRow:
-    """Return the facts about a key from which the controller decides whether to archive it."""
+    """Return a key's ID, usage, public key and any refusal, from which the controller decides whether to archive it."""
     row: protocol.FactsRow = {
         "key": key.item["key"],
         "usage": key.usage or key.item["usage"],
@@ -163,7 +169,7 @@ def describe_error(error: KeyopsError | None) -> protocol.Refusal | None:
 
 
 def _describe_remaining_refusal(key: ExaminedKey) -> protocol.UnmarkedRefusal:
-    """If a key is refused because its token permits every operation, return the refusal that would remain otherwise."""
+    """If archiving a key is refused because its token permits every operation, name any other reason to refuse."""
     if not (isinstance(key.refusal, SigningAttributeRefused) and key.evidence and key.evidence.facts.allows_everything):
         return {}
     refusal = eligibility.find_refusal_ignoring_stored_usage(key.evidence)

@@ -100,7 +100,7 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
 
 
 def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.InspectionRow:
-    """Return the item's existing CSR and certificates, and what the state directory records about them."""
+    """Return one key's existing CSR and certificates, and what the host recorded on installing or refusing them."""
     csr_file = _read_file_of_kind(item["path"], certificate_parts.CSR)
     certificate_file = _read_certificate(item)
     csr_text = csr_file.text if csr_file else ""
@@ -129,7 +129,7 @@ def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.Inspection
 
 
 def _read_key_facts(item: protocol.KeyItem) -> KeyFacts | None:
-    """Return the public facts of the item's key file, or None if the task cannot read it."""
+    """Return the key ID and other public data of the item's key file, or None if the task cannot read it."""
     if not item["key"] or not os.path.isabs(item["key"]):
         return None
     try:
@@ -177,7 +177,7 @@ def _read_ca_reply(path: str) -> CertificateFile | None:
 
 
 def _read_issued_file(path: str) -> str:
-    """Return the PEM of the certificates that the user's own issuer tasks have stored at this path.
+    """Return the PEM of the certificates that the user's own Ansible tasks got from a CA and stored at this path.
 
     An error page becomes a text that the controller refuses, so that only this key fails.
     """
@@ -206,7 +206,7 @@ def _check_kind(file: CertificateFile | None, path: str, kind: str) -> Certifica
 def _install_certificates(
     new_certificates: Sequence[protocol.NewCertificate], items: Mapping[str, protocol.KeyItem], state_dir: str
 ) -> list[protocol.WriteRow]:
-    """Install new certificates, after storing their installation notes and backups of the old ones."""
+    """Install new certificates, after backing up the old ones and recording each one's CSR and issuer."""
     new_files = []
     old_files = []
     state_files = []

@@ -65,7 +65,11 @@ _CHANGING_ACTIONS = ("created", "replaced", "adjusted")
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Export private keys to files or tokens, or run the step that the controller needs before or after that."""
+    """Export private keys to files or tokens.
+
+    The controller also calls this beforehand to list the keys' IDs and usages, and afterwards to mark the exports as
+    logged.
+    """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     if task.step == protocol.CLOSE.name:
         return _mark_recorded(state_dir, task.read_relay(protocol.CLOSE)["told"])
@@ -130,7 +134,10 @@ def _open_tokens(
 
 
 def _mark_recorded(state_dir: str, destinations: Sequence[str]) -> FlowResult[None, None]:
-    """Mark the exports to these destinations as recorded in the vault, and drop their pending password messages."""
+    """Mark the exports to these destinations as logged centrally, in the host's export history.
+
+    The encrypted passwords that the history kept until then are dropped.
+    """
     for dest in destinations:
         history = _exports.read(state_dir, dest)
         updated = tuple(replace(export, pending="", told=True) for export in history)
@@ -156,7 +163,7 @@ def _find_unrecorded(specs: Sequence[ExportSpec], state_dir: str) -> list[protoc
 
 
 def _apply_plan(plan: Plan, state_dir: str, tokens: Any) -> ExportVersion | None:
-    """Apply the plan for one export, and return the newest entry of its export history, if there is one."""
+    """Export keys to one file or token as planned, and return the newest entry of its export history, if any."""
     spec = plan.spec
     if plan.action == "adjusted" and plan.existing:
         safe_files.set_attributes(plan.existing, spec.mode, spec.item["owner"], spec.item["group"])
@@ -221,7 +228,7 @@ def _encrypt_with_password(plan: Plan, keys: Sequence[PrivateKey], password: str
 
 
 def _encrypt_to_owner(spec: ExportSpec, content: bytes) -> bytes:
-    """Encrypt an exported file to its owner as CMS or S/MIME; return it unchanged without ``encrypt_to``."""
+    """Encrypt an exported file to the key owner's certificate as CMS or S/MIME, if the option ``encrypt_to`` is set."""
     if spec.envelope_certificate is None:
         return content
     try:
@@ -233,7 +240,10 @@ def _encrypt_to_owner(spec: ExportSpec, content: bytes) -> bytes:
 
 
 def _write(spec: ExportSpec, path: str, content: bytes, existing: ExistingFile | None) -> None:
-    """Replace the file ``existing``, or create a new file; fail if another process has written to the path."""
+    """Write an export's file with its mode, owner and group, replacing ``existing`` if that is given.
+
+    Fail if another process has written to the path.
+    """
     protection = choose_next_protection(existing, spec.mode, spec.item["owner"], spec.item["group"])
     file = NewFile(path, content, **protection, inherit_attributes=True)
     if existing is not None:
@@ -284,7 +294,7 @@ def _get_file_digest(plan: Plan, version: ExportVersion | None) -> str | None:
 
 
 def _build_diffs(plans: Sequence[Plan]) -> list[Diff]:
-    """Return Ansible's diff of the public facts of each export that changes."""
+    """Return an Ansible diff for each export that changes, with its metadata but no secrets."""
     diffs: list[Diff] = []
     for plan in plans:
         if plan.action not in _CHANGING_ACTIONS:
@@ -309,7 +319,7 @@ def _predict_mode(plan: Plan) -> int:
 
 
 def _build_diff_side(plan: Plan, facts: ExportFacts | None, mode: int | None) -> Mapping[str, object]:
-    """Return the ``before`` or ``after`` of an export's diff: its public facts and its file mode."""
+    """Return the ``before`` or ``after`` of an export's Ansible diff: its metadata (``facts``) and its file mode."""
     if facts is None:
         if plan.existing:
             return {"unknown content": canonical.hash_bytes(plan.existing.content)}

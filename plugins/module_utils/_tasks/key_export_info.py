@@ -22,7 +22,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
 
 def _inspect_key(key: str, destinations: list[str], state_dir: str) -> protocol.Row:
-    """Return a key's state: ``present``, ``delivered`` (exported to all destinations, then removed) or ``missing``."""
+    """Report whether a key file is ``present``, ``delivered`` (exported everywhere, then removed) or ``missing``.
+
+    ``destinations`` are the files or tokens to which the key should have been exported.
+    """
     path = reference.parse_path(key).path
     exported_key_ids = []
     for dest in destinations:

@@ -48,7 +48,11 @@ _ResultT = TypeVar("_ResultT")
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Run the requested step of importing a directory of PKCS#12 files."""
+    """Run the step that the controller requests to archive the keys in a directory of PKCS#12 files.
+
+    The steps group the files, examine their keys, encrypt them, prove possession of signing keys, and save the archive
+    receipts.
+    """
     if task.step not in (protocol.PLAN.name, protocol.FACTS.name, protocol.SEAL.name, protocol.PROVE.name):
         return key_archive.store_receipts(task)
 
@@ -67,7 +71,10 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _plan_file_groups(source: ImportSource) -> FlowResult[protocol.PlanReply, None]:
-    """Divide the listed files into groups that share keys, and report them with the names of the unlisted files."""
+    """Group the PKCS#12 files to import so that files with the same key are together, and report the groups.
+
+    The report also names the files in the directory that the user's import list omits.
+    """
     groups, warnings = import_plan.build_groups(source)
     unlisted = [untrusted_files.format_path(name) for name in source.unlisted]
     relay = protocol.PlanReply(state=source.state, groups=groups, unlisted=unlisted)
@@ -75,7 +82,7 @@ def _plan_file_groups(source: ImportSource) -> FlowResult[protocol.PlanReply, No
 
 
 def _gather_facts(task: HostTask[protocol.Options], source: ImportSource) -> FlowResult[FactsReply, protocol.FactsRow]:
-    """Examine a batch of files, and return a row for each key in each file, and for each file without a key."""
+    """Examine a batch of PKCS#12 files to import, and report each key in each file, and each file without a key."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     request = task.read_relay(protocol.FACTS)
 
@@ -98,7 +105,11 @@ def _gather_facts(task: HostTask[protocol.Options], source: ImportSource) -> Flo
 def _examine_groups(
     source: ImportSource, state_dir: str, groups: list[protocol.FileGroup]
 ) -> tuple[list[protocol.FactsRow], FactsReply, list[str]]:
-    """Evaluate the keys in these file groups, and return their rows, their certificates and log heads, and warnings."""
+    """Evaluate whether the keys in these groups of PKCS#12 files may be archived.
+
+    Return a report for each key and each file without a key; the keys' certificates, with the log events that their
+    archive receipts name; and warnings.
+    """
     keys, files_without_keys, warnings = imported_keys.examine_groups(source, groups, state_dir)
     rows: list[protocol.FactsRow] = []
     for key in keys:
@@ -111,7 +122,10 @@ def _examine_groups(
 
 
 def _seal_keys(task: HostTask[protocol.Options], source: ImportSource) -> FlowResult[SealReply, None]:
-    """Evaluate the requested keys again, seal them to the recovery groups, and answer their possession challenges."""
+    """Encrypt the requested keys from PKCS#12 files for the archive, after checking again that they are eligible.
+
+    Each key is encrypted to the recovery groups, and answers the controller's proof-of-possession challenge.
+    """
     recovery_groups = parse_groups(task.params["recovery_groups"], task.params["minimum_threshold"], times.now())
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     request = task.read_relay(protocol.SEAL)
@@ -141,7 +155,7 @@ def _seal_keys(task: HostTask[protocol.Options], source: ImportSource) -> FlowRe
 
 
 def _prove_possession(task: HostTask[protocol.Options], source: ImportSource) -> FlowResult[ProveReply, None]:
-    """Sign a proof of possession with each requested signing key, for the signing register."""
+    """Sign a proof of possession with each requested key from the PKCS#12 files, to register it as a signing key."""
     request = task.read_relay(protocol.PROVE)
     key_ids = frozenset(request["key_ids"])
     lines = frozenset(request["lines"])
@@ -166,7 +180,7 @@ def _prove_possession(task: HostTask[protocol.Options], source: ImportSource) ->
 def _process_in_parallel(
     process_chunk: Callable[[list[protocol.FileGroup]], _ResultT], groups: list[protocol.FileGroup]
 ) -> Iterator[_ResultT]:
-    """Apply a function to chunks of the file groups on all cores, and return its results in order."""
+    """Apply a function to batches of ``groups`` (groups of PKCS#12 files) on all cores; return its results in order."""
 
     def process_chunk_at(start: int) -> _ResultT:
         return process_chunk(groups[start : start + _AT_ONCE])
@@ -176,12 +190,12 @@ def _process_in_parallel(
 
 
 def _build_file_row(source: ImportSource, line: int, problem: KeyopsError | None) -> protocol.FileRow:
-    """Return the line number, name and error of a listed file, for the controller."""
+    """Return a PKCS#12 file's line number in the import list, its name and any error, for the controller."""
     return {"line": line, "file": source.format_file_name(line), "error": key_archive.describe_error(problem)}
 
 
 def _build_key_row(source: ImportSource, key: imported_keys.ImportedKey) -> protocol.KeyRow:
-    """Return the facts about a key, its file, its certificates and its owner, for the controller."""
+    """Describe a key to import for the controller: its ID, usage, PKCS#12 file, certificates and owner."""
     key_facts = key_archive.build_facts_row(key.examined)
     file_facts = _build_file_row(source, key.line, key.problem)
     certificate_facts = imported_keys.describe_key(key)

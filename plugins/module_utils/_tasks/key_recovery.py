@@ -88,7 +88,11 @@ class _KeyTarget:
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Run one step on the host: return the ML-KEM key, recover the keys, or close the recovery request."""
+    """Run the step of recovering archived keys onto this host that the controller requests.
+
+    The steps return the recovery request's ephemeral ML-KEM key in encrypted form, recover the keys, or close the
+    request.
+    """
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     request_id = task.params["request_id"]
     if task.step == LAYER_KEY.name:
@@ -102,12 +106,15 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _list_items(task: HostTask[protocol.Options]) -> list[protocol.KeyItem]:
-    """Return the items of ``keys``, which the controller sets even if the user gave only ``into``."""
+    """Return the items of the option ``keys``: the keys to recover, with their destinations.
+
+    The controller sets it even if the user gave only a target directory (``into``).
+    """
     return task.params["keys"] or []
 
 
 def _check_options(item: protocol.KeyItem) -> None:
-    """Raise OptionError if an item for a token has an option for files, or the other way round."""
+    """Raise OptionError if a key to recover into a token has an option for files, or the other way round."""
     inapplicable: dict[str, object]
     if reference.is_token(item["key"]):
         inapplicable = {"passphrase": item["passphrase"], "owner": item["owner"], "group": item["group"]}
@@ -133,14 +140,14 @@ def _open_tokens(task: HostTask[protocol.Options], state_dir: str) -> Iterator[T
 
 
 def _require_tokens(tokens: TokenTargets | None) -> TokenTargets:
-    """Return the open tokens, which always exist if an item is recovered into a token."""
+    """Return ``tokens``, asserting that it is not None; the PKCS#11 tokens are open if a key is recovered into one."""
     if tokens is None:
         raise AssertionError("the tokens are open whenever a key goes into one")
     return tokens
 
 
 def _run_step(task: HostTask[protocol.Options], state_dir: str, tokens: TokenTargets | None) -> AnyFlowResult:
-    """Inspect the target location of each key, and then run the step ``recover`` or ``close``."""
+    """Inspect the destination of each key, and then recover the missing keys or close the recovery request."""
     new_directory = recovered_certificates.find_missing_directory(task.params["into"])
     items = _require_unique(_list_items(task))
     targets = [_inspect_target(item, tokens, new_directory) for item in items]  # 1
@@ -159,7 +166,10 @@ def _recover(
     new_directory: str,
     tokens: TokenTargets | None,
 ) -> FlowResult[protocol.RecoverReply, protocol.Row]:
-    """Decrypt the missing keys, write them with their receipts and certificates, and return a row for each key."""
+    """Decrypt the archived keys that are missing, write them with their certificates, and report on each key.
+
+    The host also gets receipts that the keys are archived. ``new_directory`` is a target directory to create, or empty.
+    """
     relay = task.read_relay(protocol.RECOVER)
     records = {}
     for target in targets:
@@ -203,7 +213,7 @@ def _recover(
 
 
 def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list[str]) -> None:
-    """Write the archive receipts of recovered keys. A key that already has a receipt keeps the location in it.
+    """Write the host's receipts that recovered keys are archived. An existing receipt keeps its key location.
 
     A key that is recovered to a second location is therefore still expected at its first.
     """
@@ -222,7 +232,7 @@ def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list
 def _decrypt_missing_keys(
     state_dir: str, task: HostTask[protocol.Options], missing: list[_KeyTarget], tokens: TokenTargets | None
 ) -> tuple[dict[str, approved_keys.RecoveredKey], dict[str, KeyopsError]]:
-    """Decrypt the missing keys, and return the recovered keys and the errors of the others, both by key ID."""
+    """Decrypt the archived keys that the host lacks; return the keys, and the errors of the others, both by key ID."""
     key_ids = [target.key_id for target in missing]
     pending = in_memory_recovery.load_pending_request(state_dir, task.params["request_id"], key_ids)  # 2
     in_memory_recovery.require_requested_locations(pending, [target.options for target in missing])
@@ -249,7 +259,10 @@ def _require_unique(items: list[protocol.KeyItem]) -> list[protocol.KeyItem]:
 
 
 def _inspect_target(item: protocol.KeyItem, tokens: TokenTargets | None, new_directory: str) -> _KeyTarget:
-    """Validate an item of ``keys``, and check whether its key is already in the target file or token."""
+    """Validate the options of one key to recover, and check whether the key is already in its target file or token.
+
+    ``new_directory`` is a target directory that is yet to be created, or empty.
+    """
     key_id = check_id(item["key_id"], "key_id")
     if reference.is_token(item["key"]):
         return _KeyTarget(key_id, "", item, present=_require_tokens(tokens).has_key(key_id))
@@ -296,7 +309,10 @@ def _validate_existing_key(path: str, passphrase: str | None) -> KeyFacts | None
 def _decrypt_key(
     target: _KeyTarget, pending: pending_requests.PendingRecovery, relay: KeysRequest, tokens: TokenTargets | None
 ) -> approved_keys.RecoveredKey:
-    """Decrypt one key with its approvals. If its target is a token, also verify the key there as a session object."""
+    """Decrypt one archived key with the recovery agents' approvals, which ``relay`` brings from the controller.
+
+    If its target is a token, also verify the key there as a session object.
+    """
     if target.path:
         return in_memory_recovery.recover_key(target.key_id, pending, relay)
 
@@ -335,7 +351,10 @@ def _write_key_files(
 
 
 def _build_receipt(recovered: approved_keys.RecoveredKey, head: LogHead) -> Receipt:
-    """Return the archive receipt that the host keeps for a recovered key."""
+    """Return the receipt that the host keeps to show that a recovered key is archived.
+
+    ``head`` is the number and digest of the last event in the archive's log.
+    """
     revision = recovered.record
     return Receipt(revision.key_id, revision.usage, revision.sealed_key, head["number"], head["digest"])
 
@@ -368,7 +387,7 @@ def _build_row(
     certificates: recovered_certificates.CertificatePlan,
     error: KeyopsError | None,
 ) -> protocol.Row:
-    """Return the result for one key; ``recovered`` is None unless this run recovered it."""
+    """Return one key's entry in the module's ``results``; ``recovered`` is None unless this run recovered it."""
     row: protocol.Row = {
         "key": target.options["key"],
         "key_id": target.key_id,

@@ -103,7 +103,11 @@ class _ObservedKey:
 
     @property
     def state(self) -> str:
-        """The state of the rotation, as the modules return it."""
+        """The state of the key's rotation: ``missing``, ``current``, ``waiting``, ``ready`` or ``switched``.
+
+        ``current`` means that there is no new key yet. A new key is ``waiting`` for a usable certificate, ``ready`` to
+        be activated, or already activated (``switched``) in an unfinished rotation.
+        """
         if self.switched:
             return "switched"
         if self.successor is not None:
@@ -112,12 +116,12 @@ class _ObservedKey:
 
 
 def run(task: HostTask[protocol.RotationOptions]) -> AnyFlowResult:
-    """Inspect the keys, activate their successors, or finish their rotations, as the task's step requires."""
+    """Run the key rotation step that the controller requests: inspect keys, activate the new keys, or clean up."""
     return rotation_relay.run_step(_run_on_all_keys, task)
 
 
 def _run_on_all_keys(task: HostTask[protocol.RotationOptions], state_dir: str) -> AnyFlowResult:
-    """Run the rotation step for keys on tokens, then for key files, and return the rows in the task's order."""
+    """Run the requested key rotation step for keys on tokens, then for key files; report in the task's key order."""
     items = task.params["keys"]
     token_items = [item for item in items if reference.is_token(item["key"])]
     if not token_items:
@@ -144,7 +148,10 @@ def _run_on_all_keys(task: HostTask[protocol.RotationOptions], state_dir: str) -
 def _run_on_files(
     task: HostTask[protocol.RotationOptions], items: list[protocol.KeyItem], state_dir: str
 ) -> AnyFlowResult:
-    """Run the rotation step for key files. All keys are checked before the first one is changed."""
+    """Run the requested rotation step for key files: inspect them, activate the new keys, or clean up.
+
+    All keys are checked before the first one is changed.
+    """
     if any(item.get("pin") is not None for item in items):
         raise OptionError("pin: a key file has a passphrase, not a PIN: give passphrase")
     keys = [_inspect_key(item, state_dir) for item in items]
@@ -173,7 +180,7 @@ def _run_on_files(
 
 
 def _inspect_key(item: protocol.KeyItem, state_dir: str) -> _ObservedKey:
-    """Read an item's current key and successor; raise an error if the key file cannot be rotated."""
+    """Read a key file and the new key that is to replace it; raise an error if the file cannot be rotated."""
     path = reference.parse_path(item["key"]).path
     if os.path.islink(path):
         raise FileError(
@@ -199,7 +206,7 @@ def _inspect_key(item: protocol.KeyItem, state_dir: str) -> _ObservedKey:
 
 
 def _build_inspection_row(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.InspectionRow:
-    """Describe a key, its successor and its predecessors for the controller."""
+    """Describe for the controller a key in use, the new key that is to replace it, and the old keys it replaced."""
     stray_path = rotation_files.build_successor_name(key.path)
     if key.item["rotation_dir"] and os.path.lexists(stray_path):
         warnings.append(
@@ -258,10 +265,10 @@ def _may_encrypt(facts: KeyFacts, item: protocol.KeyItem) -> bool:
 
 
 def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str, str]) -> None:
-    """Raise an error if activating a ready successor key would fail, or could lose a certificate or encrypted data.
+    """Raise an error if replacing a key with its new key would fail, or could lose a certificate or encrypted data.
 
     Args:
-        confirmed: By key ID, the digests of the sealed keys that the controller has found in the vault.
+        confirmed: By key ID, the digests of the encrypted copies that the controller has found in the archive.
     """
     if key.switched or key.successor is None or key.problem:
         return
@@ -292,7 +299,7 @@ def _check_may_switch(key: _ObservedKey, state_dir: str, confirmed: Mapping[str,
 
 
 def _switch(key: _ObservedKey, state_dir: str, warnings: list[str]) -> protocol.Row:
-    """Activate a ready successor key with its certificate and CSR, or resume an interrupted activation."""
+    """Replace a key, its certificate and its CSR with the new ones if those are ready, or resume doing so."""
     pending = key.pending_switch
     if not key.switched:
         if key.current is None or key.successor is None or key.problem:
@@ -334,10 +341,10 @@ def _keep_encoding(key: _ObservedKey) -> None:
 
 
 def _choose_attributes(key: _ObservedKey) -> tuple[safe_files.ExistingFile, int, str | None, str | None]:
-    """Return the successor key's file and the mode, owner and group for it: the item's, or else the old file's.
+    """Return the new key's file in a rotation, and its future mode, owner and group: as given, or else the old file's.
 
     Raises:
-        OptionError: The item's mode is not valid for a key file.
+        OptionError: The option ``mode`` is not valid for a key file.
         FileError: A file cannot be read, or no longer exists.
     """
     old = safe_files.read_existing(key.path, MAX_KEY_FILE_SIZE)
@@ -369,7 +376,10 @@ def _set_successor_attributes(key: _ObservedKey) -> None:
 def _build_result_row(
     key: _ObservedKey, state: str, changed: bool, pending: rotation_files.PendingSwitch | None = None
 ) -> protocol.Row:
-    """Build a key's result row for the steps ``switch`` and ``announced``."""
+    """Build a key's entry in the module's ``results`` after activating its replacement or finishing the rotation.
+
+    ``pending`` has the IDs of the new and the old key, if the key was replaced.
+    """
     key_id = None
     old_key_id = None
     old_path = None
@@ -399,7 +409,10 @@ def _require_valid_new_key(key: _ObservedKey) -> None:
 
 
 def _finish_rotation(key: _ObservedKey, state_dir: str, archived_ids: list[str], warnings: list[str]) -> protocol.Row:
-    """Finish a rotation after the services have been notified, and remove the old key if it has only signed."""
+    """Finish a key rotation after the services have been notified, and remove the old key if it has only signed.
+
+    An old key in ``archived_ids`` is kept, because it may have encrypted data.
+    """
     if key.pending_switch is None or not key.switched:
         return _build_result_row(key, key.state, False)
 

@@ -117,6 +117,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UpdateReply, pr
 
 
 def _build_diff(copy: _CopyUpdate) -> Diff:
+    """Return the Ansible diff for a leaf, chain or fullchain file."""
     return {
         "before_header": copy.new.path,
         "after_header": copy.new.path,
@@ -126,7 +127,7 @@ def _build_diff(copy: _CopyUpdate) -> Diff:
 
 
 def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
-    """Raise OptionError unless every certificate copy has a source and an absolute path of its own."""
+    """Raise OptionError unless every leaf, chain and fullchain file has a source and an absolute path of its own."""
     taken = set()
     for item in items:
         for source in (item["key"], item["certificate"]):
@@ -147,7 +148,7 @@ def _check_paths(items: Sequence[protocol.KeyItem]) -> None:
 
 
 def _list_copy_paths(item: protocol.KeyItem) -> dict[str, str]:
-    """Return the path of each certificate copy that the item requests, by option."""
+    """Return the paths that a key's options ``leaf``, ``chain`` and ``fullchain`` give, by option name."""
     paths: dict[str, str] = {}
     for option in _COPY_OPTIONS:
         path = item[option]
@@ -157,7 +158,7 @@ def _list_copy_paths(item: protocol.KeyItem) -> dict[str, str]:
 
 
 def _inspect_key(item: protocol.KeyItem, warnings: list[str]) -> _InspectedKey:
-    """Read a key and its certificate. If they match, compute their version and plan the certificate copies."""
+    """Read a key and its certificate. If they match, compute a digest of both and plan the leaf and chain files."""
     file = None
     if item["certificate"]:
         file = certificate_files.read(item["certificate"], item["passphrase"])
@@ -209,7 +210,7 @@ def _plan_copies(item: protocol.KeyItem, ders: list[bytes], warnings: list[str])
 
 
 def _choose_chain(ders: list[bytes], existing: dict[str, list[bytes]]) -> list[bytes]:
-    """Return the certificate's own chain, or else that of an existing copy: a CA may deliver its chain only once."""
+    """Return the CA certificates in ``ders``, or else those of an existing chain file: a CA may send them only once."""
     if len(ders) > 1:
         return ders[1:]
     for chain in (existing["chain"], existing["fullchain"][1:]):
@@ -219,7 +220,7 @@ def _choose_chain(ders: list[bytes], existing: dict[str, list[bytes]]) -> list[b
 
 
 def _read_copy(path: str) -> CertificateFile | None:
-    """Read an existing certificate copy. Raise FileError if it is a link or contains anything else."""
+    """Read a leaf or chain file, if it exists. Raise FileError if it is a link or has more than certificates."""
     file = certificate_files.read(path)
     if file is None:
         return None
@@ -233,13 +234,17 @@ def _read_copy(path: str) -> CertificateFile | None:
 
 
 def _is_issuer(issuer: bytes, leaf: bytes) -> bool:
+    """Return whether the subject of ``issuer`` is the issuer name in ``leaf``."""
     return x509.load_der_x509_certificate(issuer).subject == x509.load_der_x509_certificate(leaf).issuer
 
 
 def _update_loaded_version(
     key: _InspectedKey, task: HostTask[protocol.Options], state_dir: str
 ) -> tuple[protocol.Row, bool]:
-    """Record which version of a key its services have loaded. Return its row, and whether the record was current."""
+    """Record which key and certificates a key's services have loaded.
+
+    Return the key's result entry, and whether the record was already up to date.
+    """
     location = key.item["key"]
     path = os.path.join(state_dir, "served", build_state_file_name(location))
     old_note = _read_loaded_version(path)
@@ -280,7 +285,7 @@ def _update_loaded_version(
 
 
 def _read_loaded_version(path: str) -> _LoadedVersion | None:
-    """Read the record of the key version that the services have loaded, if there is one."""
+    """Read the record of which key and certificates the services have loaded, if there is one."""
     existing = safe_files.read_existing(path)
     if existing is None:
         return None

@@ -22,7 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import pri
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, protocol.InspectRow]:
-    """Return a row for each item of ``keys``, the key IDs that receipts expect, and the pending recovery requests."""
+    """Report whether each location in the option ``keys`` has an intact private key, and which one.
+
+    The reply also has the key IDs that the host's archive receipts expect, and the unexpired recovery requests.
+    """
     inspected = private_key_info.run(HostTask(_build_inspection_options(task.params), task.check_mode))
     rows = [_build_row(item, row) for item, row in zip(task.params["keys"], inspected.results)]
 
@@ -56,7 +59,10 @@ def _build_inspection_options(params: protocol.Options) -> inspection.Options:
 
 
 def _build_row(item: protocol.KeyItem, row: inspection.Row) -> protocol.InspectRow:
-    """Return the row for one key location. The private key in a file is also loaded, to detect damage."""
+    """Report whether a key exists at one path or URI, with its ID and any problem.
+
+    ``row`` is the result of private_key_info for it. The private key in a file is also loaded, to detect damage.
+    """
     problem = row["error"]["message"] if row["error"] else None
     if row["key_id"] and not problem and not reference.is_token(item["key"]):
         try:

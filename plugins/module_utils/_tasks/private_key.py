@@ -47,7 +47,7 @@ _Result = TypeVar("_Result")
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Bring the keys to their desired state, or return proofs of signing keys (_protocol/private_key.py).
+    """Generate, keep, replace or remove the host's keys; or have signing keys sign a proof of possession.
 
     Raises:
         KeyopsError: Nothing was changed, unless the disk or a token failed.
@@ -67,7 +67,10 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _provision(
     task: HostTask[protocol.Options], specs: list[KeySpec], storages: _KeyStorages, state_dir: str
 ) -> FlowResult[protocol.ProvisionReply | None, protocol.Row]:
-    """Plan and apply the changes to all keys, unless the controller must answer a question first."""
+    """Generate, keep, replace or remove the keys, unless the controller must first confirm something.
+
+    It may have to confirm archives, locate archived keys, or check the policy.
+    """
     existing_keys = storages.find_keys(specs)  # 2
     relay = task.read_relay(protocol.PROVISION)
     request: protocol.ProvisionRequest = relay if isinstance(relay, dict) else {}
@@ -144,9 +147,9 @@ def _read_certificates(decisions: Sequence[Decision]) -> list[str]:
 
 
 def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt]) -> protocol.ProvisionReply | None:
-    """Return the relay that asks the controller where archived keys were stored, or None if no answer is needed.
+    """Return a question for the controller about where archived keys were stored, or None if there is no need.
 
-    Version 1 receipts name no location, so any of them may be for a lost key that is about to be generated again.
+    Version 1 archive receipts name no location, so any may be for a lost key that is about to be generated again.
     """
     usages = {decision.spec.usage for decision in decisions if decision.action == "create"}
     existing_ids = {decision.existing.facts.key_id for decision in decisions if decision.existing}
@@ -158,7 +161,7 @@ def _ask_for_locations(decisions: Sequence[Decision], receipts: Sequence[Receipt
 
 
 def _release_receipts(decisions: Sequence[Decision], receipts: Sequence[Receipt], state_dir: str) -> None:
-    """Clear the location in the receipts of keys that were removed or replaced on purpose, since they are not lost.
+    """Clear the location in the host's archive receipts of keys removed or replaced on purpose: they are not lost.
 
     Removing a copy at another location changes no receipt.
     """
@@ -179,6 +182,7 @@ class _KeyStorages:
     """The storages of a task's keys: files, and tokens if an item names one."""
 
     def __init__(self, specs: Sequence[KeySpec], state_dir: str, read_only: bool, stack: contextlib.ExitStack) -> None:
+        """Prepare access to the key files, and open the tokens that ``specs`` name; ``stack`` closes them."""
         self._files = FileStorage(state_dir, read_only)
         self._tokens = None
         on_tokens = [spec for spec in specs if spec.token is not None]
@@ -201,7 +205,7 @@ class _KeyStorages:
         return list(self._tokens.warnings) if self._tokens else []
 
     def find_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
-        """Return the existing key for each spec."""
+        """Return the existing key, or None, for each requested key."""
         return self.map_by_storage(specs, lambda storage, batch: storage.find_existing_keys(batch))
 
     def map_by_storage(
@@ -220,11 +224,12 @@ class _KeyStorages:
 
 
 def _get_key_spec(item: KeySpec | Decision) -> KeySpec:
+    """Return a key's validated options, given either these or its planned action."""
     return item.spec if isinstance(item, Decision) else item
 
 
 def _apply_decisions(storage: KeyStorage, decisions: list[Decision], proofs: dict[str, str]) -> list[AppliedDecision]:
-    """Apply the decisions, and add the proofs of new signing keys to ``proofs``."""
+    """Carry out the planned actions on keys, and add new signing keys' proofs of possession to ``proofs``."""
     applied, new_proofs = storage.apply_decisions(decisions)
     proofs.update(new_proofs)
     return applied
@@ -242,7 +247,7 @@ def _build_signing_proofs(specs: Sequence[KeySpec], storages: _KeyStorages, key_
 
 
 def _ask_for_confirmation(decisions: Sequence[Decision], step: str | None) -> protocol.ProvisionReply | None:
-    """Return the relay that asks the controller to confirm the archives of keys to destroy, or None."""
+    """Return a request that the controller confirm that the keys to destroy are archived, or None if needless."""
     if step == protocol.CONFIRMED.name:
         return None
     if step is not None:
@@ -256,6 +261,7 @@ def _ask_for_confirmation(decisions: Sequence[Decision], step: str | None) -> pr
 
 
 def _describe_removal(removal: key_removal.Removal) -> protocol.UnconfirmedRemoval:
+    """Describe a key to destroy, so that the controller can confirm that it is archived."""
     return protocol.UnconfirmedRemoval(
         key=removal.key,
         key_id=removal.key_id,
@@ -267,7 +273,10 @@ def _describe_removal(removal: key_removal.Removal) -> protocol.UnconfirmedRemov
 
 
 def _add_permit(decision: Decision, confirmed: Mapping[str, str]) -> Decision:
-    """Return the decision, with the permission to destroy its key if it needs one; or raise NotArchivedRefused."""
+    """Authorize a planned action that destroys a key, or raise NotArchivedRefused if its archive is unconfirmed.
+
+    Other actions are returned unchanged. ``confirmed`` maps key IDs to the archives that the controller has verified.
+    """
     if decision.removal is None:
         return decision
     return replace(decision, permit=key_removal.authorize(decision.removal, confirmed))

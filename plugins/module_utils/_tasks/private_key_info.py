@@ -86,7 +86,7 @@ class _InspectedKey:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
-    """Report the public facts and usage evidence of the named keys, and of all keys that a search finds."""
+    """Report the public data of the named keys and of all keys that a search finds, and what they are used for."""
     params = task.params
     state_dir = _receipts.choose_state_dir(params["state_dir"])
     ssh_paths = ssh.SshPaths(extra=tuple(params["authorized_keys"]))
@@ -150,7 +150,10 @@ def _inspect_named_keys(
 
 
 def _build_key_rows(keys: Sequence[_InspectedKey], gathered: evidence_gathering.GatheredEvidence) -> list[protocol.Row]:
-    """Return a result row for each key. ``gathered`` has the usage evidence of the readable keys, in the same order."""
+    """Return the module's ``results``, with one entry per private key.
+
+    ``gathered`` has the certificates and other evidence of how the readable keys are used, in the same order.
+    """
     evidence_and_receipts = zip(gathered.evidence, gathered.receipts)
     rows = []
     for key in keys:
@@ -163,6 +166,7 @@ def _build_key_rows(keys: Sequence[_InspectedKey], gathered: evidence_gathering.
 
 
 def _build_receipt_row(receipt: Receipt) -> protocol.ReceiptRow:
+    """Return one entry of the module's return value ``receipts``: the host's receipt that a key was archived."""
     return protocol.ReceiptRow(
         key_id=receipt.key_id,
         usage=receipt.usage,
@@ -178,7 +182,7 @@ def _build_proposals(
     state_dir: str,
     problems: list[str],
 ) -> list[protocol.ProposalRow]:
-    """Return a proposed item of ``keyops_keys`` for each key that the search found."""
+    """Return the module's return value ``proposals``: a suggested ``keyops_keys`` inventory item per discovered key."""
     # Imported here, because audits do not need it.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import proposals
 
@@ -231,7 +235,10 @@ def _gather_findings(
 
 
 def _inspect_key_file(item: protocol.KeyItem, reader: KeyReader) -> _InspectedKey:
-    """Read the key file and the certificates that an item names. A read error is stored in the result."""
+    """Read the key file and certificates that an item of the option ``keys`` names.
+
+    A read error is stored in the result, not raised.
+    """
     path, _key_name = reference.parse_path_and_name(item["key"])
     if not os.path.lexists(path):
         return _InspectedKey(item, path)
@@ -283,7 +290,7 @@ def _list_searched_keys(searched: host_search.SearchResult | None, named_paths: 
 
 
 def _build_evidence_subject(key: _InspectedKey) -> evidence_gathering.KeyToExamine:
-    """Return the input for gathering the usage evidence of a readable key."""
+    """Return what is needed to search for evidence of how a readable key is used, such as its certificates."""
     if key.facts is None:
         raise AssertionError("only keys that were read come here")
     return evidence_gathering.KeyToExamine(key.facts, key.path, key.item.get("usage"), key.named_certificates)
@@ -292,7 +299,10 @@ def _build_evidence_subject(key: _InspectedKey) -> evidence_gathering.KeyToExami
 def _build_key_row(
     key: _InspectedKey, evidence: Evidence | None = None, receipt: Receipt | None = None
 ) -> protocol.Row:
-    """Return the result row of one private key. Facts that are unknown or do not apply are None."""
+    """Return one private key's entry in the module's ``results``. Values that are unknown or do not apply are None.
+
+    ``evidence`` shows how the key is used, and ``receipt`` is the host's receipt that it was archived.
+    """
     row: protocol.Row = {
         "key": untrusted_files.format_path(key.item["key"]),
         "found": key.found_by_search,
@@ -335,6 +345,7 @@ def _build_key_row(
 
 
 def _key_exists(key: _InspectedKey) -> bool:
+    """Return whether the key's file or token object exists, even if it is unreadable."""
     if key.found_by_search:
         return True
     if key.on_token:
@@ -358,7 +369,7 @@ def _encode_public_key_pem(public_key: bytes) -> str:
 
 
 def _evaluate_eligibility(key: _InspectedKey, evidence: Evidence | None) -> protocol.Eligibility:
-    """Return whether the key can be archived, and the refusal if not. After a read error, there is no refusal."""
+    """Return whether the key can be archived, and the reason if not. After a read error, no reason is given."""
     if evidence is None or key.error:
         return {"archivable": False, "refusal": None}
     try:
@@ -369,13 +380,17 @@ def _evaluate_eligibility(key: _InspectedKey, evidence: Evidence | None) -> prot
 
 
 def _build_error_row(error: KeyopsError | None) -> protocol.ErrorRow | None:
+    """Return an error's class name and message for the module's result, or None if there is no error."""
     if not error:
         return None
     return {"class": type(error).__name__, "message": str(error)}
 
 
 def _find_reason_to_keep(item: protocol.KeyItem, evidence: Evidence) -> str | None:
-    """Return why the key may have encrypted data, or None. The item's ``certificate`` counts, as for private_key."""
+    """Return why data may have been encrypted to the key, or None.
+
+    The file in the key's option ``certificate`` counts as evidence too, as it does for the module private_key.
+    """
     path = item.get("certificate")
     if not path or not encryption_evidence.depends_on_certificates(evidence.facts, item.get("usage")):
         return encryption_evidence.may_have_encrypted(evidence)
@@ -407,7 +422,7 @@ def _build_evidence_row(item: protocol.KeyItem, evidence: Evidence, receipt: Rec
 
 
 def _build_evidence_receipt(receipt: Receipt) -> protocol.EvidenceReceipt:
-    """Return the members of an archive receipt that are reported as evidence of a key's usage."""
+    """Return the key usage, the encrypted copy's digest and the log event number from a host's archive receipt."""
     return {"usage": receipt.usage, "sealed_key": receipt.sealed_key, "log_number": receipt.log_number}
 
 

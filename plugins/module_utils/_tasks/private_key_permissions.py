@@ -71,6 +71,7 @@ def _fix_permissions(item: protocol.KeyItem, check_mode: bool) -> protocol.Row:
 
 
 def _describe_permissions(file: safe_files.ExistingFile) -> protocol.Permissions:
+    """Return a file's octal mode, owner and group."""
     return {"mode": f"{file.mode:04o}", "owner": file.owner, "group": file.group}
 
 

@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
 
 
 def run(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
-    """Run the steps in the relay, and return their replies."""
+    """Run the steps of several modules that the controller has sent, until one fails, and return their replies."""
     replies = []
     changed = False
     for step in task.read_relay(BATCH)["steps"]:
@@ -39,6 +39,7 @@ def run(task: HostTask[Options]) -> FlowResult[BatchReply, None]:
 
 
 def _run_step(task: HostTask[Options], step: ModuleStep) -> ModuleReply:
+    """Run one step of a module in this process, and return its result or failure."""
     module = step["module"]
     params = dict(task.params)
     params["keys"] = params[KEYS_OPTION_BY_MODULE[module]]
@@ -63,6 +64,7 @@ def _run_step(task: HostTask[Options], step: ModuleStep) -> ModuleReply:
 
 
 def _load_flow(module: str) -> Callable[[HostTask[Any]], AnyFlowResult]:
+    """Import and return the named module's ``run`` function."""
     # Imported here, so that a call loads only the flows of its steps.
     if module == "private_key":
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key

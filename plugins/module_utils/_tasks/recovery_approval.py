@@ -64,7 +64,7 @@ class _KeyRelease:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, protocol.Row]:
-    """Load the agent's keys, verify the recovery request, and sign an approval for each requested key."""
+    """Load a recovery agent's keys, verify a recovery request, and sign an approval for each requested key."""
     with keys_of_agent.open_keys(task.params) as keys:
         return _approve(task, keys)
 
@@ -72,7 +72,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.ApproveReply, p
 def _approve(
     task: HostTask[protocol.Options], keys: release.AgentKeys
 ) -> FlowResult[protocol.ApproveReply, protocol.Row]:
-    """Verify the recovery request, and sign an approval for each key that this agent can release and has not yet."""
+    """Verify a recovery request, and sign an approval for each requested key of which this agent has a secret share.
+
+    Keys that the agent has already approved are not signed again.
+    """
     request_id = task.params["request_id"]
     relay = task.read_relay(protocol.APPROVE)
     request = _verify_request(task.params, relay, keys)
@@ -142,13 +145,15 @@ def _verify_request(
 def _release_requested_keys(
     relayed: dict[str, RelayedKey], keys: release.AgentKeys, request: RecoveryRequest
 ) -> tuple[dict[str, _KeyRelease], dict[str, KeyopsError]]:
-    """Encrypt the agent's shares of each requested key to the recovery request's ephemeral key.
+    """Re-encrypt a recovery agent's secret shares of each requested key to the recovery request's ephemeral key.
+
+    ``relayed`` has each key's archive records and encrypted shares, and ``keys`` the agent's own private keys.
 
     Returns:
-        The released shares, and the errors of the keys without any, both by key ID.
+        The re-encrypted (released) shares, and the errors of the keys without any, both by key ID.
 
     Raises:
-        FrozenRefused: A key is frozen. No share of any key is released.
+        FrozenRefused: A key's recovery is blocked. No share of any key is released.
         RecoveryError, FormatError: No share of any key can be released. This is the most serious of the errors.
     """
     released: dict[str, _KeyRelease] = {}
@@ -166,7 +171,11 @@ def _release_requested_keys(
 def _release_key(
     key_id: str, relayed: RelayedKey | None, keys: release.AgentKeys, request: RecoveryRequest
 ) -> _KeyRelease:
-    """Encrypt the agent's shares of one key to the request's ephemeral key; raise if it is frozen or there are none."""
+    """Re-encrypt a recovery agent's secret shares of one key to the recovery request's ephemeral key.
+
+    ``relayed`` has the key's archive records and encrypted shares. Raise an error if the key's recovery is blocked, or
+    the agent has no usable share.
+    """
     if relayed is None or not relayed["records"]:
         raise RecoveryError(f"the vault has no record of key {key_id}: it was never archived there")
     if relayed["frozen"]:  # 5
@@ -194,7 +203,7 @@ def _parse_records(encoded_records: list[str], key_id: str) -> tuple[list[record
 
 
 def _is_agent_of_key(relayed: dict[str, RelayedKey], key_id: str, keys: release.AgentKeys) -> bool:
-    """Return whether a valid archive record of the key lists this agent's ID."""
+    """Return whether a valid archive record of the key lists the recovery agent who owns ``keys``."""
     if key_id not in relayed:
         return False
     records, _problems = _parse_records(relayed[key_id].get("records", []), key_id)
@@ -206,7 +215,10 @@ def _is_agent_of_key(relayed: dict[str, RelayedKey], key_id: str, keys: release.
 
 
 def _combine_errors(problems: list[KeyopsError], key_id: str) -> KeyopsError:
-    """Return one error that lists why no share of a key can be released, with the class of the most serious reason."""
+    """Return one error that lists why a recovery agent can provide no secret share of a key.
+
+    It has the class of the most serious reason.
+    """
     reasons = "; ".join(str(error) for error in problems)
     error_class = type(_choose_most_serious_error(problems))
     return error_class(f"no share of key {key_id[:16]}... can be released: {reasons}")
@@ -223,7 +235,11 @@ def _choose_most_serious_error(problems: list[KeyopsError]) -> KeyopsError:
 def _has_approved(
     relayed: RelayedKey, request_id: str, key_id: str, keys: release.AgentKeys, shares: list[approvals.ReleasedShare]
 ) -> bool:
-    """Return whether this agent's newest stored approval is valid, releases the same shares, and allows as much."""
+    """Return whether this recovery agent's newest stored approval for a key makes a new one unnecessary.
+
+    It must be valid and provide the same secret shares. It must also allow recovering a token's key into a file, if the
+    agent allows that now.
+    """
     stored_approvals = relayed["approvals"].get(keys.agent_id, [])
     if not stored_approvals:
         return False
@@ -243,19 +259,26 @@ def _has_approved(
 
 
 def _allows_file(keys: release.AgentKeys, shares: list[approvals.ReleasedShare]) -> bool:
-    """Return whether the approval allows a key from a token to be recovered into a file; False for any other key."""
+    """Return whether the agent allows a key from a PKCS#11 token to be recovered into a file; False for other keys."""
     return keys.allow_file and any(share.wrapped_key for share in shares)
 
 
 def _identify_share(share: approvals.ReleasedShare) -> tuple[str, str, bool]:
-    """Return what identifies a released share: its group, its sealed key, and whether it includes a session key."""
+    """Return what identifies a secret share in a recovery agent's approval.
+
+    That is its recovery group, the digest of the encrypted key, and whether it includes the session key for a key from
+    a token.
+    """
     return share.group, share.sealed_key, bool(share.wrapped_key)
 
 
 def _sign_approval(
     request_id: str, key_id: str, keys: release.AgentKeys, shares: list[approvals.ReleasedShare], head: LogHead
 ) -> bytes:
-    """Return the agent's signed approval, which releases these shares of one key for one recovery request."""
+    """Return a recovery agent's signed approval, which provides these secret shares of one key for one request.
+
+    ``head``, the number and digest of the last log event, is included in what is signed.
+    """
     approval = approvals.Approval(
         request_id=request_id,
         key_id=key_id,
@@ -269,7 +292,9 @@ def _sign_approval(
 
 
 def _describe_key(records: list[record.Record], request: RecoveryRequest, key_id: str) -> protocol.KeyDescription:
-    """Return a key's usages and original locations from the revisions whose shares are released, and its target.
+    """Return a key's usages and original locations from its archive records, and where it is to be recovered to.
+
+    ``records`` are those for which the agent provides secret shares.
 
     The share vouches for the usage. Nothing vouches for a location, which is only sanitized for display.
     """
@@ -292,7 +317,7 @@ def _describe_approval(
     problems: list[KeyopsError],
     changed: bool,
 ) -> protocol.ApprovalFacts:
-    """Return the members of a key's result row that describe this agent's approval."""
+    """Return the fields of a key's entry in the module's ``results`` that describe this recovery agent's approval."""
     return {
         "key_id": key_id,
         "agent": keys.name,

@@ -59,7 +59,7 @@ except ImportError as error:
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.CreateReply, protocol.Row]:
-    """Create and sign a recovery request on the owner's host, or return an equivalent pending one."""
+    """Create and sign a request to recover archived keys onto this host, or return an equivalent pending one."""
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     try:
         return _create_or_reuse_request(task, state_dir)
@@ -99,7 +99,10 @@ def _create_or_reuse_request(
 
 @contextlib.contextmanager
 def _open_token(task: HostTask[protocol.Options], state_dir: str) -> Iterator[TargetToken | None]:
-    """Validate the keys' targets, and log in to the target token; yield None if all keys go into files."""
+    """Validate the destinations of the keys to recover, and log in to their PKCS#11 token.
+
+    Yield the token, or None if all keys go into files.
+    """
     token_items = []
     for item in task.params["keys"] or []:
         if item["key"] and reference.is_token(item["key"]):

@@ -119,4 +119,5 @@ def _issue_self_signed(name: str, key: Any, now: datetime.datetime) -> bytes:
 
 
 def _build_result(path: str, changed: bool, warnings: list[str] | None = None) -> FlowResult[None, protocol.Row]:
+    """Return the module's result for the certificate file at ``path``."""
     return FlowResult(changed, [{"path": path, "changed": changed}], warnings=warnings or [])

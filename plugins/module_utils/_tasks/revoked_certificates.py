@@ -98,6 +98,7 @@ def build_row(
 
 
 def _read_key_id(certificate: x509.Certificate) -> str:
+    """Return the SHA-256 digest of the certificate's public key, in hexadecimal."""
     return identity.key_id_of_public_key(certificate.public_key())
 
 

@@ -30,7 +30,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Re-encrypt the agent's shares to their successor and sign the handovers, or only report the agent's ID."""
+    """Re-encrypt a departing recovery agent's secret shares to their successor, and sign that transfer.
+
+    In the step that identifies the agent, only the agent's ID is returned.
+    """
     params = task.params
     successor = parse_successor(params["successor"])
     kem_certificate = parse_kem_certificate(params["successor"])
@@ -47,7 +50,10 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _hand_over(
     request: SharesRequest, keys: release.AgentKeys, successor: Successor, kem_certificate: bytes
 ) -> FlowResult[protocol.HandOverReply, protocol.Row]:
-    """Re-encrypt the agent's shares to the successor, and sign the handover statements."""
+    """Re-encrypt a departing recovery agent's secret shares to their successor, and sign that transfer.
+
+    ``kem_certificate`` is the successor's post-quantum (ML-KEM) certificate, or empty.
+    """
     handed = []
     results = []
     for key_id, relayed in request["keys"].items():

@@ -65,7 +65,11 @@ class _ShareProcessor:
     outgoing: OutgoingShares
 
     def process_share(self, revision: Record, group: RecordedGroup, lost_id: str, own: Share) -> None:
-        """Release this agent's share to the agent who combines them; as that agent, compute the successors' shares."""
+        """Do this recovery agent's part for one key in replacing the agent ``lost_id``, or a whole recovery group.
+
+        Most agents encrypt their secret share ``own`` to the one agent who combines the shares. That agent computes the
+        shares of the new agents.
+        """
         members = {agent.agent_id: agent for agent in group.agents}
         if self.released is None:
             self._release(revision, own, members[self.recipient_id].encryption_certificate, self.recipient_id)
@@ -78,7 +82,10 @@ class _ShareProcessor:
     def _reshare(
         self, revision: Record, group: RecordedGroup, own: Share, released: ReleasedShares, new_group: NewGroup
     ) -> None:
-        """Create shares for the new group, and forward m - 1 old shares to the new agent who verifies the secret."""
+        """Combine a quorum's secret shares of one key, and split the secret again for a new recovery group.
+
+        One old share fewer than the threshold is forwarded to the new agent who verifies that the secret is unchanged.
+        """
         old_shares = released_shares.decrypt_quorum(revision, group, own, released, self.keys)
         shares = new_shares.reshare(old_shares, own, new_group, self.keys)
         forwarded = list(old_shares.values())[: group.threshold - 1]
@@ -87,13 +94,13 @@ class _ShareProcessor:
         self._hand_over(revision, zip(new_group.agents, shares))
 
     def _release(self, revision: Record, share: Share, encryption_certificate: bytes, to_id: str) -> None:
-        """Encrypt a share to an agent who needs it to compute or verify other shares, and queue it for signing."""
+        """Encrypt a secret share to an agent who needs it to compute or verify other shares; queue it for signing."""
         kem_certificate = self.kem_certificates.get(to_id, b"")
         encrypted = handed_shares.encrypt_share(share, revision.number, encryption_certificate, kem_certificate)
         self.outgoing.release(to_id, encrypted)
 
     def _hand_over(self, revision: Record, shares: Iterable[tuple[Successor, Share]]) -> None:
-        """Encrypt each share to the agent who holds it from now on, and queue it for signing."""
+        """Encrypt each secret share to the recovery agent who holds it from now on, and queue it for signing."""
         for agent, share in shares:
             kem_certificate = self.kem_certificates.get(agent.agent_id, b"")
             encrypted = handed_shares.encrypt_share(
@@ -103,7 +110,10 @@ class _ShareProcessor:
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Do this agent's part in replacing a lost agent or a whole recovery group, or only report the agent's ID."""
+    """Do one recovery agent's part in creating secret shares that replace a lost agent or a whole recovery group.
+
+    In the step that identifies the agent, only the agent's ID is returned.
+    """
     if task.step == protocol.IDENTIFY.name:
         with keys_of_agent.open_keys(task.params) as keys:
             return FlowResult(False, [], relay=IdentifyReply(agent_id=keys.agent_id))
@@ -111,7 +121,11 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
 
 def _process_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.RepairReply, protocol.Row]:
-    """Release the agent's shares to the agent who combines them or, as that agent, compute the successors' shares."""
+    """Do one recovery agent's part in replacing a lost agent or a whole recovery group.
+
+    Most agents encrypt their secret shares to the one agent who combines them. That agent computes the shares of the
+    new agents.
+    """
     relay = task.read_relay(protocol.REPAIR)
     lost_id = relay["lost_id"]
     successor, kem_certificates = change_options.parse_change(task.params)
@@ -148,7 +162,7 @@ def _process_shares(task: HostTask[protocol.Options]) -> FlowResult[protocol.Rep
 
 
 def _decode_revisions(relayed: Mapping[str, RecordsAndShares]) -> Iterator[tuple[Record, dict[str, bytes]]]:
-    """Decode and yield each revision that the controller has sent, with its key's encrypted shares by digest."""
+    """Decode and yield each archive record from the controller, with its key's encrypted secret shares by digest."""
     for key_id, contents in relayed.items():
         messages = {digest: canonical.decode_base64(text) for digest, text in contents["shares"].items()}
         for text in contents["records"]:
@@ -158,7 +172,11 @@ def _decode_revisions(relayed: Mapping[str, RecordsAndShares]) -> Iterator[tuple
 def _iter_affected_groups(
     revision: Record, lost_id: str, work: _ShareProcessor
 ) -> Iterator[tuple[RecordedGroup, RecordedAgent]]:
-    """Yield each changing group that has both this agent and the agent who combines shares, with this agent's entry."""
+    """Yield each recovery group of an archive record whose change this agent can help with, and the agent's entry.
+
+    The group must have the lost agent or be due for replacement. It must include both this agent and the agent who
+    combines the secret shares.
+    """
     for group, own_entry in release.find_memberships_by_keys(revision, work.keys):
         if not successions.is_affected(group, lost_id, work.successor):
             continue
@@ -175,10 +193,12 @@ def _reconstruct_share(
     keys: release.AgentKeys,
     successor: Successor,
 ) -> Share:
-    """Reconstruct a lost agent's share from a quorum of other shares, and address it to the successor.
+    """Reconstruct a lost recovery agent's secret share from a quorum of other shares, for the agent's successor.
+
+    ``own`` is this agent's share, and ``released`` has those that the other agents have sent.
 
     Raises:
-        QuorumNotReached: Fewer than m agents, including this one, have released their shares.
+        QuorumNotReached: Fewer agents than the threshold, including this one, have provided their shares.
         ShareMismatch: The reconstructed share does not have the digest of the lost one.
     """
     shares = released_shares.decrypt_quorum(revision, group, own, released, keys)

@@ -45,7 +45,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeo
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
-    """Verify and sign for the shares that were handed over to this agent, or only report the agent's ID."""
+    """Verify the secret shares that were transferred to a new recovery agent, and sign for their receipt.
+
+    In the step that identifies the agent, only the agent's ID is returned.
+    """
     with keys_of_agent.open_keys(task.params) as keys:
         if task.step == protocol.IDENTIFY.name:
             return FlowResult(False, [], relay=IdentifyReply(agent_id=keys.agent_id))
@@ -57,7 +60,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 def _take_over_group(
     task: HostTask[protocol.Options], keys: release.AgentKeys
 ) -> FlowResult[protocol.TakeOverGroupReply, protocol.Row]:
-    """Verify and sign for the agent's shares in a new recovery group."""
+    """Verify an agent's secret shares in a new recovery group, and sign for their receipt."""
     relay = task.read_relay(protocol.TAKE_OVER_GROUP)
     revisions_by_key = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
 
@@ -71,7 +74,7 @@ def _take_over_group(
 def _take_over(
     relay: protocol.TakeOverRequest, keys: release.AgentKeys
 ) -> FlowResult[protocol.TakeOverReply, protocol.Row]:
-    """Verify and sign for the shares that one predecessor has handed over to this agent."""
+    """Verify the secret shares that this recovery agent inherits from one former agent, and sign for their receipt."""
     revisions_by_key = {key_id: _read_records(key_id, texts) for key_id, texts in relay["records"].items()}
     takeovers = []
     results = []
@@ -92,7 +95,7 @@ def _take_over(
 
 
 def _read_records(key_id: str, texts: list[str]) -> dict[int, record.Record]:
-    """Decode one key's record revisions from base64, and return them by revision number."""
+    """Decode the revisions of one key's archive record from base64, and return them by revision number."""
     by_number = {}
     for text in texts:
         revision = revisions.read(canonical.decode_base64(text), key_id)
@@ -103,7 +106,10 @@ def _read_records(key_id: str, texts: list[str]) -> dict[int, record.Record]:
 def _verify_handover(
     envelope: bytes, predecessor_id: str, revisions_by_key: dict[str, dict[int, record.Record]], keys: release.AgentKeys
 ) -> tuple[list[HandedShare], list[tuple[HandedShare, KeyopsError]]]:
-    """Verify the shares in one signed handover, and return the valid ones and the rejected ones with their errors."""
+    """Verify the secret shares in one signed transfer from the recovery agent ``predecessor_id`` to this agent.
+
+    Return the valid shares, and the rejected ones with their errors.
+    """
     accepted: list[HandedShare] = []
     problems: list[tuple[HandedShare, KeyopsError]] = []
     handover = Handover.read_unverified(envelope)
@@ -125,7 +131,10 @@ def _verify_handover(
 def _get_departing_entry(
     share: HandedShare, departing_id: str, revisions_by_key: dict[str, dict[int, record.Record]]
 ) -> tuple[record.Record, record.RecordedGroup, record.RecordedAgent]:
-    """Return the revision and group that a share belongs to, and the departing agent there; or raise ShareMismatch."""
+    """Return the archive record and recovery group of a transferred secret share, and the departing agent's entry.
+
+    Raise ShareMismatch if no record has that agent in that group.
+    """
     revision = revisions_by_key.get(share.key_id, {}).get(share.record)
     if revision is not None:
         for group in revision.groups:
@@ -136,20 +145,26 @@ def _get_departing_entry(
 
 
 def _require_signed(envelope: bytes, group: record.RecordedGroup) -> None:
-    """Raise SignatureInvalid unless an agent of the recovery group has signed the handover."""
+    """Raise SignatureInvalid unless an agent of the recovery group signed this transfer of secret shares."""
     if not any(successions.verify_handover_header(envelope, agent.signing_certificate) for agent in group.agents):
         raise SignatureInvalid("no agent of the group has signed this handover")
 
 
 def _require_own_identity(successor: Successor, keys: release.AgentKeys) -> None:
-    """Raise ShareMismatch unless a handover's successor has this agent's name, encryption key and signing key."""
+    """Raise ShareMismatch unless the addressee of transferred secret shares is the agent who owns ``keys``.
+
+    The name, the encryption key and the signing key must all match.
+    """
     named_identity = (successor.name, successor.agent_id, key_id_of_certificate(successor.signing_certificate))
     if named_identity != (keys.name, keys.agent_id, keys.signer_id):
         raise ShareMismatch(f"the handover is for the agent {successor.name!r} with other keys than these")
 
 
 def _build_row(share: HandedShare, problem: str | None) -> protocol.Row:
-    """Return the result row for one share, which was accepted unless there is a problem."""
+    """Return the entry of the module's ``results`` for a transferred secret share, which is accepted or rejected.
+
+    ``problem`` is the reason for a rejection, or None.
+    """
     return protocol.Row(
         key_id=share.key_id, record=share.record, group=share.group, changed=problem is None, problem=problem
     )

@@ -38,7 +38,11 @@ _KEYS_PER_BATCH = 500
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Sign and store a decision about archived keys, which takes effect when a quorum has approved it."""
+    """Sign and store a proposal about archived keys, which takes effect once enough recovery agents approve it.
+
+    The option ``purpose`` selects the proposal: to destroy the archived keys, to destroy their secret shares that lack
+    post-quantum encryption, or to release their legal holds.
+    """
     params = task.params
     purpose = params["purpose"]
     key_ids, warnings = _choose_keys(task)
@@ -79,7 +83,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _build_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[Target]:
-    """Return the decision's entry for each key: its owner, the affected sealed keys or shares, and its hold count."""
+    """Return one entry per key for a proposal that the recovery agents vote on, such as destroying archived keys.
+
+    An entry has the key's owner, the length of its history of legal holds, and the digests of its encrypted copies. If
+    ``purpose`` is ``protect``, the digests are instead those of the secret shares to destroy for lack of post-quantum
+    encryption.
+    """
     targets: list[Target] = []
     share_finder = DecisionShares(vault) if purpose == "protect" else None
     for start in range(0, len(key_ids), _KEYS_PER_BATCH):
@@ -99,10 +108,13 @@ def _build_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[T
 
 
 def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], list[str]]:
-    """Return the IDs of the keys that the decision covers, and a warning if some of the owner's keys are left out.
+    """Return the IDs of the archived keys that the recovery agents are asked to vote on, and warnings.
+
+    The options ``keys`` and ``key_owner`` select the keys. Keys of the owner to which the vote cannot apply are left
+    out, with a warning.
 
     Raises:
-        OptionError: The decision cannot cover a key that ``keys`` lists, or any of the owner's keys.
+        OptionError: The vote cannot cover a key that ``keys`` lists, or any of the owner's keys.
     """
     listed_ids = task.params["keys"]
     owner = task.params["key_owner"]
@@ -126,7 +138,11 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
 
 
 def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> dict[str, str]:
-    """Return, by key ID, why the decision cannot cover a key: it is destroyed, is held, or has no hold to release."""
+    """Return, by key ID, why a key cannot be part of the recovery agents' vote that this task requests.
+
+    The key's archive may be destroyed already, a legal hold may forbid its destruction, or it may have no hold to
+    release.
+    """
     purpose = task.params["purpose"]
     held = decisions.find_held(task.vault, key_ids)
     if purpose == "lift_hold":
@@ -142,9 +158,12 @@ def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Seq
 
 
 def _list_keys_to_protect(vault: Vault) -> list[str]:
-    """Return the IDs of the keys that can be recovered without a post-quantum key, or have shares left to destroy.
+    """Return the IDs of the archived keys whose secret shares are not all protected by post-quantum encryption.
 
-    The latter are included because one stored statement may contain shares of both kinds of key.
+    These are the keys that can be recovered without a post-quantum key, and those with unprotected shares left to
+    destroy.
+
+    The latter are included because one stored document may contain shares of both kinds of key.
 
     Raises:
         ObjectNotFound: No key can be recovered without a post-quantum key.

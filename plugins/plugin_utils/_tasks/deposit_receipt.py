@@ -23,7 +23,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import num
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Verify and store an escrow agency's receipt, and list the group's keys that are not current in its deposit."""
+    """Verify and store an escrow agency's signed receipt for its copy of the key archive (the deposit).
+
+    The result lists the keys that are absent, outdated or unusable in that copy.
+    """
     certificate = parse_signer_certificate(task.params["certificate"], "certificate")
     content = safe_files.read_file(task.params["receipt"], 1024 * 1024)
     receipt = DepositReceipt.verify(content, certificate)
@@ -52,7 +55,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def list_keys_not_current(survey: Survey, deposit: deposits.Deposit) -> list[protocol.Row]:
-    """Return a result row for each key of the escrow group that is absent, outdated or unusable in this deposit."""
+    """Return a result entry for each key that is absent, outdated or unusable in an escrow agency's archive copy.
+
+    ``deposit`` describes that copy, and ``survey`` all archived keys. Only keys that were archived to the agency's
+    recovery group count.
+    """
     rows = []
     for key_id, assessed in survey.keys.items():
         states = assess(assessed.key, survey.roster, [deposit]).deposits

@@ -35,7 +35,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import de
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Verify the escrow deposit that the option ``vault`` names, and write a signed receipt for it."""
+    """Verify an escrow deposit (a copy of a key archive for a third party), and write a signed receipt for it.
+
+    The option ``vault`` names the deposit.
+    """
     certificate = parse_signer_certificate(task.params["depositor_certificate"], "depositor_certificate")
     envelope = task.vault.read([paths.MANIFEST]).get(paths.MANIFEST)
     if envelope is None:
@@ -64,7 +67,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def parse_signer_certificate(pem: str, option: str) -> bytes:
-    """Convert the PEM certificate in an option to DER. It may have expired, because deposits outlive certificates.
+    """Convert the PEM certificate of the signer of an escrow deposit or its receipt to DER.
+
+    It may have expired, because deposits (copies of a key archive for a third party) outlive certificates. ``option``
+    is the option's name, for the error message.
 
     Raises:
         OptionError: The value is not a valid certificate.
@@ -76,10 +82,12 @@ def parse_signer_certificate(pem: str, option: str) -> bytes:
 
 
 def _check_keys(task: ControllerTask[protocol.Options], manifest: Manifest) -> set[str]:
-    """Check that the escrow deposit has the sealed key and the group's shares of every key, and return the key owners.
+    """Check that an escrow agency's copy of the key archive is complete, and return the owners of its keys.
+
+    Every key needs its encrypted private key, and the secret shares of the recovery group that the manifest names.
 
     Raises:
-        ObjectNotFound: A key could not be recovered from this deposit.
+        ObjectNotFound: A key could not be recovered from this copy.
     """
     owners: set[str] = set()
     for _valid, present in current_revisions.iterate_valid_and_current(task.vault):
@@ -98,7 +106,9 @@ def _check_keys(task: ControllerTask[protocol.Options], manifest: Manifest) -> s
 
 
 def _write_receipt(task: ControllerTask[protocol.Options], manifest: Manifest) -> bool:
-    """Write a signed receipt for an escrow deposit, except in check mode. Return False if the receipt already exists.
+    """Write the escrow agency's signed receipt for a copy of the key archive, except in check mode.
+
+    Return False if the file in the option ``receipt`` already is the receipt for this manifest, and otherwise True.
 
     Raises:
         OptionError: The path is relative, or another file exists there.

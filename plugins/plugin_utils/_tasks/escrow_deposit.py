@@ -56,7 +56,10 @@ _KEYS_PER_BATCH = 100
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Write the escrow deposit of one recovery group, unless the destination already has the same content."""
+    """Write an escrow deposit: a copy of everything that one group of recovery agents needs to recover its keys.
+
+    A destination that already has the same content is left unchanged.
+    """
     group = task.params["group"]
     dest = task.params["dest"]
     if not os.path.isabs(dest):
@@ -107,7 +110,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _build_manifest(deposit: Vault, group: str, key_count: int, head: Head) -> Manifest:
-    """Build the unsigned manifest of an escrow deposit. ``head`` identifies the last event in the owner's log."""
+    """Build the unsigned manifest of an escrow deposit (a copy of the key archive for a third party).
+
+    ``group`` names the recovery group that can decrypt the copy. ``head`` is the number and digest of the last event in
+    the original archive's log.
+    """
     object_count, digest = deposits.compute_digest(deposit)
     return Manifest(
         group=group,
@@ -123,7 +130,7 @@ def _build_manifest(deposit: Vault, group: str, key_count: int, head: Head) -> M
 def _sign_deposit(
     task: ControllerTask[protocol.Options], deposit: Vault, manifest: Manifest, signing_key: object
 ) -> None:
-    """Add the signed manifest to an escrow deposit, and write the first event of the deposit's own log."""
+    """Add the signed manifest to an escrow agency's copy of the key archive, and start that copy's event log."""
     deposit.create({paths.MANIFEST: manifest.sign(signing_key)})
 
     head = f"event {manifest.log_head.number}, {manifest.log_head.digest}"
@@ -132,10 +139,10 @@ def _sign_deposit(
 
 
 def _read_existing_manifest(dest: str, group: str) -> Manifest | None:
-    """Return the unverified manifest of the escrow deposit at ``dest``, or None if the path does not exist.
+    """Return the unverified manifest of the key archive copy for escrow at ``dest``, or None if there is no file.
 
     Raises:
-        OptionError: The path exists but is not a deposit of this group.
+        OptionError: The path exists but is not such a copy for the recovery group ``group``.
     """
     if not os.path.lexists(dest):
         return None
@@ -152,9 +159,11 @@ def _read_existing_manifest(dest: str, group: str) -> Manifest | None:
 
 
 def _has_all_approvals(dest: str, deposit: Vault) -> bool:
-    """Return whether the deposit at ``dest`` has all agents' approvals in the new ``deposit``.
+    """Return whether the escrow copy of the archive at ``dest`` has every agent's approval that ``deposit`` has.
 
-    The manifest's digest does not cover approvals, including those to unfreeze a key.
+    ``deposit`` is the newly written copy.
+
+    The manifest's digest does not cover approvals, including those to lift a block on a key's recovery.
     """
     statement_paths: list[str] = []
     for prefix in ("approvals/", "lifts/"):
@@ -165,7 +174,7 @@ def _has_all_approvals(dest: str, deposit: Vault) -> bool:
 
 
 def _remove(path: str) -> None:
-    """Remove an unfinished deposit file and its SQLite auxiliary files, if they exist."""
+    """Remove an unfinished SQLite copy of the key archive, with its ``-wal`` and ``-shm`` files, if they exist."""
     for suffix in ("", "-wal", "-shm"):
         try:
             os.unlink(path + suffix)
@@ -178,7 +187,9 @@ def _remove(path: str) -> None:
 def _choose_keys(survey: Survey, group: str) -> tuple[list[ArchivedKey], list[str]]:
     """Return the keys that were archived to a recovery group, and a warning about any other archived keys.
 
-    Keys that are destroyed or approved for destruction, and damaged keys that were written off, are ignored.
+    ``survey`` describes all archived keys.
+
+    Keys that are destroyed or approved for destruction, and damaged keys that were declared unrecoverable, are ignored.
 
     Raises:
         OptionError: No key was archived to the group.
@@ -230,10 +241,10 @@ def _list_group_revisions(key: ArchivedKey, group: str) -> list[Record]:
 
 
 def _copy_keys(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group: str) -> None:
-    """Copy everything that a recovery group needs to recover these keys from the owner's vault into the deposit.
+    """Copy everything that a recovery group needs to recover these keys into an escrow agency's copy of the archive.
 
     Raises:
-        VaultError: A sealed key or share that the group needs is missing or damaged.
+        VaultError: An encrypted key or secret share that the group needs is missing or damaged.
     """
     group_revisions = {key.key_id: _list_group_revisions(key, group) for key in keys}
     objects = _read_key_material(source, group_revisions, group)
@@ -284,7 +295,11 @@ def _copy_keys(source: Vault, deposit: Vault, keys: Sequence[ArchivedKey], group
 
 
 def _read_key_material(source: Vault, group_revisions: Mapping[str, Sequence[Record]], group: str) -> dict[str, bytes]:
-    """Return, by path, the sealed keys, one recovery group's shares and the signing register entries of some keys."""
+    """Read some keys' encrypted copies, one recovery group's secret shares, and any entries that mark them as signing.
+
+    ``group_revisions`` has the revisions of each key's archive record, by key ID. The result maps storage paths to
+    contents.
+    """
     parts: set[str] = set()
     for revisions in group_revisions.values():
         for revision in revisions:
@@ -298,7 +313,10 @@ def _read_key_material(source: Vault, group_revisions: Mapping[str, Sequence[Rec
 def _collect_required_paths(
     group_revisions: Mapping[str, Sequence[Record]], group: str, statements: successions.Statements
 ) -> set[str]:
-    """Return the paths of the sealed keys and shares that a recovery group needs for these revisions.
+    """Return the storage paths of the encrypted keys and secret shares that a recovery group needs to recover keys.
+
+    ``group_revisions`` has the revisions of each key's archive record, by key ID. ``statements`` are the signed changes
+    of recovery agents, which show whether a revision is superseded.
 
     Superseded revisions are skipped, because their old shares may have been destroyed.
     """

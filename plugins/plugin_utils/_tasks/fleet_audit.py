@@ -64,12 +64,12 @@ _MAX_RETURNED_FINDINGS = 100
 
 @pause_garbage_collector()
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Audit the fleet's keys and the vault, and store the results in ``outcome_dir`` if that option is set.
+    """Audit the keys on all hosts and the central key archive, and store the results in ``outcome_dir`` if it is set.
 
     Raises:
         FileError: A file from the last audit is damaged, which is detected before any check runs, or the results cannot
             be written.
-        KeyopsError: See ``perform_audit``.
+        KeyopsError: An option or the policy is invalid, or the archive cannot be read.
     """
     acknowledged = read_known_lost_heads(task.params["known_lost_heads"])
     directory = task.params["outcome_dir"]
@@ -112,7 +112,11 @@ def read_known_lost_heads(digests: Iterable[str]) -> frozenset[str]:
 def _store_outcome(
     task: ControllerTask[protocol.Options], directory: str, outcome: protocol.Outcome, expected_heads: list[Head]
 ) -> None:
-    """Write audit.json, the history entry, and the event log heads with which the next audit detects a rollback."""
+    """Write audit.json, an entry in the history of audits, and the file with which the next audit detects a rollback.
+
+    That file has the number and digest of the event log's last event, and those of ``expected_heads`` (last events that
+    earlier audits saw) that the log has lost.
+    """
     heads = None
     if outcome["vault"] is not None:
         current_head = Head(**outcome["vault"]["head"])
@@ -126,7 +130,10 @@ def _store_outcome(
 
 
 def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Result) -> protocol.Result:
-    """Return the result with a note if ``--limit`` restricted the audit to some hosts. The history shows it too."""
+    """Return the audit's result, with a remark added if Ansible's ``--limit`` restricted it to some hosts.
+
+    The stored history of audits shows the restriction too.
+    """
     limit = task.params["limit"]
     if not limit:
         return result
@@ -138,15 +145,19 @@ def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Resul
 
 
 def _shorten_outcome(outcome: protocol.Outcome) -> protocol.Outcome:
-    """Shorten the audit's results for Ansible: omit the keys, and keep only the most severe unaccepted findings."""
+    """Shorten an audit's results for Ansible: omit the list of keys, and keep only the most severe problems.
+
+    Problems that the operator has accepted as known risks are omitted too.
+    """
     unaccepted = (row for row in outcome["findings"] if row["accepted"] is None)
     return {**outcome, "keys": [], "findings": list(islice(unaccepted, _MAX_RETURNED_FINDINGS))}
 
 
 def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
-    """Run the audit and return its complete results, without writing report files.
+    """Audit the keys on all hosts and the central key archive, and return all results without writing report files.
 
-    With the option ``respond``, this also writes freezes and alarms to the vault for archived keys that sign.
+    With the option ``respond``, this also stores an alarm for each archived key that is used for signing, and blocks
+    its recovery if that use is proven.
 
     Raises:
         OptionError: An option is invalid.
@@ -209,10 +220,13 @@ def freeze_and_raise_alarms(
     evidence_by_key: Mapping[str, Sequence[Evidence]],
     observed_vault: ObservedVault,
 ) -> tuple[list[protocol.ResponseRow], Head | None]:
-    """Raise alarms for archived keys that sign, and block their recovery with a freeze if the evidence is verified.
+    """Raise alarms for archived keys that are used for signing, and block their recovery (freeze) if that is proven.
+
+    Only encryption keys may be archived. ``evidence_by_key`` has, by key ID, evidence such as certificates.
 
     Returns:
-        For each key, what was done, or would be done in check mode; and the new event log head if an alarm was logged.
+        For each key, what was done, or would be done in check mode; and the number and digest of the new log event if
+        an alarm was logged.
     """
     proven_key_ids = []
     for key_id, evidence in evidence_by_key.items():
@@ -241,7 +255,11 @@ def _read_status(
     hosts: frozenset[str],
     has_responded: bool,
 ) -> tuple[Status | None, list[str]]:
-    """Return the archive's recoverability as the playbook ``status`` reports it, or None and notes on the reason."""
+    """Return the report on which archived keys can be recovered, or None with any messages on why there is none.
+
+    The report is that of the playbook ``status``. ``has_responded`` is whether this audit has acted on keys that sign,
+    in which case the archive is read again.
+    """
     groups = task.params["recovery_groups"]
     if observed_vault is None or not observed_vault.survey.keys:
         return None, []
@@ -259,7 +277,7 @@ def _read_status(
 
 
 def _inspect_vault(task: ControllerTask[protocol.Options], hosts: tuple[ObservedHost, ...]) -> ObservedVault:
-    """Read the vault for the audit, check its event log for a rollback, and remember the log's latest event."""
+    """Read the central key archive for the audit, check its event log for a rollback, and remember the last event."""
     params = task.params
     try:
         heads = [Head(item["number"], check_digest(item["digest"])) for item in params["expected_heads"]]
@@ -301,7 +319,7 @@ def _find_expected_keys(
 ) -> dict[str, location_notes.KeyIdsByLocation]:
     """Return, by host and key location, the ID of the archived key that should be stored there.
 
-    A host's receipts show which keys it archived under a former host name.
+    The receipts that a host keeps after archiving show which keys it archived under a former host name.
     """
     audited_names = {host.name for host in hosts}
     recorded_names = {revisions[-1].host for revisions in observed_vault.records.values()}
@@ -326,9 +344,9 @@ def _find_expected_keys(
 
 
 def _find_rollback(task: ControllerTask[protocol.Options], acknowledged: Set[str]) -> list[Finding]:
-    """Return a finding if the event log lacks events that this controller has seen before.
+    """Return an audit finding if the event log lacks events that this Ansible controller has seen before.
 
-    This detects a rollback that neither a receipt nor an earlier audit reveals.
+    This detects a rollback that neither a host's archive receipt nor an earlier audit reveals.
 
     Args:
         acknowledged: The digests of events whose loss the operator has acknowledged.

@@ -34,14 +34,18 @@ _UnfreezeApprovals = Mapping[str, Sequence[bytes]]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Approve, as one agent, that a frozen key may be recovered again."""
+    """Approve, as one recovery agent, lifting the block (freeze) on the recovery of an archived key."""
     # Read first, so that an error here cannot fail a completed approval.
     vault_warnings = task.vault.credential_warnings()
     return add_warnings(_approve_unfreezing(task), vault_warnings)
 
 
 def _approve_unfreezing(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Have the agent's approval to unfreeze a key signed, store it, and report which revisions are now unfrozen."""
+    """Have a recovery agent sign an approval to lift the block on an archived key's recovery, and store it.
+
+    The task's result reports who has approved, and for which revisions of the key's archive record the block is now
+    lifted.
+    """
     key_id = check_id(task.params["key_id"], "key_id")
     freeze_id = check_id(task.params["freeze_id"], "freeze_id")
     with task.log.refusals_recorded("lift", [key_id]):
@@ -87,13 +91,17 @@ def _approve_unfreezing(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _read_approvals(vault: Vault, key_id: str, freeze_id: str, valid: Sequence[Record]) -> _UnfreezeApprovals:
-    """Return the stored, unverified approvals to unfreeze a key, for all agents in these revisions."""
+    """Return, by agent ID, the stored and unverified approvals to lift the blocks on an archived key's recovery.
+
+    ``freeze_id`` is the digest of these blocks. ``valid`` has the revisions of the key's archive record, which list the
+    recovery agents.
+    """
     agent_ids = freezes.collect_agent_ids(valid)
     return freezes.read_unfreeze_approvals(vault, {key_id: freeze_id}, {key_id: agent_ids})[key_id]
 
 
 def _encode_approvals(approvals: _UnfreezeApprovals) -> dict[str, list[str]]:
-    """Return each agent's signed approvals in base64."""
+    """Return each recovery agent's signed approvals in base64, by agent ID."""
     encoded = {}
     for agent_id, envelopes in approvals.items():
         encoded[agent_id] = [canonical.encode_base64(envelope) for envelope in envelopes]
@@ -101,7 +109,11 @@ def _encode_approvals(approvals: _UnfreezeApprovals) -> dict[str, list[str]]:
 
 
 def _list_signers(valid: Sequence[Record], poll: Poll) -> list[protocol.GroupSigners]:
-    """Return, for each recovery group of each revision, the agents who have validly approved unfreezing the key."""
+    """Return the recovery agents who have validly approved lifting the block on an archived key's recovery.
+
+    There is one entry for each recovery group in each revision of the key's archive record (``valid``). ``poll`` has
+    the signed approvals.
+    """
     signers: list[protocol.GroupSigners] = []
     for revision in valid:
         for group in revision.groups:
@@ -113,7 +125,10 @@ def _list_signers(valid: Sequence[Record], poll: Poll) -> list[protocol.GroupSig
 
 
 def _store_approvals(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[str, str]) -> None:
-    """Store the approvals to unfreeze a key, under each of the agent's IDs that this credential may write for.
+    """Store a recovery agent's approvals to lift the blocks on a key's recovery, whose digest is ``freeze_id``.
+
+    ``signed`` has a base64 approval for each of the agent's IDs. IDs for which the vault credential may not write are
+    skipped.
 
     Raises:
         VaultForbidden: The credential belongs to none of these IDs.
@@ -129,7 +144,10 @@ def _store_approvals(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[
 
 
 def _store_approval(vault: Vault, key_id: str, freeze_id: str, agent_id: str, envelope: bytes) -> None:
-    """Store one approval to unfreeze a key under the agent's first unused sequence number."""
+    """Store a signed approval to lift the blocks on a key's recovery, under the agent's first unused number.
+
+    ``freeze_id`` is the digest of these blocks, and ``envelope`` the approval.
+    """
     for number in range(1, freezes.MAX_APPROVALS_PER_AGENT + 1):
         created = vault.create({paths.unfreeze_approval(key_id, freeze_id, agent_id, number): envelope})
         if created:

@@ -53,7 +53,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Replace a departing agent, or a reshared group, with the successors in new revisions of the archive records."""
+    """Complete a change of recovery agents by adding revisions with the new agents to the keys' archive records.
+
+    The option ``agent`` names a departing agent. Alternatively, ``group`` names a recovery group that has created new
+    secret shares for other agents or another threshold.
+    """
     if (task.params["agent"] is None) == (task.params["group"] is None):
         raise OptionError("specify either agent (the departing agent) or group (the group that was reshared)")
     if task.params["agent"]:
@@ -62,7 +66,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskResult:
-    """Add revisions in which successors replace the agent with this name, and return the task's result."""
+    """Add archive record revisions in which successors replace the named recovery agent; return the task's result."""
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
     kem_recipients, warnings = stored_shares.read_recipients(options, groups, None)
@@ -109,7 +113,10 @@ def _replace_agents(task: ControllerTask[protocol.Options], name: str) -> TaskRe
 
 
 def _replace_group(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Add revisions in which the inventory's group replaces the old group of that name, and return the result."""
+    """Add archive record revisions that replace a recovery group with its new definition in the inventory.
+
+    The option ``group`` names the group. Return the task's result.
+    """
     name = task.params["group"] or ""
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
@@ -148,7 +155,10 @@ def _get_group(groups: Sequence[RecoveryGroup], name: str) -> RecoveryGroup:
 def _build_resharing_result(
     task: ControllerTask[protocol.Options], results: list[protocol.Row], new_group: NewGroup, names: Mapping[str, str]
 ) -> TaskResult:
-    """Return the task's result for a resharing. Check mode does not fail if no agent has started the resharing yet."""
+    """Return the task's result for giving a recovery group new agents or a new threshold (a resharing).
+
+    Check mode does not fail if no agent has started the resharing yet. ``names`` has the agents' names by ID.
+    """
 
     def is_old_group(group: RecordedGroup) -> bool:
         return successions.is_affected(group, "", new_group)
@@ -174,7 +184,12 @@ def _apply_change(
     change: MembershipChange,
     kem_recipients: Mapping[str, KemRecipient],
 ) -> list[protocol.Row]:
-    """Apply a change of agents to a batch of keys: log it, store the new shares and revisions, and return the rows."""
+    """Apply a change of recovery agents to a batch of keys, and return the entries for the module's ``results``.
+
+    Except in check mode, the change is logged, and the new secret shares and archive record revisions are stored.
+    ``valid`` has all valid revisions by key ID, and ``in_use`` those that are not superseded. ``kem_recipients`` has
+    the agents' post-quantum (ML-KEM) keys.
+    """
     rows, revisions, shares = new_revisions.plan(valid, in_use, change)
     if revisions and not task.check_mode:
         keys = [(revision.key_id, f"record {revision.number}: {change.key_detail}") for revision in revisions]
@@ -185,7 +200,7 @@ def _apply_change(
 
 
 def _store_revisions(vault: Vault, revisions: Iterable[Record]) -> None:
-    """Store record revisions in batches: the first new revision of each key, then the second, and so on."""
+    """Store revisions of archive records in batches: the first new revision of each key, then the second, and so on."""
     remaining = list(revisions)
     while remaining:
         # The reversal lets each key's first remaining revision overwrite its later ones.
@@ -200,13 +215,13 @@ def _build_result(
     is_old: Callable[[RecordedGroup], bool],
     explain: Callable[[list[protocol.Row]], str],
 ) -> TaskResult:
-    """Return the task's result, which is a failure if the change of agents is incomplete for a key that needs it.
+    """Return the task's result, which is a failure if a change of recovery agents is incomplete for a key needing it.
 
-    A key does not need it if it was written off as unrecoverable, or archived again to the current agents.
+    A key does not need it if it was declared unrecoverable, or archived again to the current agents.
 
     Args:
-        is_old: Returns whether the change affects a group.
-        explain: Returns who must do what to complete these rows.
+        is_old: Returns whether the change affects a recovery group.
+        explain: Returns who must do what to complete the change for these result entries.
     """
     survey = read_survey(task.vault, task.params["recovery_groups"] or []) if rows else Survey()
     written_off = {}
@@ -242,7 +257,11 @@ def _build_result(
 
 
 def _is_archived_again(survey: Survey, row: protocol.Row, is_old: Callable[[RecordedGroup], bool]) -> bool:
-    """Return whether each old group of the row's revision has a counterpart in which all agents hold their shares."""
+    """Return whether a key needs no change of recovery agents, because it was archived again to the current ones.
+
+    ``row`` names the key and a revision of its archive record. For each recovery group there for which ``is_old`` is
+    true, the key must have an up-to-date group of the same name in which all agents hold their secret shares.
+    """
     key = replace(survey.keys[row["key_id"]].key, freeze=None)  # a freeze does not change who holds the shares
     complete_groups = set()
     for route in assessment.assess(key, survey.roster).routes:

@@ -111,7 +111,10 @@ def _record_host_state(task: ControllerTask[protocol.Options], state: str) -> No
 
 
 def _return_to_service(task: ControllerTask[protocol.Options], state: str) -> TaskResult:
-    """Record a retired host as rebuilt, so that it can get keys again, and return the task's result."""
+    """Record a retired host as rebuilt, so that it can get keys again, and return the task's result.
+
+    ``state`` is the host's recorded state. Raise OptionError unless it is retired or already rebuilt.
+    """
     if state not in (host_states.RETIRED, host_states.REBUILT):
         raise OptionError(f"rebuilt: {task.params['host']} is not retired")
     if state == host_states.RETIRED:
@@ -120,7 +123,7 @@ def _return_to_service(task: ControllerTask[protocol.Options], state: str) -> Ta
 
 
 def _read_search(params: protocol.Options, state: host_states.HostState) -> SearchResult:
-    """Parse the search for the host's keys in the option ``found``, which is unset if the host no longer exists.
+    """Parse the option ``found``: the result of searching a host for private keys; empty if the host no longer exists.
 
     Raises:
         OptionError: The host is compromised, so its search is not trusted.
@@ -144,7 +147,11 @@ def _read_search(params: protocol.Options, state: host_states.HostState) -> Sear
 def _record_revocations(
     task: ControllerTask[protocol.Options], survey: Survey, key_ids: Collection[str], search: SearchResult
 ) -> revocations.RevocationStatus:
-    """Record the revocations that the task's options report, and return the status of these keys' certificates."""
+    """Record the certificates that the task's options report as revoked, and return the revocation status.
+
+    The status covers all known certificates of the keys ``key_ids``, including those that ``search`` found on the
+    retiring host.
+    """
     vault = task.vault
     key_notes.add_certificates(vault, search.list_certificates(task.params["host"], key_ids))
     certificates = revocations.read_certificates(vault, survey, key_ids, ())
@@ -161,7 +168,10 @@ def _record_revocations(
 
 
 def _list_certificates_left_valid(vault: Vault, survey: Survey, reasons: Mapping[str, str]) -> list[str]:
-    """Describe each valid certificate whose key stays in use after the retirement; ``reasons`` is by key ID."""
+    """Describe each unrevoked certificate whose key stays in use after a host is retired.
+
+    ``reasons`` maps the IDs of these keys to the reason why they stay in use.
+    """
     certificates = revocations.read_certificates(vault, survey, reasons.keys(), ())
     revoked = key_notes.find_revoked(vault, (certificate.digest for certificate in certificates))
     lines = []
@@ -172,7 +182,10 @@ def _list_certificates_left_valid(vault: Vault, survey: Survey, reasons: Mapping
 
 
 def _remove_state(task: ControllerTask[protocol.Options]) -> bool:
-    """Remove the host's state directory, stop expecting keys on the host, and return whether the host has changed."""
+    """Remove this collection's state directory from a retired host, and return whether the host has changed.
+
+    The central archive also stops expecting any keys on the host.
+    """
     changed = False
     if task.params["found"] is not None:
         reply = task.call(protocol.REMOVE_STATE, None, found=None)

@@ -67,10 +67,10 @@ class Mistake:
 
 
 def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
-    """Return the mistakes in these hosts' variables, as rows and warnings.
+    """Report mistakes in these hosts' inventory variables, such as mistyped names and keys that would not be archived.
 
     Raises:
-        InventoryMistake: There is a mistake, and the task is strict or a host sets ``keyops_strict``.
+        InventoryMistake: There is a mistake, and the option ``strict`` is set or a host sets ``keyops_strict``.
     """
     is_strict = task.params["strict"] or any(map(_is_strict, hosts))
     if task.params["only_if_strict"] and not is_strict:
@@ -108,14 +108,18 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host]) -> None:
 
 
 def _is_strict(host: Host) -> bool:
-    """Return whether a host sets ``keyops_strict``."""
+    """Return whether a host enables ``keyops_strict``, which turns warnings about the inventory into errors."""
     # The option strict is that of the first host, and the others may differ.
     is_named = "keyops_strict" in host.variables
     return is_named and str(host.evaluated("keyops_strict")).lower() in ("true", "yes", "on", "1")
 
 
 def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake], dict[str, list[str]]]:
-    """Return the unknown variables, the keys that would not be archived, and the hosts by warning about their owner."""
+    """Find three kinds of mistake in the hosts' variables.
+
+    Return the unknown variables, the encryption keys that would not be archived, and the warnings that YAML has read a
+    key owner's name as a number, each with the names of its hosts.
+    """
     unknown: dict[str, list[str]] = {}
     unarchived: dict[str, list[str]] = {}
     unquoted: dict[str, list[str]] = {}
@@ -134,7 +138,7 @@ def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake],
 
 
 def _report_unquoted(host: Host) -> list[str]:
-    """Return a warning if YAML has read the host's key owner as a number.
+    """Return a warning if YAML has read the host's ``keyops_key_owner`` as a number, because it lacks quotes.
 
     A module cannot detect this before ansible-core 2.19, where a template converts the number to a string.
     """
@@ -146,7 +150,10 @@ def _report_unquoted(host: Host) -> list[str]:
 
 
 def _find_unarchived(host: Host) -> Iterator[str]:
-    """Yield the locations of a host's keys that should be archived, if it has no vault or no recovery groups."""
+    """Yield the path or URI of each key that a host should archive, but cannot for lack of configuration.
+
+    That is the case if the host lacks ``keyops_vault`` (the archive's storage) or ``keyops_recovery_groups``.
+    """
     groups = host.evaluated("keyops_recovery_groups")
     # Groups that cannot be evaluated do not count as missing: the task that uses them fails with the cause.
     has_groups = groups or (groups is None and host.variables.get("keyops_recovery_groups") is not None)
@@ -157,6 +164,7 @@ def _find_unarchived(host: Host) -> Iterator[str]:
 
 
 def _is_to_be_archived(item: object) -> bool:
+    """Return whether an item of the variable ``keyops_keys`` declares a key to archive; False if it is invalid."""
     try:
         return isinstance(item, Mapping) and "key" in item and typed.is_archived(typed.normalize_declared_key(item))
     except OptionError:  # whatever uses the key fails with the cause

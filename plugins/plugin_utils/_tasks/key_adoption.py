@@ -40,7 +40,7 @@ class _OutputFile:
 
     @property
     def checksum(self) -> str | None:
-        """The checksum in the file's first line, which is that of the original proposal; None if there is none."""
+        """The checksum in the file's first line, which covers the rest as it was generated; None if there is none."""
         if not self.file:
             return None
         match = _CHECKSUM.match(self.file.content)
@@ -58,11 +58,13 @@ class _OutputFile:
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Write the host's proposed ``keyops_keys`` to a YAML file, unless the file already has this proposal.
+    """Write a suggested inventory variable ``keyops_keys`` for the keys found on a host to a YAML file.
+
+    A file that already has this suggestion is left unchanged.
 
     Raises:
         OptionError: The directory or the host's name cannot be used.
-        HostError: The search ended early.
+        HostError: The search for keys ended early.
         FormatError: The host's result is malformed.
         FileError: The file cannot be written.
     """
@@ -113,7 +115,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _block_banned_keys(
     task: ControllerTask[protocol.Options], proposals: list[adoption_text.Proposal]
 ) -> list[adoption_text.Proposal]:
-    """Return the proposals, with those for keys that are banned as compromised marked as not adoptable.
+    """Return the suggested inventory items for discovered keys, with an objection added for each compromised key.
+
+    The objection keeps a key that was banned as compromised out of the inventory.
 
     Raises:
         HostRefused: The host itself is compromised or retired.
@@ -140,11 +144,11 @@ def _block_banned_keys(
 
 
 def _parse_search_result(found: Mapping[str, Any]) -> tuple[list[adoption_text.Proposal], tuple[str, ...]]:
-    """Return the proposals in a result of private_key_info, and its messages about what was not examined.
+    """Return the suggested inventory items in a result of private_key_info, and its messages on what it skipped.
 
     Raises:
-        OptionError: The result has no proposals.
-        HostError: The search ended early.
+        OptionError: The result has no suggestions (``proposals``).
+        HostError: The search for keys ended early.
     """
     if not isinstance(found.get("proposals"), list) or not isinstance(found.get("searched"), Mapping):
         raise OptionError("found: it has no proposals; pass the result of private_key_info with search.propose")
@@ -165,8 +169,10 @@ def _parse_search_result(found: Mapping[str, Any]) -> tuple[list[adoption_text.P
 def _choose_output_file(path: str, checksum: str) -> tuple[_OutputFile, list[str]]:
     """Return the output file and any warnings: ``path``, or PATH.new if writing to ``path`` would lose manual edits.
 
+    ``checksum`` is that of the content to write.
+
     Raises:
-        FileError: Both files were edited, and the proposal has changed.
+        FileError: Both files were edited, and the generated content has changed.
     """
     target = _OutputFile(path, safe_files.read_existing(path, _MAX_FILE_BYTES))
     if not target.is_edited or target.checksum == checksum:
@@ -180,4 +186,5 @@ def _choose_output_file(path: str, checksum: str) -> tuple[_OutputFile, list[str
 
 
 def _compute_checksum(body: bytes) -> str:
+    """Return the first 16 hexadecimal digits of the SHA-256 digest."""
     return hashlib.sha256(body).hexdigest()[:16]

@@ -91,10 +91,10 @@ def run(
     facts: HostReply[protocol.FactsReply, protocol.FactsRow] | None = None,
     owners: Mapping[str, str] | None = None,
 ) -> TaskResult:
-    """Archive the task's eligible keys in the vault, and return the task's result.
+    """Encrypt the task's eligible private keys, store them in the central archive, and return the task's result.
 
     Args:
-        facts: The host's reply to step 1, if the caller has just received it.
+        facts: The host's report on its keys, if the caller has just received it.
         owners: The owners by key ID, which replace the option ``key_owner``. Only key_import passes them, and it
             reports refusals itself.
     """
@@ -164,14 +164,17 @@ def run(
 def _require_no_lost_keys(
     task: ControllerTask[protocol.Options], expected: lost_keys.ExpectedKeys, result: TaskResult
 ) -> None:
-    """Log a refusal and raise HostFailed if the result reports that an expected archived key is missing."""
+    """Log a refusal and raise HostFailed if ``result`` shows that an archived key is missing from its host."""
     lost = expected.find_lost(result["results"])
     with task.log.refusals_recorded("archive", sorted(set(lost.values()))):
         lost_keys.require_none(task.vault, task.host, task.inventory, lost, result)
 
 
 def record_absent_agents(task: ControllerTask[RecoveryGroupOptions], revisions: Iterable[Record] = ()) -> None:
-    """Record in the vault which agents of the task's groups are lost, and which agents of these revisions have left."""
+    """Record as absent the recovery agents who are lost according to the inventory, or who have left their group.
+
+    An agent has left if ``revisions`` (archive records) list them, but the inventory no longer does.
+    """
     if not task.check_mode:
         absence_recording.record_absent(task.vault, task.params["recovery_groups"] or [], revisions)
 
@@ -179,7 +182,7 @@ def record_absent_agents(task: ControllerTask[RecoveryGroupOptions], revisions: 
 def _add_predecessors(
     task: ControllerTask[protocol.Options], reply: HostReply[protocol.FactsReply, protocol.FactsRow]
 ) -> tuple[ControllerTask[protocol.Options], list[protocol.FactsRow]]:
-    """Return the task and the host's rows, both extended by the old keys that the host has found."""
+    """Return the task and the host's per-key reports, both extended by the rotated-out keys that the host found."""
     items = list(task.params["keys"])
     rows = list(reply.results)
     for predecessor in reply.relay.get("predecessors", ()):
@@ -199,7 +202,11 @@ def _store_archives(
     event_detail: str,
     evaluated_files: list[str],
 ) -> dict[str, Record]:
-    """Add new certificates to existing archives, archive the other keys in batches, and return the new records."""
+    """Add new certificates to existing archives, archive the other keys in batches, and return the new records.
+
+    ``recipients`` are the agents' post-quantum keys, ``event_detail`` is text for the event log, and
+    ``evaluated_files`` has the digests of the PKCS#12 files that the host has examined.
+    """
     with_new_certificates = [decision for decision in decisions if decision.revision]
     written = _add_certificates(task, with_new_certificates, event_detail)
 
@@ -219,11 +226,11 @@ def _seal_and_store_batch(
     event_detail: str,
     evaluated_files: list[str],
 ) -> dict[str, Record]:
-    """Have the host seal a batch of keys, store them in the vault, send the receipts, and return the records by key ID.
+    """Have the host encrypt a batch of keys, archive them, send it receipts, and return the records by key ID.
 
     Args:
-        recipients: By agent ID, the agents whose shares get a post-quantum layer.
-        evaluated_files: The digests of the PKCS#12 files whose certificates the host evaluated in step 1, for all keys.
+        recipients: By agent ID, the recovery agents whose secret shares get post-quantum encryption.
+        evaluated_files: The digests of the PKCS#12 files whose certificates the host has evaluated, for all keys.
     """
     challenges = {}
     expected_answers = {}
@@ -256,9 +263,9 @@ def _seal_and_store_batch(
 def _add_certificates(
     task: ControllerTask[protocol.Options], decisions: list[ArchiveDecision], event_detail: str
 ) -> dict[str, Record]:
-    """Store record revisions with the keys' new certificates, and return them by key ID.
+    """Add archive record revisions with the keys' new certificates, and return them by key ID.
 
-    The revisions name the same sealed keys and shares, so the host's receipts stay valid.
+    The encrypted keys and secret shares do not change, so the host's archive receipts stay valid.
     """
     if not decisions:
         return {}
@@ -273,10 +280,10 @@ def _add_certificates(
 def _add_records(
     task: ControllerTask[protocol.Options], new_records: list[Record], event_detail: str
 ) -> tuple[dict[str, Record], Head]:
-    """Store archive records, check the signing register again, and log one event.
+    """Store archive records, raise an alarm for keys registered as signing keys meanwhile, and log one event.
 
     Returns:
-        The numbered records by key ID, and the head of the event log.
+        The numbered records by key ID, and the event's number and digest.
     """
     written = records.add_many(task.vault, new_records)
     conflicts = signing_register.find_registered(task.vault, written)  # 5
@@ -289,7 +296,7 @@ def _add_records(
 
 
 def read_groups(params: RecoveryGroupOptions) -> tuple[tuple[RecoveryGroup, ...], dict[str, KemRecipient], list[str]]:
-    """Validate the recovery groups, and return them with their post-quantum recipients by agent ID, and warnings.
+    """Validate the recovery groups; return them, their agents' post-quantum keys by agent ID, and warnings.
 
     Raises:
         RecoveryGroupError: Nothing can be archived to these groups.
@@ -337,7 +344,7 @@ def _check_policy(
 
     Args:
         usages: The usage of each key, or None if it is unknown.
-        layer_warnings: The warnings about shares that cannot get their post-quantum layer.
+        layer_warnings: The warnings about secret shares that cannot get post-quantum encryption.
     """
     if task.policy is None:
         return []
@@ -373,6 +380,7 @@ def _summarize_warnings(warnings: list[str]) -> str:
 
 
 def _list_refused(decisions: Iterable[ArchiveDecision]) -> list[ArchiveDecision]:
+    """Return the plans of the keys whose archiving is refused."""
     return [decision for decision in decisions if decision.state == "refused"]
 
 
@@ -383,10 +391,10 @@ def _record_refusals(
     vault_facts: KeysInVault,
     event_detail: str,
 ) -> list[str]:
-    """Log the refused keys, add those that sign to the signing register, and return warnings.
+    """Log the keys whose archiving is refused, register those that sign as signing keys, and return warnings.
 
     Args:
-        listed_count: The number of keys that the task lists. The later decisions are about their old keys.
+        listed_count: The number of keys that the task lists. Later ``decisions`` are for keys that these replaced.
     """
     refused = _list_refused(decisions[:listed_count])
     refused_old = _list_refused(decisions[listed_count:])

@@ -33,7 +33,7 @@ _RecordPaths = tuple[str, list[str]]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Look up the selected keys in the vault, and return the public facts of their archives.
+    """Look up the selected keys in the central archive, and return their owners, certificates and other metadata.
 
     Raises:
         OptionError: A key ID or the limit is invalid.
@@ -66,7 +66,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _list_owners(row: protocol.ArchiveFacts) -> set[str | None]:
-    """Return the key owners in all revisions, so that another host's later revision cannot hide an archive."""
+    """Return the key owners in all revisions of a key's archive record.
+
+    All revisions count, so that another host's later revision cannot hide an archive.
+    """
     return {revision["key_owner"] for revision in row["revisions"]}
 
 
@@ -95,14 +98,17 @@ def _get_requested_location(recovery_request: RecoveryRequest | None, key_id: st
 
 
 def _list_record_paths(vault: Vault, key_ids: Iterable[str]) -> Iterator[_RecordPaths]:
-    """Yield each of these key IDs once, with the vault paths of its records."""
+    """Yield each of these key IDs once, with the storage paths of its archive records."""
     for key_id in dict.fromkeys(key_ids):
         prefix = paths.record(key_id, 0).removesuffix("0")
         yield key_id, list(vault.list(prefix))
 
 
 def _iterate_archive_facts(vault: Vault, listing: Iterator[_RecordPaths]) -> Iterator[protocol.ArchiveFacts]:
-    """Yield the facts about each listed key's archive, reading the vault in batches."""
+    """Yield the public metadata and problems of each key's archive, reading the storage in batches.
+
+    ``listing`` yields each key ID with the storage paths of its archive records.
+    """
     while paths_by_key := dict(islice(listing, _KEYS)):
         revisions_by_key = records.read_revisions(vault, paths_by_key)
         freezes_by_key = freezes.read_contents(vault, paths_by_key)
@@ -121,7 +127,7 @@ def _iterate_archive_facts(vault: Vault, listing: Iterator[_RecordPaths]) -> Ite
 
 
 def _find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str] | None:
-    """Return the given key IDs that are in the signing register, or None if the credential may not read it."""
+    """Return those of the key IDs that are registered as signing keys, or None if the credential may not read that."""
     try:
         return signing_register.find_registered(vault, key_ids)
     except VaultForbidden:
@@ -135,7 +141,11 @@ def _build_archive_facts(
     frozen_key: freezes.FrozenKey | None,
     is_registered: bool | None,
 ) -> protocol.ArchiveFacts:
-    """Return the facts about one key's archive: its revisions, certificates, freeze and invalid records."""
+    """Describe one archived key: its record's revisions, its certificates, any block on recovery, and problems.
+
+    ``frozen_key`` is the block on recovery, if any. ``is_registered`` is whether the key is registered as a signing
+    key, or None if that is unknown.
+    """
     valid = records.list_valid(all_revisions)
     problems = [revision for revision in all_revisions if not isinstance(revision, Record)]
     problems.extend(records.find_path_problems(record_paths, len(all_revisions)))
@@ -173,7 +183,10 @@ def _describe_problem(problem: RecordProblem) -> protocol.Problem:
 
 
 def _find_unusable_agents(valid: Iterable[Record]) -> Iterator[RecordProblem]:
-    """Yield a problem for each revision with agents whose certificates are unreadable, and who cannot approve."""
+    """Yield a problem for each archive record with recovery agents whose certificates are unreadable.
+
+    These agents cannot approve a recovery.
+    """
     for revision in valid:
         agent_names = revisions.list_unusable_agents(revision)
         if agent_names:
@@ -199,7 +212,7 @@ def _describe_record(revision: Record) -> protocol.RevisionFacts:
 
 
 def _describe_no_record() -> protocol.RevisionFacts:
-    """Return empty record facts, for a key that is not archived."""
+    """Return the description of an archive record with all fields empty, for a key that is not archived."""
     return {
         "number": None,
         "key_owner": None,
@@ -225,11 +238,13 @@ def _find_freeze_problems(
     freezes_by_key: Mapping[str, Sequence[bytes]],
     revisions_by_key: Mapping[str, Iterable[RevisionOrProblem]],
 ) -> dict[str, list[RecordProblem]]:
-    """Return, by key ID, the invalid freezes and unfreeze approvals of these keys. They stop no reader.
+    """Return, by key ID, the invalid blocks on recovery (freezes) and the invalid approvals to lift them.
+
+    They are only reported, and make no task fail that reads them.
 
     Args:
-        freezes_by_key: The result of ``freezes.read_contents``.
-        revisions_by_key: The result of ``records.read_revisions``.
+        freezes_by_key: Each key's unparsed freezes.
+        revisions_by_key: The revisions of each key's archive record, including invalid ones.
     """
     problems = {}
     for key_id, contents in freezes_by_key.items():
@@ -241,7 +256,7 @@ def _find_freeze_problems(
 
 
 def _find_unreadable_freezes(key_id: str, contents: Iterable[bytes]) -> Iterator[RecordProblem]:
-    """Yield a problem for each of a key's stored freezes that cannot be parsed."""
+    """Yield a problem for each stored block on a key's recovery (freeze) that cannot be parsed."""
     for number, content in enumerate(contents, start=1):
         freeze = freeze_format.parse(key_id, number, content)
         if not freeze.is_readable:
@@ -251,7 +266,10 @@ def _find_unreadable_freezes(key_id: str, contents: Iterable[bytes]) -> Iterator
 def _find_invalid_approvals(
     vault: Vault, key_id: str, freeze_contents: Sequence[bytes], all_revisions: Iterable[RevisionOrProblem]
 ) -> Iterator[RecordProblem]:
-    """Yield a problem for each stored approval to unfreeze a key that is not valid for any revision of its record."""
+    """Yield a problem for each invalid approval to lift the blocks on a key's recovery (``freeze_contents``).
+
+    An approval is invalid if it does not verify for a recovery agent in any revision of the key's archive record.
+    """
     freeze_id = freeze_format.compute_freeze_id(key_id, freeze_contents)
     agents = list(records.list_agents(records.list_valid(all_revisions)))
     agent_ids_by_path = {}

@@ -67,7 +67,7 @@ def run(
     """Obtain, validate and install the certificates that the host's keys need, and return the task's result.
 
     Args:
-        inspection: The host's reply to step 1, if the caller has just received it.
+        inspection: The host's report of its CSRs and certificates, if the caller has just received it.
 
     Raises:
         OptionError: A CSR differs from the task's options, or nothing was issued for a key that needs a certificate.
@@ -107,7 +107,7 @@ def run(
 
 
 def _validate_inspection(reply: HostReply[None, protocol.InspectionRow], count: int) -> list[protocol.InspectionRow]:
-    """Return the rows of the host's inspection, after checking their number and form."""
+    """Return the host's reports on each key's CSR and certificate, after checking their number and form."""
     with explain_malformed_reply("its certificates"):
         for row in reply.results:
             canonical.check_fields(row, _INSPECTION_FIELDS, "a row")
@@ -120,7 +120,7 @@ def _validate_inspection(reply: HostReply[None, protocol.InspectionRow], count: 
 def _plan_item(
     task: ControllerTask[protocol.Options], item: protocol.KeyItem, inspection: protocol.InspectionRow
 ) -> CertificatePlan:
-    """Decide whether an item needs a new certificate, and name the certificate's path in any error."""
+    """Decide whether a key needs a new certificate, and name the certificate's path in any error."""
     try:
         plan = certificate_plans.build_plan(item, inspection, task.check_mode, task.params["presume_requests"])
         if plan.csr and plan.current_certificate:
@@ -158,7 +158,7 @@ def _check_foreign_certificate(
 
 
 def _needs_issuer(plan: CertificatePlan) -> bool:
-    """Return whether the item needs a new certificate from its issuer, because the task does not supply one."""
+    """Return whether a key needs a new certificate from its CA, because the task does not supply one."""
     return plan.needs_certificate and bool(plan.issuer) and not plan.item["issued"]
 
 
@@ -172,7 +172,7 @@ def _collect_issuer_warnings(task: ControllerTask[protocol.Options], plans: Sequ
 
 
 def _call_issuers(plans: Sequence[CertificatePlan], context: issuing.IssuerContext) -> list[CertificatePlan]:
-    """Submit all CSRs of each issuer on the controller at once, and return the plans with the issuers' replies."""
+    """Submit the CSRs, in one batch per CA that the controller can call, and return the plans with the replies."""
     remaining = [plan for plan in plans if _needs_issuer(plan) and not issuers.needs_separate_tasks(plan.issuer)]
     replies_by_path: dict[str, issuing.IssuerReply] = {}
     while remaining:
@@ -203,7 +203,7 @@ def _record_issued_certificates(task: ControllerTask[protocol.Options], plans: S
 def _write_certificates(
     task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan]
 ) -> list[CertificatePlan]:
-    """Have the host install the valid certificates and store the refused ones.
+    """Have the host install the valid new certificates, and set aside those that failed validation.
 
     Returns:
         The plans, with the paths at which the host keeps the replaced and the refused certificates.
@@ -232,7 +232,7 @@ def _write_certificates(
 
 
 def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequest:
-    """Return the certificates that the host must install or store as refused, and the files that it must remove."""
+    """Return the certificates that the host must install or set aside as invalid, and the files to remove."""
     request = protocol.WriteRequest(write=[], remove=[], refused=[])
     for plan in plans:
         path = plan.item["certificate"]
@@ -285,7 +285,7 @@ def _list_issuer_failures(plans: Sequence[CertificatePlan]) -> list[_Failure]:
 def _report_refusals(
     task: ControllerTask[protocol.Options], refused_plans: Sequence[CertificatePlan], has_new_refusal: bool
 ) -> _Failure:
-    """Return one failure for all refused certificates, and log an event in the vault if a refusal is new."""
+    """Return one failure for all issued certificates that failed validation, and log an event if one is new."""
     messages = [
         f"{plan.item['certificate']}: {plan.refusal}{_describe_refusal_note(plan.refusal_note)}"
         for plan in refused_plans
@@ -308,7 +308,7 @@ def _report_refusals(
 def _build_result(
     task: ControllerTask[protocol.Options], plans: Sequence[CertificatePlan], issuer_warnings: Sequence[str]
 ) -> TaskResult:
-    """Return the task's result. Its ``waiting`` lists the CSRs for issuers that only separate tasks can reach."""
+    """Return the task's result. Its ``waiting`` lists the CSRs that other Ansible tasks must submit to their CA."""
     batch_scope = "" if task.lockstep else task.host
     rows = []
     waiting: list[protocol.WaitingRow] = []

@@ -168,7 +168,10 @@ def _log_compromise(task: ControllerTask[protocol.Options], keys: Collection[tup
 def _isolate_host(
     task: ControllerTask[protocol.Options], survey: Survey, named_key_ids: set[str]
 ) -> tuple[set[str], bool]:
-    """Record the host as compromised or rebuilt; return the IDs of its stolen keys, and whether its state changed."""
+    """Record the host as compromised or rebuilt; return the IDs of its stolen keys, and whether its state changed.
+
+    ``survey`` describes all archived keys. ``named_key_ids`` are the keys that the operator has named as stolen.
+    """
     host = cast(str, task.params["host"])  # run calls this only with a host
     reason = task.params["reason"]
     is_rebuilt = task.params["rebuilt"]
@@ -230,7 +233,10 @@ def _find_unknown_key_ids(
     given_certificates: list[KnownCertificate],
     searches: Mapping[str, SearchResult],
 ) -> set[str]:
-    """Return the operator's key IDs that match nothing in the vault, on a host or in the given certificate."""
+    """Return the key IDs that the operator named as stolen, but that may be mistyped.
+
+    These match nothing in the central archive, in the hosts' search results or in the given certificate.
+    """
     unknown = named_key_ids - survey.keys.keys()
     unknown -= bans.find(task.vault, named_key_ids)
     unknown -= signing_register.find_registered(task.vault, named_key_ids)
@@ -267,7 +273,7 @@ def _ban_keys(task: ControllerTask[protocol.Options], key_ids: set[str], host_ke
 def _record_revocations(
     task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], searches: Mapping[str, SearchResult]
 ) -> revocations.RevocationStatus:
-    """Record the revocations that the task's options report, and return the status of the stolen keys' certificates.
+    """Record the certificates that the options report as revoked; return the status of the stolen keys' certificates.
 
     The revocation for a key that is still in use waits for its replacement, except with ``revoke_first`` or in check
     mode.
@@ -301,7 +307,11 @@ def _list_remaining_steps(
     unknown: set[str],
     searches: Mapping[str, SearchResult],
 ) -> list[str]:
-    """Return the instructions that the operator must still follow to close the incident, apart from revocations."""
+    """Return the instructions that the operator must still follow after a key compromise, apart from revocations.
+
+    ``key_ids`` are the stolen keys, ``unknown`` the given key IDs that match no key, and ``searches`` the keys found on
+    each host.
+    """
     unreached_hosts = [name for name, search in searches.items() if search.problem]
     failed_hosts = [name for name, search in searches.items() if search.failure]
     compromised_agents = []
@@ -336,7 +346,7 @@ def _list_remaining_steps(
 
 
 def _find_only_copies(survey: Survey, key_ids: set[str], searches: Mapping[str, SearchResult]) -> set[str]:
-    """Return the stolen keys on hosts that may be needed to decrypt data, and that the agents cannot recover."""
+    """Return the IDs of stolen keys on hosts that may be needed to decrypt data, and that nobody can recover."""
     found = set()
     for search in searches.values():
         for key in search.keys:
@@ -363,7 +373,7 @@ def _write_report(
     revoked: revocations.RevocationStatus,
     remaining_steps: list[str],
 ) -> list[str]:
-    """Return the lines of the incident report, and write them to the file ``dest``, except in check mode."""
+    """Return the lines of the report on a key compromise, and write them to the file ``dest``, except in check mode."""
     host = task.params["host"]
     check_mode = task.check_mode
     copies_in_use = compromise_report.list_copies(searches, key_ids, is_declared=True)

@@ -46,7 +46,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Carry out a quorum's decision to destroy archived keys or old shares, and optionally sign a certificate."""
+    """Destroy archived keys or obsolete secret shares, as a quorum of recovery agents has approved.
+
+    For archived keys, a signed certificate of destruction is written if the option ``certificate`` is set.
+    """
     decision_id = check_id(task.params["decision_id"], "decision_id")
     decision = decisions.read(task.vault, decision_id)
     purpose = task.params["purpose"]
@@ -104,7 +107,10 @@ def _prepare_certificate(params: protocol.Options) -> Any:
 def _destroy_old_shares(
     task: ControllerTask[protocol.Options], decision_id: str, decision: Decision
 ) -> protocol.Result:
-    """Log and destroy the shares that the decision covers: replaced ones, or those without a post-quantum layer."""
+    """Log and destroy the secret shares that the recovery agents voted to destroy, and return the task's result.
+
+    These are shares that were replaced, or that lack post-quantum encryption.
+    """
     shares = old_shares.OldShares(task.vault, decision_id, decision, task.params["recovery_groups"])
     for batch in shares.walk():
         if batch.paths and not task.check_mode:
@@ -120,10 +126,12 @@ def read_expected_heads(params: protocol.ExpectedHeadOptions) -> list[Head]:
 
 
 def _choose_targets(vault: Vault, decision_id: str, decision: Decision) -> list[list[Target]]:
-    """Return the keys that a decision names, in pages; if it has expired, only those whose destruction it has begun.
+    """Return, in batches, the archived keys that a recovery agents' vote (``decision``) applies to.
+
+    If the vote has expired, return only the keys whose destruction has already begun under it.
 
     Raises:
-        RequestExpired: The decision has expired, and there are no such keys.
+        RequestExpired: The vote has expired, and there are no such keys.
     """
     pages = list(decisions.read_targets(vault, decision))
     try:
@@ -144,7 +152,10 @@ def _choose_targets(vault: Vault, decision_id: str, decision: Decision) -> list[
 
 
 def _list_expired(vault: Vault, decision: Decision, rows: Sequence[protocol.Row]) -> list[protocol.Row]:
-    """Return result rows for the decision's keys that were skipped because the decision has expired."""
+    """Return result entries for the keys that were skipped because the agents' vote to destroy them has expired.
+
+    These are the keys of ``decision`` that ``rows`` lacks.
+    """
     processed = {row["key_id"] for row in rows}
     expired = []
     for page in decisions.read_targets(vault, decision):
@@ -155,12 +166,15 @@ def _list_expired(vault: Vault, decision: Decision, rows: Sequence[protocol.Row]
 
 
 def _build_row(target: Target, state: str, changed: bool = False, missing: str = "") -> protocol.Row:
-    """Return the result row for one key of a decision; ``missing`` describes the approvals that are still needed."""
+    """Return the entry of the module's ``results`` for one archived key that was to be destroyed.
+
+    ``missing`` describes the recovery agents' approvals that are still needed.
+    """
     return protocol.Row(key_id=target.key_id, key_owner=target.key_owner, changed=changed, state=state, missing=missing)
 
 
 def _build_result(task: ControllerTask[protocol.Options], results: list[protocol.Row]) -> protocol.Result:
-    """Return the task's result, with warnings about keys that were kept, missing approvals and escrow deposits."""
+    """Return the task's result, with warnings about keys not destroyed, missing approvals and copies held in escrow."""
     kept = []
     for row in results:
         if row["state"] not in ("destroyed", "gone"):
@@ -183,7 +197,10 @@ def _build_result(task: ControllerTask[protocol.Options], results: list[protocol
 def _destroy(
     task: ControllerTask[protocol.Options], decision_id: str, page: list[Target], decision: Decision
 ) -> list[protocol.Row]:
-    """Destroy the sealed keys and shares of the keys in this page that a quorum has approved and no hold protects."""
+    """Destroy the encrypted copies and secret shares of a batch of archived keys; return a result entry for each key.
+
+    A key is kept unless a quorum of recovery agents has approved ``decision`` for it, and no legal hold protects it.
+    """
     in_use = current_revisions.read_current(task.vault, [target.key_id for target in page])
     poll = decisions.read_poll(task.vault, decision_id, decision, in_use)
     states = {target.key_id: _evaluate_target(target, in_use[target.key_id], poll) for target in page}  # 1
@@ -222,7 +239,10 @@ def _destroy(
 
 
 def _list_object_paths(revisions_by_key: Mapping[str, Sequence[object]]) -> dict[str, str]:
-    """Map every vault path that a sealed key or share of these keys can have to its key ID. Skip invalid revisions."""
+    """Map every storage path that an encrypted copy or secret share of these keys can have to its key ID.
+
+    Invalid revisions of the archive records are skipped.
+    """
     key_id_by_path = {}
     for key_id, revisions in revisions_by_key.items():
         for revision in revisions:
@@ -234,7 +254,7 @@ def _list_object_paths(revisions_by_key: Mapping[str, Sequence[object]]) -> dict
 
 
 def _find_held(task: ControllerTask[protocol.Options], targets: Sequence[Target]) -> set[str]:
-    """Return the IDs of the keys that have a legal hold, or have had one since the decision was requested."""
+    """Return the IDs of the keys that have a legal hold, or have had one since their destruction was requested."""
     key_ids = [target.key_id for target in targets]
     hold_histories = decisions.read_holds(task.vault, key_ids)
     held = {target.key_id for target in targets if len(hold_histories[target.key_id]) != target.holds}
@@ -243,7 +263,11 @@ def _find_held(task: ControllerTask[protocol.Options], targets: Sequence[Target]
 
 
 def _evaluate_target(target: Target, in_use: list[Record], poll: Poll) -> str:
-    """Return ``destroyed`` if a quorum has approved the destruction of all copies of a key, and otherwise why not."""
+    """Return ``destroyed`` if a quorum has approved destroying all archived copies of a key, and otherwise why not.
+
+    Nothing is destroyed here. ``in_use`` has the key's current archive records, and ``poll`` the recovery agents'
+    approvals.
+    """
     # A subset is accepted, because a restored backup may have fewer sealed keys than the decision names.
     sealed_keys = {revision.sealed_key for revision in in_use}
     if not sealed_keys <= set(target.sealed_keys):

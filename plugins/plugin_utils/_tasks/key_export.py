@@ -106,7 +106,7 @@ def _read_export_rules(task: ControllerTask[protocol.Options]) -> dict[str, Rule
 
 
 def _list_exportable_signing_usages(rules: Mapping[str, Rule]) -> list[str]:
-    """Return the signing usages for which the policy enforces ``export: token``."""
+    """Return the signing key usages that the policy allows to be exported, and then only into a PKCS#11 token."""
     usages = []
     for usage in _SIGNING_USAGES:
         rule = rules.get(usage)
@@ -118,7 +118,11 @@ def _list_exportable_signing_usages(rules: Mapping[str, Rule]) -> list[str]:
 def _check_export_allowed(
     task: ControllerTask[protocol.Options], rules: dict[str, Rule], signing_usages: list[str]
 ) -> list[str]:
-    """Raise a refusal for the first key whose export the policy or the vault forbids; return the policy's warnings."""
+    """Raise an error for the first key that must not be exported, and return the policy's warnings.
+
+    A key must not be exported if the policy forbids it, it is banned as compromised, or its recovery is blocked. A
+    registered signing key may be exported only with a usage in ``signing_usages``.
+    """
     reply = task.call(protocol.FACTS, protocol.ExportRequest(signing=signing_usages))
     rows = _read_facts(reply)
     warnings = []
@@ -224,7 +228,7 @@ def _record_exports(
     result: TaskResult,
     kem_recipients: Mapping[str, KemRecipient],
 ) -> None:
-    """Log exports and store their encrypted passwords in the vault, confirm that to the host, and update ``result``.
+    """Log key exports and store their encrypted passwords centrally, confirm that to the host, and update ``result``.
 
     ``unrecorded`` includes the exports of interrupted runs, so an export may be logged twice, but is never omitted.
     """

@@ -85,7 +85,7 @@ def _require_not_being_destroyed(task: ControllerTask[protocol.Options], key_ids
 
 
 def _release_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
-    """Release the legal holds of the keys that a decision names, if a quorum of their agents has approved it."""
+    """Release the legal holds that the vote ``decision_id`` covers, if a quorum of recovery agents has approved it."""
     decision_id = check_id(task.params["decision_id"] or "", "decision_id")
     decision = decisions.read(task.vault, decision_id)
     if decision.purpose != "lift_hold":
@@ -110,7 +110,9 @@ def _release_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
 
 
 def _require_release_approved(target: Target, hold_entries: int, in_use: list[Record], poll: Poll) -> None:
-    """Raise QuorumNotReached unless a quorum has approved the release, and the key's holds have not changed since.
+    """Raise QuorumNotReached unless enough recovery agents have approved releasing a key's legal holds.
+
+    It is also raised if the holds have changed since the agents were asked.
 
     Args:
         hold_entries: The current length of the key's hold history.

@@ -72,11 +72,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _count_files(groups: list[protocol.FileGroup]) -> int:
+    """Return the total number of PKCS#12 files in these groups of files."""
     return sum(len(group["lines"]) for group in groups)
 
 
 def _split_into_batches(groups: list[protocol.FileGroup]) -> Iterator[list[protocol.FileGroup]]:
-    """Yield batches of whole file groups, with at most ``BATCH`` files unless a single group has more."""
+    """Yield batches of whole groups of PKCS#12 files, with at most ``BATCH`` files unless a single group has more."""
     batch: list[protocol.FileGroup] = []
     size = 0
     for group in groups:
@@ -98,7 +99,7 @@ def _import_batch(
     """Archive the keys in one batch of PKCS#12 files, and return the rows for the report, and warnings.
 
     Args:
-        state: The plan's digest of the files, with which the host detects changes during the import.
+        state: The files' digest at the start, with which the host detects changes during the import.
     """
     facts = task.call(protocol.FACTS, protocol.BatchRequest(state=state, groups=groups))
     rows: list[protocol.FactsRow] = [_reject_agent_key(row, recovery_groups) for row in facts.results]
@@ -129,7 +130,11 @@ def _import_batch(
 
 
 def _select_files(state: str, groups: list[protocol.FileGroup], items: list[_ListedItem]) -> protocol.FileSelection:
-    """Return the lines of the list and the file groups that the host must read to load these keys."""
+    """Return the request that tells the host which PKCS#12 files to read to load the keys in ``items``.
+
+    It has the files' line numbers in the import list, the groups of files that include them, and ``state``, the digest
+    with which the host detects changed files.
+    """
     lines = {item["line"] for item in items}
     needed_groups = [group for group in groups if lines.intersection(group["lines"])]
     return protocol.FileSelection(state=state, groups=needed_groups, lines=sorted(lines))
@@ -138,7 +143,10 @@ def _select_files(state: str, groups: list[protocol.FileGroup], items: list[_Lis
 def _build_archive_task(
     task: ControllerTask[Any], keys: list[protocol.KeyRow], send: SendStep
 ) -> ControllerTask[archive_protocol.Options]:
-    """Return the key_archive task for these keys. Its options are used only on the controller."""
+    """Return a task for the module key_archive that archives these imported keys, calling the host with ``send``.
+
+    Its options are used only on the controller.
+    """
     options: protocol.Options = task.params
     params = archive_protocol.Options(
         recovery_groups=options["recovery_groups"],
@@ -161,7 +169,7 @@ def _build_key_item(row: protocol.KeyRow) -> _ListedItem:
 
 
 def _build_report_row(row: protocol.FactsRow) -> ReportRow:
-    """Convert the host's facts about a file or key to a row of the import report."""
+    """Convert the host's description of a PKCS#12 file, or of a key in it, to a row of the CSV import report."""
     report_row = ReportRow(file=row["file"], line=row["line"], error=row["error"])
     if "key_id" in row:
         report_row["key_id"] = row["key_id"]
@@ -174,7 +182,10 @@ def _build_report_row(row: protocol.FactsRow) -> ReportRow:
 
 
 def _reject_agent_key(row: protocol.FactsRow, recovery_groups: tuple[RecoveryGroup, ...]) -> protocol.FactsRow:
-    """Return the row, with an error if its key belongs to a recovery agent. Such a key would fail the whole batch."""
+    """Return the host's description of a key to import, with an error added if it is a recovery agent's own key.
+
+    Such a key would fail the whole batch.
+    """
     if "key_id" not in row:
         return row
     try:

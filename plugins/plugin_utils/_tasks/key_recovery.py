@@ -89,7 +89,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def import_approval_files(
     task: ControllerTask[_OptionsT], request_id: str
 ) -> tuple[ControllerTask[_OptionsT], list[str]]:
-    """Store in the vault the approvals that agents sent as files (the option ``agent_files``).
+    """Store the approvals of a recovery request that recovery agents sent as files (the option ``agent_files``).
 
     Returns:
         A task whose vault shows these approvals, even in check mode, and a message for each invalid file.
@@ -118,7 +118,10 @@ def import_approval_files(
 
 
 def remove_post_quantum_layers(task: ControllerTask[object], keys: dict[str, RelayedKey]) -> dict[str, RelayedKey]:
-    """Decrypt the post-quantum layers of approvals with the ML-KEM key that the host kept (layered_approvals.py)."""
+    """Return ``keys`` with the outer, post-quantum encryption removed from the recovery agents' approvals.
+
+    The host supplies the ML-KEM key, which it has kept since it made the recovery request.
+    """
     if not layered_approvals.has_layers(keys):
         return keys
 
@@ -132,7 +135,7 @@ def remove_post_quantum_layers(task: ControllerTask[object], keys: dict[str, Rel
 
 @contextlib.contextmanager
 def report_damaged_files(problems: Sequence[str]) -> Iterator[None]:
-    """If the block fails for lack of a quorum, list the damaged approval files at the start of the error message.
+    """If the ``with`` block fails for lack of agents' approvals, prefix its error with the damaged approval files.
 
     Waiting for the agents who sent these files would not help.
     """
@@ -146,7 +149,10 @@ def report_damaged_files(problems: Sequence[str]) -> Iterator[None]:
 
 
 def _build_items(task: ControllerTask[protocol.Options], request_id: str) -> list[protocol.KeyItem]:
-    """Return the items of ``keys`` and, if ``into`` is set, an item for each other key of the recovery request.
+    """Return the keys to recover, with their destinations, in the form of the option ``keys``.
+
+    These are the keys that the task lists. If the option ``into`` names a directory, all other keys of the recovery
+    request are added, with paths in it.
 
     The request is verified against its ID, so the vault cannot omit a key. The host also compares with its own copy.
     """

@@ -42,7 +42,10 @@ _InspectionReply = HostReply[protocol.InspectionReply, protocol.InspectionRow]
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Activate the successor keys that are ready or, with ``state: announced``, finish their rotations."""
+    """Replace keys with the new keys that are ready, or finish earlier rotations.
+
+    Rotations are finished with ``state: announced``, which means that the services now use the new keys.
+    """
     reply = task.call(protocol.INSPECT, None)
     rows = rotation_rows.check_inspection_rows(task.params["keys"], task.policy, reply)
     if task.params["state"] == "announced":
@@ -69,7 +72,11 @@ def _switch(
     rows: list[CheckedRow],
     verdicts: dict[str, protocol.CertificateVerdict],
 ) -> TaskResult:
-    """Check the ready successor keys against the vault, have the host activate them, and record the replacements."""
+    """Have the host replace its keys with the new keys that are ready, and record the replacements.
+
+    The new keys must not be banned, and must be archived where that is required. ``rows`` is the host's report on its
+    keys, and ``verdicts`` has the outcome of validating each new certificate, by key location.
+    """
     ready = [row for row in rows if row["state"] == "ready"]
     to_switch = [row for row in rows if row["state"] in ("ready", "switched")]
     diff = [_build_diff(row["key"], row["key_id"], row["next_key_id"]) for row in ready]
@@ -158,10 +165,10 @@ def _read_revisions(task: ControllerTask[protocol.Options], key_ids: Iterable[st
 def _confirm_archives(
     task: ControllerTask[protocol.Options], rows: Sequence[protocol.InspectionRow], revisions: RevisionsByKey
 ) -> dict[str, str]:
-    """Check that the vault has the archive that the host's receipt names for each successor key.
+    """Check that each new key of a rotation is archived as the encrypted copy that the host's receipt names.
 
     Returns:
-        By key ID, the digest of the sealed key.
+        By key ID, the digest of that copy.
     """
     if not rows:
         return {}
@@ -179,7 +186,7 @@ def _confirm_archives(
 
 
 def require_archived(rows: Iterable[protocol.InspectionRow], archives: ConfirmedArchives) -> None:
-    """Raise FrozenRefused or NotArchivedRefused unless each successor key is archived and not frozen."""
+    """Raise NotArchivedRefused if a rotation's new key is not archived, or FrozenRefused if its recovery is blocked."""
     for key_id, freeze in archives.frozen.items():
         raise FrozenRefused(
             f"the new key {key_id[:16]}... is frozen ({freeze.reason}); remove it with private_key and "
@@ -218,7 +225,7 @@ def _record_locations(task: ControllerTask[protocol.Options], rows: Sequence[pro
 def _list_replacements(
     task: ControllerTask[protocol.Options], rows: Sequence[protocol.Row], revisions: RevisionsByKey
 ) -> list[tuple[str, str]]:
-    """Return the new key ID and the event log text for each replacement.
+    """Return the new key's ID and the event log text for each key that a rotation has replaced.
 
     The text is marked as an unverified claim unless the vault attributes both keys to this host.
     """
@@ -238,7 +245,7 @@ def _list_replacements(
 
 
 def _predict_row(row: protocol.InspectionRow) -> protocol.Row:
-    """Predict a key's result row from its observed state, for check mode or when there is nothing to do."""
+    """Predict a key's entry in the module's ``results`` from its state, for check mode or if nothing is due."""
     will_change = row["state"] in ("ready", "switched")
     return {
         "key": row["key"],

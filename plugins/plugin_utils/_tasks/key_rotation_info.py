@@ -86,7 +86,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _ask_acme_servers(
     task: ControllerTask[protocol.Options], rows: Sequence[InspectionRow], criteria: RotationCriteria
 ) -> tuple[Sequence[AdvisedRow], list[str]]:
-    """Return copies of the rows with any ACME renewal information (RFC 9773), and warnings about failed queries."""
+    """Return copies of the host's key reports with any ACME renewal information (RFC 9773), and warnings.
+
+    The warnings are about failed queries.
+    """
     if not any(item["acme"] for item in task.params["keys"]):
         return [{**row} for row in rows], []
     # Not at the top: loading the ACME code costs about 90 ms per run, and it needs an optional library.
@@ -98,9 +101,9 @@ def _ask_acme_servers(
 def _block_shared_keys(
     task: ControllerTask[protocol.Options], results: list[protocol.Row], history: KeyHistory
 ) -> list[protocol.Row]:
-    """Return the rows, with the state ``shared`` for each due nonsigning key that other hosts also use.
+    """Return the results, with the state ``shared`` for each encryption key due for rotation that other hosts also use.
 
-    Banned keys, and keys with ``split_shared``, stay due.
+    Such a key is not rotated, unless it is banned as compromised or has the option ``split_shared``.
     """
     indexes = []
     for index, (row, item) in enumerate(zip(results, task.params["keys"])):
@@ -121,7 +124,10 @@ def _block_shared_keys(
 def _keep_unrecoverable(
     task: ControllerTask[protocol.Options], rows: Sequence[InspectionRow], results: list[protocol.Row]
 ) -> list[str]:
-    """Clear ``retire`` for the predecessors that private_key would refuse to remove, and return a warning for each."""
+    """Cancel the planned removal of old keys that could not be recovered afterwards, and return a warning for each.
+
+    This clears ``retire`` in ``results`` for the replaced keys that the module private_key would refuse to remove.
+    """
     due = {}
     removals = []
     for item, row, result in zip(task.params["keys"], rows, results):
@@ -176,7 +182,7 @@ def _find_known_key_ids(
 
 
 def _list_keys(row: InspectionRow) -> list[InspectionRow | PredecessorRow]:
-    """Return the rows of a key and of its predecessors."""
+    """Return the host's report on a key, followed by its reports on the old keys that this key has replaced."""
     return [row, *row["old"]]
 
 
@@ -200,7 +206,8 @@ def _describe_lost(
 def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[InspectionRow]) -> KeyHistory:
     """Read from the vault how old each key is, and which keys are archived or banned.
 
-    The age comes from this host's archive record or from the signing register. Many hosts write to the vault, so other
+    The age comes from this host's archive record or from the key's registration as a signing key. Many hosts write to
+    the vault, so other
     hosts' records are ignored. A key never counts as older than its file, or it would be due forever.
     """
     keys = {}
@@ -229,7 +236,10 @@ def _read_history(task: ControllerTask[protocol.Options], rows: Iterable[Inspect
 def _find_archived_times(
     revisions: Iterable[records.RevisionOrProblem], host: str, sealed_key: str | None
 ) -> list[datetime.datetime]:
-    """Return the creation times of the host's archive records for the sealed key that its receipt names."""
+    """Return the creation times of this host's archive records for one encrypted copy of a key.
+
+    ``sealed_key`` is the digest of that copy, from the host's archive receipt.
+    """
     creation_times = []
     for revision in revisions:
         if isinstance(revision, Record) and revision.host == host and revision.sealed_key == sealed_key:
@@ -238,7 +248,7 @@ def _find_archived_times(
 
 
 def _read_registered_time(entry: bytes | None) -> list[datetime.datetime]:
-    """Return a list with the creation time of an entry in the signing register; empty if it is missing or invalid."""
+    """Return a list with the time at which a key was registered as a signing key; empty without a valid ``entry``."""
     if not entry:
         return []
     try:
@@ -275,7 +285,7 @@ def _read_criteria(task: ControllerTask[protocol.Options]) -> RotationCriteria:
 
 
 def _read_before(text: str) -> datetime.datetime:
-    """Parse the option ``before``, and wait for that time if it is a few seconds ahead.
+    """Parse the option ``before``, the time before which keys count as too old; wait if it is a few seconds ahead.
 
     A later time is refused, because new keys would be due again on every run until then.
     """

@@ -26,7 +26,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Verify the vault's event log, and return its events and problems.
 
     Raises:
-        OptionError: An expected head, the number ``since`` or a certificate is invalid.
+        OptionError: The option ``expected_heads``, ``since`` or ``signing_certificates`` is invalid.
     """
     since = task.params["since"]
     if since < 1:
@@ -65,7 +65,10 @@ def _parse_expected_heads(options: list[protocol.HeadOption]) -> list[Head]:
 
 
 def _describe_problem(problem: Problem, known_marks: set[str]) -> protocol.ProblemRow:
-    """Return the result row of an event log problem. ``known_marks`` identify the problems that the user accepts."""
+    """Describe a problem in the event log for the module's result.
+
+    ``known_marks`` has the identifiers of the problems that the user has accepted.
+    """
     return {
         "kind": problem.kind,
         "number": problem.number,
@@ -76,6 +79,7 @@ def _describe_problem(problem: Problem, known_marks: set[str]) -> protocol.Probl
 
 
 def _describe_event(event: Event) -> protocol.EventRow:
+    """Return the fields of one log event, for the module's return value ``events``."""
     return {
         "number": event.number,
         "previous": event.previous,

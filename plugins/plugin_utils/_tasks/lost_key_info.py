@@ -75,7 +75,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _build_rows(
     task: ControllerTask[protocol.Options], states: list[protocol.KeyState], expected: location_notes.KeyIdsByLocation
 ) -> list[protocol.Row]:
-    """Return each key location's state with the facts from its key's archive records and a text for the operator."""
+    """Return the module's ``results``: each key location's state, with its key's archive metadata and a message.
+
+    ``expected`` has, by location, the IDs of the archived keys that should be on the host.
+    """
     revisions_by_key = records.read_revisions(task.vault, {state["key_id"] for state in states if state["key_id"]})
     rows: list[protocol.Row] = []
     for state in states:
@@ -124,7 +127,11 @@ def _inspect_host(
 
 
 def _classify_location(key_id: str | None, row: protocol.InspectRow) -> str:
-    """Return a key location's ``state``, by comparing what the host found there with the expected key ID."""
+    """Compare what the host found at a key's path or URI with ``key_id``, the archived key that should be there.
+
+    Return ``unknown`` (no key is expected), ``lost``, ``unreadable``, ``other`` (a different key) or ``sound``
+    (intact).
+    """
     if key_id is None:
         return "unknown"
     if not row["exists"]:
@@ -215,7 +222,10 @@ def _describe_archived_key(revisions: Iterable[records.RevisionOrProblem], key_i
 def _find_expected(
     task: ControllerTask[protocol.Options], declared: Collection[str]
 ) -> location_notes.KeyIdsByLocation:
-    """Return the key IDs that the vault expects on the host, by key location, under its current and its former name.
+    """Return the IDs of the archived keys that should be on the host, by path or URI.
+
+    Keys that it archived under a former host name are included. The key locations in ``declared`` help to infer that
+    name.
 
     Raises:
         ObjectNotFound: The vault does not know ``former_host``.
@@ -243,7 +253,7 @@ def _find_expected(
 def _filter_receipt_claims(
     task: ControllerTask[protocol.Options], receipted: Mapping[str, str]
 ) -> location_notes.KeyIdsByLocation:
-    """Return the key IDs that the host's receipts expect, except for keys archived by other hosts in the inventory."""
+    """Return the key IDs by location in a host's archive receipts, except keys that other inventory hosts archived."""
     revisions_by_key = records.read_valid(task.vault, receipted.values())
     other_hosts = set(task.hosts) - {task.host}
     accepted = {}
@@ -281,7 +291,7 @@ def _describe_unknown_host(task: ControllerTask[protocol.Options]) -> str | None
 def _find_expected_by_owner(
     task: ControllerTask[protocol.Options], declared: Collection[str]
 ) -> location_notes.KeyIdsByLocation:
-    """Infer the host's former name from the key owner, and return the key IDs that are expected under that name.
+    """Infer a renamed host's former name from the key owner; return the key IDs archived under it, by location.
 
     The former host must have left the inventory, and must have archived a key from one of the ``declared`` locations.
     """

@@ -88,12 +88,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _get_relay(reply: _Reply) -> protocol.ProvisionReply:
-    """Return the data that the host sent in addition to its result rows; empty if it sent none."""
+    """Return the data that the host sent only for the controller, apart from the module's results; or an empty dict."""
     return reply.relay or {}
 
 
 def _check_bans_and_replacements(task: ControllerTask[protocol.Options], reply: _Reply) -> list[str]:
-    """Store the keys' certificates in the vault, and return a warning for each key that a rotation has replaced.
+    """Store the keys' certificates centrally, and warn of each key that is back although a rotation replaced it.
 
     Raises:
         HostFailed: A key is banned as compromised.
@@ -121,10 +121,10 @@ def _check_bans_and_replacements(task: ControllerTask[protocol.Options], reply: 
 def _change_keys(
     task: ControllerTask[protocol.Options], expected: lost_keys.ExpectedKeys
 ) -> tuple[_Reply, lost_keys.ExpectedKeys]:
-    """Enforce the policy, and have the host change its keys.
+    """Enforce the policy, and have the host generate, keep, replace or remove its keys.
 
     Returns:
-        The host's last reply, and the archived keys that the vault and the receipts expect on the host.
+        The host's last reply, and the archived keys that should be on the host.
     """
     if task.policy is None:
         reply, expected = _call_host(task, expected, {})
@@ -170,7 +170,7 @@ def _confirm_removals(
     """Confirm that the keys to destroy are recoverable, if the host asks for that, and let the host continue.
 
     Returns:
-        The host's last reply, and ``expected`` with the missing keys that the host's receipts expect.
+        The host's last reply, and ``expected`` with the missing keys that the host's archive receipts name.
     """
     unconfirmed = _read_unconfirmed(reply)
     if unconfirmed:
@@ -181,7 +181,7 @@ def _confirm_removals(
 
 
 def _read_unconfirmed(reply: _Reply) -> list[Removal]:
-    """Return the keys that the host removes only if the controller confirms their archives."""
+    """Return the keys that the host will remove only if the controller confirms that they are archived."""
     with explain_malformed_reply("the keys to remove"):
         try:
             removals = [Removal(**item) for item in _get_relay(reply).get("unconfirmed", [])]
@@ -221,7 +221,7 @@ def _frees_location(row: protocol.Row) -> bool:
 
 
 def _register_signing_keys(task: ControllerTask[protocol.Options], reply: _Reply) -> None:
-    """Add the signing keys to the vault's signing register, and raise an alarm for those that are archived."""
+    """Register the host's signing keys centrally as such, and raise an alarm for any of them that is archived."""
     signing_keys = _find_signing_keys(task.params["keys"], reply.results)
     if not signing_keys:
         return
@@ -247,7 +247,10 @@ def _register_signing_keys(task: ControllerTask[protocol.Options], reply: _Reply
 def _find_signing_keys(
     items: Iterable[protocol.KeyItem], rows: Sequence[protocol.Row]
 ) -> dict[str, tuple[protocol.Row, str]]:
-    """Return, by key ID, the row and usage of each key whose stored usage, or else declared usage, is for signing."""
+    """Return, by key ID, the result entry and usage of each signing key.
+
+    The usage stored in a key counts, or else the one in its options.
+    """
     signing_keys = {}
     for item, row in zip(items, rows):
         usage = row["usage"] or item["usage"]
@@ -257,7 +260,7 @@ def _find_signing_keys(
 
 
 def _build_register_entry(host: str, row: protocol.Row, usage: str, created: str, proof: bytes) -> SigningKey:
-    """Build a key's entry for the signing register. The key exists, so its row has all public facts."""
+    """Build the entry that registers an existing key as a signing key, with its proof of possession."""
     return SigningKey(
         key_id=cast(str, row["key_id"]),
         usage=usage,

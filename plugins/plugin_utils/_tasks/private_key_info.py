@@ -29,7 +29,7 @@ _PUBLIC_KEYS_PER_ROW = 3
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Inspect the keys on the host, and return the result truncated to the allowed number of rows."""
+    """Inspect the private keys on the host, and return the result with each list truncated to its allowed length."""
     result = dict(task.call(protocol.INSPECT, None, spool=None).raw)
     limits = dict(_iterate_row_limits(task.params))
 
@@ -52,7 +52,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _mark_incomplete(result: TaskResult, omissions: list[str]) -> None:
-    """Add messages about omitted rows to a host's untrusted result, and mark its search as incomplete."""
+    """Add messages about omitted list entries to a host's untrusted result, and mark its key search as incomplete."""
     host_messages = result.get("not_looked_at")
     if not isinstance(host_messages, list):
         host_messages = []
@@ -65,7 +65,7 @@ def _mark_incomplete(result: TaskResult, omissions: list[str]) -> None:
 
 
 def _iterate_row_limits(params: protocol.Options) -> Iterator[tuple[str, int]]:
-    """Yield the name of each return value that has rows, with the maximum number of rows that a host may return."""
+    """Yield the name of each list or dictionary that the module returns, with its maximum number of entries."""
     search = params.get("search")
     max_results = search.get("max_results") if search else None
     limit = max(max_results or _DEFAULT_MAX_ROWS, 1)

@@ -83,10 +83,12 @@ def _prepare_archiving(task: ControllerTask[Options]) -> None:
 
 
 def _list_items_by_module(params: Mapping[str, Any]) -> ItemsByModule:
+    """Return, by module name, the list of keys that the task's options give to that module."""
     return {module: params[option] for module, option in KEYS_OPTION_BY_MODULE.items()}
 
 
 def _are_services_current(host: HostPass) -> bool:
+    """Return whether the host last reported that its services have loaded the current keys and certificates."""
     inspection = host.take_inspection("key_services")
     if inspection is None:
         return False
@@ -95,7 +97,10 @@ def _are_services_current(host: HostPass) -> bool:
 
 
 def _run_steps(task: ControllerTask[Options], host: HostPass, step_results: dict[str, TaskResult]) -> None:
-    """Run the modules in order until one fails fatally, and add each result to ``step_results``."""
+    """Generate and archive keys, write CSRs and get certificates, until a step fails fatally.
+
+    Each step's result is added to ``step_results``.
+    """
     generated = _run_module(task, host, "private_key", private_key.run)  # 1
     step_results["generated"] = generated
     if _is_fatal(generated):
@@ -127,16 +132,17 @@ def _run_steps(task: ControllerTask[Options], host: HostPass, step_results: dict
 
 
 def _run_archive(task: ControllerTask[Options], host: HostPass) -> TaskResult:
+    """Run the module key_archive with the host's latest report on its keys, and return its result."""
     return _run_module(task, host, "key_archive", key_archive.run, host.take_inspection("key_archive"))
 
 
 def _run_module(
     task: ControllerTask[Options], host: HostPass, module: str, entry: Callable[..., TaskResult], *known_facts: object
 ) -> TaskResult:
-    """Run a module's entry file and return its result, even if it fails.
+    """Run a module's controller-side function ``entry`` for its keys, and return its result, even if it fails.
 
     Args:
-        known_facts: Further arguments of the entry file, which save it a call to the host.
+        known_facts: Further arguments of ``entry``, which save it a call to the host.
     """
     if not host.items[module]:
         return _SKIPPED
@@ -161,7 +167,7 @@ def _is_fatal(result: TaskResult) -> bool:
 
 
 def _update_expected(task: ControllerTask[Options], result: TaskResult) -> ControllerTask[Options]:
-    """Return the task with the keys that are expected on the host after a step, which may have changed them."""
+    """Return the task with ``expected``, the archived keys that should be on the host, updated after a step."""
     if task.vault is None:
         return task
     expected = task.expected
@@ -176,7 +182,7 @@ def _update_expected(task: ControllerTask[Options], result: TaskResult) -> Contr
 
 
 def _merge_archive_results(first: TaskResult, second: TaskResult) -> TaskResult:
-    """Combine two results of key_archive into one whose rows name the latest revisions."""
+    """Combine two results of the module key_archive into one that names each key's latest archive record."""
     first_rows: list[archive_protocol.Row] = first["results"]
     second_rows: list[archive_protocol.Row] = second.get("results", [])
     updated_rows = {row["key"]: row for row in second_rows if row["changed"] or row["refusal"]}

@@ -94,7 +94,11 @@ _NO_DESTROYER_PROBLEM = (
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Store the recovery agents' replies, carry out the approved steps, and write the letters that are due next."""
+    """Advance the changes of recovery agents by one round, until the archive matches the inventory's recovery groups.
+
+    Store the agents' replies, carry out the steps that they have approved, and write the letters (task files for
+    agents) that are due next.
+    """
     group_options = task.params["recovery_groups"] or []
     parsed_groups = parse_groups(group_options, task.params["minimum_threshold"], None)
     groups = [DesiredGroup(group, option) for group, option in zip(parsed_groups, group_options)]
@@ -124,7 +128,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _prepare_letters_directory(task: ControllerTask[protocol.Options]) -> str | None:
-    """Return the directory for letters and replies, after creating its inbox and outbox except in check mode.
+    """Return the directory for letters (task files for recovery agents) and their replies.
+
+    Its inbox and outbox are created, except in check mode.
 
     For an SQLite vault, the default is ``letters`` in the database's directory. For other vaults it is None, and the
     letters travel only through the vault server.
@@ -145,7 +151,10 @@ def _prepare_letters_directory(task: ControllerTask[protocol.Options]) -> str | 
 
 
 def _read_unfreeze_steps(task: ControllerTask[protocol.Options]) -> dict[str, Step]:
-    """Return, by key ID, the requests to unfreeze a key: those of the last round's letters, and that of this task."""
+    """Return, by key ID, the requests that recovery agents lift the block on a key's recovery (unfreeze it).
+
+    These are the requests that the last run sent to the agents, and the one in this task's option ``unfreeze``.
+    """
     steps = {}
     for sent in mailbox.read_last_round(task.vault):
         step = sent.letter.step
@@ -172,6 +181,7 @@ class _Round:
     """
 
     def __init__(self, task: ControllerTask[protocol.Options], groups: Sequence[DesiredGroup]) -> None:
+        """Read from the archive what must be done so that its recovery agents match ``groups``, from the inventory."""
         self._task = task
         self._read_agenda = partial(read_agenda, task.vault, groups, _read_unfreeze_steps(task))
         self._agenda = self._read_agenda()
@@ -196,7 +206,7 @@ class _Round:
             self._task.log.write(action, outcome, keys, detail)
 
     def store_replies(self, inbox: str) -> None:
-        """Store the agents' replies from the inbox directory and delete their files. Report each rejected file."""
+        """Store the recovery agents' replies from the inbox directory and delete their files; report rejected files."""
         rejected: dict[str, str] = {}
         used_files: set[str] = set()
         declining_replies: list[Reply] = []
@@ -225,7 +235,7 @@ class _Round:
             self._agenda = self._read_agenda()
 
     def _store_reply(self, reply: Reply) -> str:
-        """Log and store an agent's reply unless it is a duplicate or stale, and return a description of the outcome."""
+        """Log and store a recovery agent's reply unless it is a duplicate or no longer needed; describe the outcome."""
         addressee = reply.sent.letter.to
         step = reply.sent.letter.step
         answer = reply.answer
@@ -252,7 +262,7 @@ class _Round:
         return f"{addressee.name} was asked to {STEPS[step.name]}: {answer.outcome}"
 
     def record_objections(self) -> None:
-        """Extend the waiting period of each retirement of revisions that an old agent has declined.
+        """Extend the waiting period before an obsolete archive is destroyed, if one of its recovery agents objects.
 
         The agent's reply may have come as a file or through the vault server.
         """
@@ -273,7 +283,7 @@ class _Round:
                     self._agenda = self._read_agenda()
 
     def write_off(self) -> None:
-        """Write off the unrecoverable keys that the option ``write_off`` selects."""
+        """Record that nobody can recover the archived keys that the option ``write_off`` selects; destroy nothing."""
         task = self._task
         selectors = task.params["write_off"]
         if not selectors:
@@ -283,7 +293,11 @@ class _Round:
         self._agenda = self._read_agenda()
 
     def retire_revisions(self) -> None:
-        """Take the next step in retiring the revisions of each recovery group that has lost its quorum."""
+        """Take the next step in destroying obsolete archives whose recovery group has too few agents left.
+
+        The steps are to ask the current agents for approval, to start a waiting period, and to destroy the old secret
+        shares.
+        """
         vault = self._task.vault
         changes_before = len(self._change_messages)
         for pending in self._agenda.revision_retirements:
@@ -304,7 +318,10 @@ class _Round:
             self._problems.append(_FORGED_RECORD_PROBLEM)
 
     def _destroy_revisions(self, pending: RevisionRetirement) -> None:
-        """Destroy the shares of the revisions whose retirement is due, unless the vault was rolled back."""
+        """Destroy the secret shares of obsolete archive records, now that this is approved and due.
+
+        Raise an error if the archive was rolled back.
+        """
         destroyer = self._find_destroyer()
         if destroyer is None:
             return
@@ -317,19 +334,25 @@ class _Round:
             self._change_messages.append(f"{message} {_BACKUPS_NOTE}")
 
     def _walk_all_revisions(self) -> Iterator[Record]:
-        """Yield all valid revisions of all archived keys."""
+        """Yield all valid revisions of all keys' archive records."""
         for status in self._agenda.survey.keys.values():
             yield from status.key.revisions
 
     def record_alarms(self) -> None:
-        """Store the alarms that only the event log has as vault objects, so that letters and requests show them."""
+        """Copy alarms about archived keys that sign from the event log into the archive.
+
+        Recovery requests and the messages to recovery agents can then show them.
+        """
         logged = self._agenda.logged_alarms
         archived_ids = logged.keys() & self._agenda.survey.keys.keys()
         archived_alarms = {key_id: logged[key_id] for key_id in archived_ids}
         self._has_new_notes |= alarms.add_logged(self._task.vault, archived_alarms)
 
     def close_outdated(self) -> None:
-        """End the waiting periods of retirements that no longer apply, and the write-offs of recoverable keys."""
+        """End obsolete waiting periods for destroying old archives, and withdraw outdated write-offs.
+
+        A write-off states that nobody can recover a key. It is outdated if the key is recoverable again.
+        """
         vault = self._task.vault
         current_ids = {pending.decision_id for pending in self._agenda.revision_retirements}
         self._has_new_notes |= retirement_waits.close_others(vault, current_ids)
@@ -338,7 +361,10 @@ class _Round:
         self._change_messages.extend(messages)
 
     def record_agent_states(self) -> None:
-        """Record in the vault which recovery agents are absent, and the state of their proofs and handovers."""
+        """Record which recovery agents are absent, and how far the transfers of secret shares to successors are.
+
+        An agent's test of whether they can still decrypt their shares may begin or end an absence.
+        """
         vault = self._task.vault
         roster = self._agenda.survey.roster
         revisions = list(self._walk_all_revisions())
@@ -377,7 +403,7 @@ class _Round:
             self._agenda = self._read_agenda()
 
     def add_post_quantum_layers(self) -> None:
-        """Add the post-quantum encryption layer to the shares of agents who have a post-quantum certificate."""
+        """Add post-quantum (ML-KEM) encryption to the secret shares of agents who have a certificate for it."""
         if not _has_post_quantum_agent(self._task.params["recovery_groups"] or []):
             return
         try:
@@ -392,7 +418,7 @@ class _Round:
             self._agenda = self._read_agenda()
 
     def retire_old_shares(self) -> None:
-        """Request a decision to destroy the shares that are no longer needed, or destroy them if it is approved."""
+        """Ask the recovery agents to approve destroying obsolete secret shares, or destroy them once approved."""
         while self._agenda.old_shares:
             old_shares = self._agenda.old_shares
             if not old_shares.decision_id:
@@ -406,7 +432,7 @@ class _Round:
             self._agenda = self._read_agenda()
 
     def _request_destruction(self, old_shares: ShareRetirement) -> None:
-        """Log and store a new decision to destroy these shares, for the agents to approve."""
+        """Log and store a new proposal to destroy these obsolete secret shares, for the recovery agents to approve."""
         reason = retirement.REASONS[old_shares.purpose]
         decision_id, envelope = retirement.sign_decision(old_shares.purpose, old_shares.targets, reason)
         keys = [(target.key_id, "asked for") for target in old_shares.targets]
@@ -414,7 +440,7 @@ class _Round:
         decisions.create(self._task.vault, decision_id, envelope, old_shares.targets)
 
     def _find_destroyer(self) -> Vault | None:
-        """Return the vault with the permission to destroy objects. Without one, report a problem and return None."""
+        """Return an archive connection that may destroy objects; without one, report a problem and return None."""
         is_server = not self._task.vault.address.startswith("sqlite ")
         vault = self._task.vaults.get("destroyer_vault") if is_server else self._task.vault
         if vault is not None and vault.address == self._task.vault.address:
@@ -425,7 +451,7 @@ class _Round:
         return None
 
     def _destroy_old_shares(self, old_shares: ShareRetirement) -> bool:
-        """Carry out an approved decision to destroy old shares, and return whether any share was destroyed."""
+        """Destroy obsolete secret shares as the recovery agents have approved, and return whether there were any."""
         vault = self._find_destroyer()
         if vault is None:
             return False
@@ -448,13 +474,16 @@ class _Round:
         return bool(count)
 
     def write_letters(self, outbox: Outbox) -> list[protocol.Row]:
-        """Write the letters that are due, withdraw all others, and return a row for each open letter."""
+        """Write the due letters (task files for recovery agents), withdraw all others, and describe each open one."""
         letters, has_changed = outbox.write(self._agenda.due_letters, self._agenda.optional_letters)
         self._has_new_letters = has_changed
         return letters
 
     def build_result(self, letters: list[protocol.Row], outbox: Outbox) -> TaskResult:
-        """Build the module's result, with the lines that report to the officer what was done and what is left."""
+        """Build the module's result, with lines that tell the operator what was done and what is left.
+
+        ``letters`` describes the tasks that the recovery agents have yet to answer.
+        """
         agenda = self._agenda
         check_mode = self._task.check_mode
         problems = self._problems + agenda.problems

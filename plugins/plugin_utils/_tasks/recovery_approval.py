@@ -29,14 +29,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Approve a recovery request as one agent."""
+    """Approve, as one recovery agent, a request to recover archived keys."""
     # Read first, so that an error here cannot fail a completed approval.
     vault_warnings = task.vault.credential_warnings()
     return add_warnings(_approve(task), vault_warnings)
 
 
 def _approve(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Fetch the recovery request and the agent's shares, have the approvals signed, and store them in the vault."""
+    """Fetch a recovery request and the agent's secret shares, have the agent sign approvals, and store them."""
     request_id = check_id(task.params["request_id"], "request_id")
     agent_name = task.params["agent"]
     with task.log.refusals_recorded("approve", []):
@@ -69,7 +69,10 @@ def _approve(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _call_host(
     task: ControllerTask[protocol.Options], relay: protocol.ApproveRequest, contents: vault_contents.VaultContents
 ) -> HostReply[protocol.ApproveReply, protocol.Row]:
-    """Have the host side sign the approvals. If no record has the agent's name, suggest a similar one in the error."""
+    """Run the module on the recovery agent's machine to sign the approvals, and return its reply.
+
+    If no archive record has the agent's name, the error suggests a similar one.
+    """
     try:
         return task.call(protocol.APPROVE, relay)
     except HostFailed as error:

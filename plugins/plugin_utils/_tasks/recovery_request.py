@@ -105,7 +105,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _select_owner_keys(vault: Vault, key_owner: str) -> tuple[ArchivedKeys, list[str], list[str]]:
-    """Select the keys to request when the task names only their owner.
+    """Select the archived keys to recover when the task names only their owner.
 
     Returns:
         What the vault stores about the owner's keys, the IDs of those to request, and a warning for each other key.
@@ -132,7 +132,7 @@ def _find_destroyed(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
 
 
 def _read_archived_keys(vault: Vault, key_ids: Iterable[str], revisions: RevisionsByKey) -> ArchivedKeys:
-    """Read the keys' freezes, and return the revisions with the reason why each frozen key may not be recovered."""
+    """Return the keys' archive records, together with the reason for each key whose recovery is blocked."""
     reasons = {}
     for key_id, freeze in freezes.find_frozen(vault, key_ids, revisions).items():
         reason = explain_freeze(freeze)
@@ -145,6 +145,8 @@ def choose_keys(
     key_owner: str, history: KeyHistory, frozen: Mapping[str, str], destroyed: Collection[str] = ()
 ) -> tuple[list[str], list[str]]:
     """Return the IDs of an owner's recoverable keys, and warnings about keys that are left out or have no known owner.
+
+    ``history`` has the owner's archive records. ``frozen`` has, by key ID, the reason why a key's recovery is blocked.
 
     Raises:
         ObjectNotFound: The owner has no archived key.
@@ -171,7 +173,7 @@ def choose_keys(
 
 
 def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedKeys) -> None:
-    """Check that each key is archived for this owner, and that none is frozen.
+    """Check that each key is archived for this owner, and that none is frozen (blocked from recovery).
 
     Raises:
         FrozenRefused, ObjectNotFound, RecordMismatch: A key is frozen, has no record, or has another owner.

@@ -34,7 +34,7 @@ _REMEDY = "Correct that and run hand_over again. If a share is lost, the other a
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Hand over all shares of a departing recovery agent to their successor."""
+    """Transfer all secret shares of a departing recovery agent to their successor."""
     # Read first, so that an error here cannot fail work that is already done.
     warnings = task.vault.credential_warnings()
     with task.log.refusals_recorded("hand_over", []):
@@ -45,7 +45,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> TaskResult:
-    """Hand over each of the agent's shares that the successor was not yet sent, and return the task's result."""
+    """Transfer a recovery agent's secret shares that their successor was not yet sent, and return the task's result."""
     own_id = task.call(protocol.IDENTIFY, None).relay["agent_id"]
     RecordedMembers(task.vault).require_own_keys(task.params["agent"], own_id)
     already_sent = handovers.find_sent_groups(
@@ -79,7 +79,7 @@ def _hand_over(task: ControllerTask[protocol.Options], successor: Successor) -> 
 def _collect_problems(
     attempted_key_ids: set[str], already_sent: set[GroupRef], rows: list[protocol.Row]
 ) -> dict[str, str]:
-    """Return, by key ID, why a share of the key could not be handed over."""
+    """Return, by key ID, why a recovery agent's secret share of a key could not be transferred to their successor."""
     sent_key_ids = {key_id for key_id, _number, _group_name in already_sent}
     reported_key_ids = {row["key_id"] for row in rows}
 
@@ -93,7 +93,7 @@ def _collect_problems(
 
 
 def _has_unsent_share(revision: Record, own_id: str, already_sent: set[GroupRef]) -> bool:
-    """Return whether the agent has a share of this revision that they have not yet sent to the successor."""
+    """Return whether the agent ``own_id`` has yet to send their successor a secret share of this archive record."""
     for group in revision.groups:
         for agent in group.agents:
             if agent.agent_id == own_id and (revision.key_id, revision.number, group.name) not in already_sent:
@@ -104,7 +104,10 @@ def _has_unsent_share(revision: Record, own_id: str, already_sent: set[GroupRef]
 def _hand_over_batch(
     task: ControllerTask[protocol.Options], own_id: str, successor: Successor, revisions: ValidRevisions
 ) -> list[protocol.Row]:
-    """Have the agent re-encrypt their shares of these revisions to the successor, and store the signed handovers."""
+    """Have a recovery agent re-encrypt their secret shares in these archive records to their successor.
+
+    The signed transfers are logged and stored, except in check mode. Return the entries for the module's ``results``.
+    """
     request = SharesRequest(keys=vault_contents.read_for_agent(task.vault, revisions, own_id))
     reply = task.call(protocol.HAND_OVER, request)
     if reply.relay["handovers"] and not task.check_mode:

@@ -29,7 +29,7 @@ _PROGRESS_INTERVAL = 5000
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Add a post-quantum encryption layer to the stored shares of all agents who have an ML-KEM certificate."""
+    """Add post-quantum encryption to the stored secret shares of all recovery agents who have an ML-KEM certificate."""
     options = task.params["recovery_groups"] or []
     groups = parse_groups(options, task.params["minimum_threshold"], None)
     recipients, warnings = stored_shares.read_recipients(options, groups, None)
@@ -80,7 +80,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _add_missing_layers(
     task: ControllerTask[protocol.Options], valid: ValidRevisions, recipients: Mapping[str, KemRecipient]
 ) -> Counter[str]:
-    """Store a copy with the post-quantum layer for each share that lacks one, and return the counts by agent ID."""
+    """Store a copy with added post-quantum (ML-KEM) encryption for each secret share that lacks one.
+
+    ``valid`` has the archive records that list the shares, and ``recipients`` the recovery agents' ML-KEM keys. Return
+    the number of copies by agent ID.
+    """
     share_paths = set()
     for revisions in valid.values():
         for agent in list_agents(revisions):

@@ -30,7 +30,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Release this agent's shares to the agent who combines them or, as that agent, compute the successors' shares."""
+    """Do one recovery agent's part in replacing a lost agent or a whole recovery group.
+
+    Most agents encrypt their secret shares to the one agent who combines them. That agent computes the shares of the
+    new agents.
+    """
     # Read first, so that an error here cannot fail work that is already done.
     warnings = task.vault.credential_warnings()
     with task.log.refusals_recorded(_get_action_name(task), []):
@@ -45,7 +49,11 @@ def _get_action_name(task: ControllerTask[protocol.Options]) -> str:
 
 
 def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Do this agent's part in replacing a lost agent or a group for all archived keys, and return the task's result."""
+    """Do one recovery agent's part in replacing a lost agent or a recovery group, and return the task's result.
+
+    For all archived keys, the agent sends their secret shares to the agent who combines them or, as that agent,
+    computes the new agents' shares.
+    """
     params = task.params
     successor, _kem_certificates = change_options.parse_change(params)
     replacements = _build_replacements(task, successor)
@@ -89,7 +97,7 @@ def _repair(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _describe_remedy(task: ControllerTask[protocol.Options], replacements: list[_Replacement]) -> str:
-    """Return a message about which agents must act if some shares could not be released or computed."""
+    """Return a message on which recovery agents must act if some secret shares could not be sent or computed."""
     awaited: set[str] = set()
     for replacement in replacements:
         awaited |= replacement.awaited
@@ -112,7 +120,7 @@ def _build_group_rows(replacements: list[_Replacement]) -> list[protocol.GroupRo
 
 
 def _select_revisions_with_group(revisions: list[record.Record], group_id: str) -> list[record.Record]:
-    """Return the revisions that have a recovery group with this ID."""
+    """Return the revisions of a key's archive record that have a recovery group with this ID."""
     selected = []
     for revision in revisions:
         if any(successions.get_group_id(group) == group_id for group in revision.groups):
@@ -121,9 +129,13 @@ def _select_revisions_with_group(revisions: list[record.Record], group_id: str) 
 
 
 def _build_replacements(task: ControllerTask[protocol.Options], successor: Successor | NewGroup) -> list[_Replacement]:
-    """Resolve the agent names in the options, and return a replacement for each combination of their agent IDs.
+    """Return progress trackers for replacing a lost recovery agent or a whole recovery group.
 
-    A name can have several IDs. All names are checked before any share is released.
+    There is one for each pair of an ID of the lost agent and an ID of the agent who combines the secret shares. The
+    options give the agents by name. If ``successor`` is a new recovery group, its ID takes the place of the lost
+    agent's.
+
+    A name can have several IDs. All names are checked before any secret share is sent.
     """
     members = RecordedMembers(task.vault)
     if isinstance(successor, NewGroup):
@@ -161,6 +173,11 @@ class _Replacement:
     def __init__(
         self, vault: Vault, successor: Successor | NewGroup, own_id: str, lost_id: str, recipient_id: str
     ) -> None:
+        """Start tracking the replacement of a lost recovery agent or a group, and read which shares were already sent.
+
+        ``own_id`` is the agent who runs the task, and ``recipient_id`` the agent who combines the secret shares.
+        ``lost_id`` is the lost agent's ID, or the new recovery group's.
+        """
         self.last_id = successor.prover_id if isinstance(successor, NewGroup) else successor.agent_id
         if self.last_id == recipient_id:
             raise OptionError(
@@ -183,14 +200,17 @@ class _Replacement:
             )
 
     def is_pending(self, in_use: ValidRevisions) -> bool:
-        """Return whether any of these revisions still has the lost agent, or the group that is to be replaced."""
+        """Return whether any of these archive records still has the lost agent, or the recovery group to replace."""
         for _group_ref, group in handovers.list_groups(in_use):
             if successions.is_affected(group, self.lost_id, self.successor):
                 return True
         return False
 
     def record_missing_releases(self, revisions: ValidRevisions, rows: list[protocol.Row]) -> None:
-        """Remember which agents have not released their shares for the failed rows, if this agent combines shares."""
+        """Remember which recovery agents have not sent their secret shares for the keys that failed in ``rows``.
+
+        This does nothing unless this agent is the one who combines the shares.
+        """
         if self.own_id != self.recipient_id:
             return
         groups = dict(handovers.list_groups(revisions))
@@ -204,7 +224,10 @@ class _Replacement:
                     self.awaited.add(agent.name)
 
     def index_releases(self, in_use: ValidRevisions) -> None:
-        """Index the shares that the other agents of these revisions have released, if this agent combines shares."""
+        """Index the secret shares that the other recovery agents in these archive records have sent to this agent.
+
+        This does nothing unless this agent is the one who combines the shares.
+        """
         if self.recipient_id != self.own_id:
             return
         member_ids: set[str] = set()
@@ -215,7 +238,10 @@ class _Replacement:
         self._released.add_signers(member_ids - {self.lost_id, self.recipient_id})
 
     def find_unprocessed(self, in_use: ValidRevisions) -> ValidRevisions:
-        """Return the revisions for which this agent has yet to release or compute shares, and remember their groups."""
+        """Return the archive records for which this recovery agent has yet to send or compute secret shares.
+
+        The recovery groups that are to change are also added to ``self.groups``.
+        """
         unprocessed: ValidRevisions = {}
         for key_id, revisions in in_use.items():
             for revision in revisions:
@@ -228,7 +254,10 @@ class _Replacement:
         return unprocessed
 
     def _list_affected_groups(self, revision: record.Record) -> list[RecordedGroup]:
-        """Return the revision's changing groups that have both this agent and the agent who combines the shares."""
+        """Return the recovery groups of an archive record whose change of agents this agent can help with.
+
+        These include both this agent and the agent who combines the secret shares.
+        """
         groups = []
         for group in revision.groups:
             if not successions.is_affected(group, self.lost_id, self.successor):
@@ -239,7 +268,10 @@ class _Replacement:
         return groups
 
     def read_released(self, revisions: ValidRevisions) -> dict[str, list[str]]:
-        """Return the statements in which other agents released shares of these revisions, in base64, by signer ID."""
+        """Return the signed messages in which recovery agents sent their secret shares for these archive records.
+
+        The messages are those to the agent who combines the shares, in base64, by signer ID.
+        """
         group_refs = [group_ref for group_ref, _group in handovers.list_groups(revisions)]
         return self._released.read_encoded(group_refs)
 
@@ -247,7 +279,11 @@ class _Replacement:
 def _repair_batch(
     task: ControllerTask[protocol.Options], revisions: ValidRevisions, replacement: _Replacement
 ) -> list[protocol.Row]:
-    """Have the agent release or compute the shares of these revisions, and store the signed statements."""
+    """Have a recovery agent send or compute the secret shares that replace a lost agent or a group, for some keys.
+
+    The agent's signed messages are logged and stored, except in check mode. Return the entries for the module's
+    ``results``.
+    """
     keys = vault_contents.read_for_agent(task.vault, revisions, replacement.own_id)
     released = replacement.read_released(revisions)
     request = protocol.RepairRequest(

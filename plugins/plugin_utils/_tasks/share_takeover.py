@@ -34,7 +34,7 @@ _HANDOVERS_PER_CALL = 4
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Verify and accept the shares that this agent has received from a departing agent, or from a resharing."""
+    """Verify and accept the secret shares that a recovery agent got from a departing agent or for a new group."""
     # Read first, so that an error here cannot fail work that is already done.
     warnings = task.vault.credential_warnings()
     with task.log.refusals_recorded("take_over", []):
@@ -44,7 +44,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _take_over(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Identify this agent, and accept their shares from the predecessor or for the group that the options name."""
+    """Identify this recovery agent, and accept their new secret shares; return the task's result.
+
+    The option ``predecessor`` names the agent whom they replace. Alternatively, ``group`` names a recovery group that
+    gets new agents or a new threshold.
+    """
     if (task.params["predecessor"] is None) == (task.params["group"] is None):
         raise OptionError(
             "specify either predecessor (the agent you replace) or group (the group that is being reshared)"
@@ -55,7 +59,9 @@ def _take_over(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _take_from_predecessor(task: ControllerTask[protocol.Options], own_id: str) -> TaskResult:
-    """Accept the shares from each agent ID that has the predecessor's name, and return the task's result.
+    """Accept the secret shares of the recovery agent whom this agent replaces, and return the task's result.
+
+    The option ``predecessor`` gives that agent's name, which can stand for several agent IDs.
 
     Raises:
         ObjectNotFound: The predecessor has handed over no shares to this agent.
@@ -90,10 +96,10 @@ def _take_from_predecessor(task: ControllerTask[protocol.Options], own_id: str) 
 def _take_from_agent_id(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str
 ) -> tuple[list[protocol.Row], set[str]] | None:
-    """Accept the shares that were handed over to this agent for one predecessor's agent ID.
+    """Accept the secret shares that the recovery agent ``own_id`` inherits from the agent ``predecessor_id``.
 
     Returns:
-        The result rows, and the IDs of the keys whose shares are still missing; or None if nothing was handed over.
+        The result entries, and the IDs of the keys whose shares are still missing; or None if nothing was transferred.
     """
     signer_ids, old_digests, needed = _find_predecessor_shares(task, own_id, predecessor_id)
     # Shares are compared by digest, because a successor with renewed certificates gets the same groups' shares again.
@@ -136,7 +142,11 @@ def _take_from_agent_id(
 def _iter_incoming_handovers(
     vault: Vault, own_id: str, predecessor_id: str, signer_ids: set[str]
 ) -> Iterator[tuple[bytes, dict[str, GroupRef]]]:
-    """Yield each handover of the predecessor's shares to this agent, with the recorded group for each share digest."""
+    """Yield each signed transfer of secret shares from the recovery agent ``predecessor_id`` to the agent ``own_id``.
+
+    Only transfers stored under ``signer_ids`` are read. Each comes with a map from share digest to the share's key ID,
+    archive record number and recovery group name.
+    """
     for signer_id in sorted(signer_ids):
         for _path, envelope, handover in handovers.walk_handovers(vault, paths.handover, own_id, signer_id):
             if handover.agent_id == predecessor_id:
@@ -144,17 +154,19 @@ def _iter_incoming_handovers(
 
 
 def _get_group_ref(row: protocol.Row) -> GroupRef:
-    """Return the key ID, revision number and group name of a result row."""
+    """Return the key ID, archive record number and recovery group name in the result entry for a secret share."""
     return row["key_id"], row["record"], row["group"]
 
 
 def _find_predecessor_shares(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str
 ) -> tuple[set[str], dict[GroupRef, str], set[GroupRef]]:
-    """Search all archive records for the predecessor's shares.
+    """Search all archive records for the secret shares of the recovery agent whom the agent ``own_id`` replaces.
+
+    In the result, a group is identified by key ID, archive record number and recovery group name.
 
     Returns:
-        The IDs of the agents who may sign the handover, the digests of the predecessor's encrypted shares by recorded
+        The IDs of the agents who may sign the transfer, the digests of the predecessor's encrypted shares by recorded
         group, and the groups in use for which this agent needs that share.
     """
     signer_ids: set[str] = set()
@@ -176,7 +188,10 @@ def _find_predecessor_shares(
 def _take_over_batch(
     task: ControllerTask[protocol.Options], own_id: str, predecessor_id: str, envelopes: list[bytes], key_ids: set[str]
 ) -> list[protocol.Row]:
-    """Have the agent verify the shares in these handovers from a predecessor, and store the signed takeovers."""
+    """Have a recovery agent verify the secret shares that they inherit, and store their signed acceptances.
+
+    ``envelopes`` are the signed transfers of the shares of ``predecessor_id``, the agent whom they replace.
+    """
     request = _build_request(task.vault, predecessor_id, envelopes, key_ids)
     reply = task.call(protocol.TAKE_OVER, request)
     if reply.relay["takeovers"] and not task.check_mode:
@@ -189,10 +204,12 @@ def _take_over_batch(
 
 
 def _take_from_resharing(task: ControllerTask[protocol.Options], own_id: str) -> TaskResult:
-    """Accept this agent's shares from a resharing. The result also names the agents who have yet to accept theirs.
+    """Accept this agent's new secret shares in a recovery group that gets other agents or another threshold.
+
+    The result also names the agents who have yet to accept theirs.
 
     Raises:
-        AgentUnknown: No record has a group with this name.
+        AgentUnknown: No archive record has a group with this name.
         ObjectNotFound: This agent has received no new share.
     """
     name = task.params["group"] or ""
@@ -221,7 +238,10 @@ def _take_from_resharing(task: ControllerTask[protocol.Options], own_id: str) ->
 def _read_inboxes(
     task: ControllerTask[protocol.Options], own_id: str, name: str, old_ids: set[str]
 ) -> dict[NewGroup, IncomingShares]:
-    """Return this agent's incoming shares for each new group with this name for which an old agent has created any."""
+    """Return the new secret shares that were sent to the recovery agent ``own_id``, by proposed recovery group.
+
+    Only groups called ``name`` count, and only shares from the old group's agents, ``old_ids``.
+    """
     # keyops-agent limits the task to the group whose prover the agent has confirmed.
     confirmed_group = cast(protocol.LetterOptions, task.params).get("confirmed_group")
     inboxes: dict[NewGroup, IncomingShares] = {}
@@ -241,7 +261,11 @@ def _build_resharing_result(
     inboxes: Collection[IncomingShares],
     awaited: list[str],
 ) -> TaskResult:
-    """Return the task's result for a resharing. A rejected share is not a failure if a valid one was also supplied."""
+    """Return the task's result after a recovery agent has verified their secret shares for a new recovery group.
+
+    A rejected share is not a failure if a valid one was also supplied. ``awaited`` names the agents who have yet to
+    accept their shares.
+    """
     accepted = {_get_group_ref(row) for row in results if not row["problem"]}
     for inbox in inboxes:
         accepted |= inbox.accepted_groups
@@ -260,7 +284,10 @@ def _build_resharing_result(
 def _take_new_shares(
     task: ControllerTask[protocol.Options], inbox: IncomingShares, batch: list[tuple[bytes, list[GroupRef]]]
 ) -> list[protocol.Row]:
-    """Have the agent verify the shares in these handovers from a resharing, and store the statements that they sign."""
+    """Have a recovery agent verify their secret shares for a new recovery group, and store the signed acceptances.
+
+    ``batch`` has signed transfers of shares, each with references to its shares that are not accepted yet.
+    """
     envelopes = []
     group_refs = []
     for envelope, pending_refs in batch:
@@ -290,7 +317,11 @@ def _take_new_shares(
 def _build_request(
     vault: Vault, predecessor_id: str, envelopes: Iterable[bytes], key_ids: set[str]
 ) -> protocol.TakeOverRequest:
-    """Return the request for the host side, with these handovers and all valid record revisions of their keys."""
+    """Return the data that a recovery agent's machine needs to verify signed transfers of secret shares.
+
+    These are the transfers (``envelopes``), the ID of the replaced agent or the new group, and the keys' valid archive
+    records.
+    """
     valid = records.read_valid(vault, key_ids)
     return {
         "predecessor_id": predecessor_id,
@@ -300,5 +331,5 @@ def _build_request(
 
 
 def _describe_accepted_shares(rows: list[protocol.Row]) -> list[tuple[str, str]]:
-    """Return the key ID and a description of each accepted share, for the event log."""
+    """Return the key ID and a description of each secret share that a recovery agent accepted, for the event log."""
     return [(row["key_id"], f"record {row['record']}: group {row['group']}") for row in rows if row["changed"]]
